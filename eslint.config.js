@@ -37,6 +37,16 @@ export default tseslint.config(
     },
   },
   {
+    files: ['test/{integration,repository,system,tools,unit}/**/*.ts'],
+    ignores: ['test/tools/peer-fixture.ts'],
+    rules: {
+      'no-restricted-properties': [
+        'error',
+        { object: 'Peer', property: 'open', message: 'Use PeerFixture, which also closes the peer.' },
+      ],
+    },
+  },
+  {
     files: ['**/*.cjs'],
     languageOptions: { sourceType: 'commonjs', globals: { require: 'readonly', exports: 'writable' } },
   },

@@ -4,35 +4,31 @@
  * stops a peer.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '../../src/client/connect.js';
 import { runConnector } from '../../src/connectors/index.js';
-import { type ConfigInput, openShared, Peer } from '../../src/index.js';
+import { type ConfigInput, openShared, type Peer } from '../../src/index.js';
 import { withTestCluster } from '../tools/cluster-name.js';
 import { eventually, eventuallyPasses } from '../tools/eventually.js';
 import { findFreePorts } from '../tools/ports.js';
 import { cli } from '../tools/test-peer.js';
+import { PeerFixture } from '../tools/peer-fixture.js';
 
-const folder = mkdtempSync(join(tmpdir(), 'rumeur-mission-'));
+const fixture = new PeerFixture();
 const BUCKETS = {
   accounts: { policy: 'leader' },
   seats: { policy: 'leader' },
   visits: { policy: 'counter' },
 } as const;
-const opened: { close(): Promise<void> }[] = [];
 let paris: Peer;
 let lyon: Peer;
 let ohio: Peer;
 
 const configure = (name: string, config: Partial<ConfigInput>): ConfigInput =>
-  withTestCluster({ port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' }, ...config });
+  withTestCluster({ port: 0, name, dataDir: join(fixture.folder, name), log: { level: 'fatal' }, ...config });
 
 async function track<T extends { close(): Promise<void> }>(opening: Promise<T>): Promise<T> {
-  const resource = await opening;
-  opened.push(resource);
-  return resource;
+  return fixture.track(await opening);
 }
 
 const waitForValue = (
@@ -62,21 +58,20 @@ beforeAll(async () => {
   const zones = Object.entries({ paris: 'eu', lyon: 'eu', ohio: 'us' });
   const openings = zones.map(([name, zone], i) =>
     track(
-      Peer.open(configure(name, { port: ports[i] ?? 0, peers: ports, labels: { zone }, buckets: BUCKETS })),
+      fixture.openWith(
+        configure(name, { port: ports[i] ?? 0, peers: ports, labels: { zone }, buckets: BUCKETS }),
+      ),
     ),
   );
   [paris, lyon, ohio] = (await Promise.all(openings)) as [Peer, Peer, Peer];
   await Promise.all([paris, lyon, ohio].map((peer) => peer.whenSynced()));
 });
-afterAll(async () => {
-  for (const resource of opened.reverse()) await resource.close();
-  rmSync(folder, { recursive: true, force: true });
-});
+afterAll(() => fixture.close());
 
 test('gossip: a write reaches every peer, and one that joins later', async () => {
   await paris.set('MonChamp', 42);
   await waitForValue(ohio, 'default', 'MonChamp', 42);
-  const late = await track(Peer.open(configure('late', { storage: 'memory' })));
+  const late = await track(fixture.openWith(configure('late', { storage: 'memory' })));
   await late.addPeer(lyon.url);
   await waitForValue(late, 'default', 'MonChamp', 42);
   await late.close();
@@ -187,7 +182,7 @@ test('replication into another store: a connector delivers a write and its delet
 });
 
 test('backups: a restore brings back a deleted key', async () => {
-  const file = join(folder, 'today.backup');
+  const file = join(fixture.folder, 'today.backup');
   await paris.set('kept', 'yes');
   expect(await cli(['--url', paris.url, 'backup', 'create', file])).toMatchObject({ code: 0 });
   await paris.delete('kept');
@@ -197,8 +192,8 @@ test('backups: a restore brings back a deleted key', async () => {
 
 test('security: an invited peer replicates, and a token limits a client', async () => {
   const security = { mode: 'required' } as const;
-  const host = await track(Peer.open(configure('host', { security })));
-  const guest = await track(Peer.open(configure('guest', { security })));
+  const host = await track(fixture.openWith(configure('host', { security })));
+  const guest = await track(fixture.openWith(configure('guest', { security })));
   await guest.join((await host.invite()).invitation);
   await host.set('secret', 1);
   await waitForValue(guest, 'default', 'secret', 1);

@@ -1,13 +1,14 @@
-import { type ConfigInput, Peer } from '../../src/index.js';
+import type { ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from './eventually.js';
 import { findFreePorts } from './ports.js';
 import { TEST_CLUSTER } from './cluster-name.js';
+import type { PeerFixture } from './peer-fixture.js';
 
 /**
  * Opens in-process peers (`node1`, ...) whose `default` bucket is a leader bucket. The first three peers are
  * its voters.
  */
-export async function openVoters(count = 3): Promise<[Peer, Peer, Peer, ...Peer[]]> {
+export async function openVoters(fixture: PeerFixture, count = 3): Promise<[Peer, Peer, Peer, ...Peer[]]> {
   const ports = await findFreePorts(count);
   const buckets = {
     default: { policy: 'leader', voters: ports.slice(0, 3), forward: true },
@@ -16,14 +17,13 @@ export async function openVoters(count = 3): Promise<[Peer, Peer, Peer, ...Peer[
   const common = {
     cluster: TEST_CLUSTER,
     storage: 'memory',
-    log: { level: 'silent' },
     gossip: { dialBackoffMs: [10, 100] },
     // A long timeout prevents spurious elections on a busy machine.
     leader: { electionTimeoutMs: 2000 },
     buckets,
   } satisfies Partial<ConfigInput>;
   const peers = await Promise.all(
-    ports.map((port, i) => Peer.open({ ...common, port, name: `node${i + 1}`, peers: ports })),
+    ports.map((port, i) => fixture.openWith({ ...common, port, name: `node${i + 1}`, peers: ports })),
   );
   await Promise.all(peers.map((peer) => peer.whenSynced()));
   return peers as [Peer, Peer, Peer];

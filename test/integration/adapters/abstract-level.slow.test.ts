@@ -3,7 +3,7 @@ import type { AbstractDatabaseOptions } from 'abstract-level';
 import { createRequire } from 'node:module';
 import { RumeurLevel } from '../../../src/integrations/level.js';
 import { connect } from '../../../src/client/connect.js';
-import { Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { tape } from './tape.js';
 
 /** The abstract-level test suite, which ships without type declarations. */
@@ -12,12 +12,14 @@ const suite = createRequire(import.meta.url)('abstract-level/test') as (options:
   factory: (options?: AbstractDatabaseOptions<string, string>) => RumeurLevel;
 }) => void;
 
+const fixture = new PeerFixture();
+
 // Open the peer here instead of in `beforeAll`, because the suite opens a database before any test runs.
-const peer = await Peer.open({ port: 0, log: { level: 'silent' } });
+const peer = await fixture.openWith();
 const client = await connect(peer.url);
 afterAll(async () => {
   await client.close();
-  await peer.close();
+  await fixture.close();
 });
 
 let databases = 0;

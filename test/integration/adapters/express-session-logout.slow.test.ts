@@ -7,6 +7,7 @@ import type { Database } from '../../../src/index.js';
 import { RumeurStore, type SessionStoreOptions } from '../../../src/integrations/express-session.js';
 import { eventually } from '../../tools/eventually.js';
 import { openVoters } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { listen, type ExpressServer } from './express-server.js';
 import { openPair, type ProxiedPair } from './peer-pair.js';
 
@@ -21,6 +22,9 @@ const SESSION = { cookie: { originalMaxAge: null }, user: 'ada' } as unknown as 
 /** `/slow` emits `loaded` when it has its session, and responds after `resume`. */
 const slowRequests = new EventEmitter();
 const servers: ExpressServer[] = [];
+const fixture = new PeerFixture();
+afterAll(() => fixture.close());
+
 afterAll(() => servers.forEach((server) => server.close()));
 
 /** Starts an application. Returns a function that requests a path. */
@@ -208,7 +212,7 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
 });
 
 test('with linearizable reads, a login and a logout take effect at every peer at once', async () => {
-  const peers = await openVoters();
+  const peers = await openVoters(fixture);
   try {
     const options = { consistency: 'linearizable', waitMs: 0 } as const;
     const browseA = await serve(peers[0], options);

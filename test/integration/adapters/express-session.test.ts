@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
-import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 declare module 'express-session' {
   interface SessionData {
@@ -22,15 +22,16 @@ type Handler = ReturnType<typeof session>;
 type Request = Parameters<Handler>[0];
 type Response = Parameters<Handler>[1];
 
+const fixture = new PeerFixture();
+
 /** The offset added to the peers' clocks. */
 let aheadMs = 0;
-const peers: Peer[] = [];
 const servers: Server[] = [];
 
 /** Starts a server with its own peer. The server responds with the session's visit count. */
 async function serve(): Promise<void> {
-  const config = { port: 0, peers: peers.map(({ url }) => url), log: { level: 'silent' } } as const;
-  const peer = await Peer.open(config, { clock: () => Date.now() + aheadMs });
+  const peers = fixture.peers.map(({ url }) => url);
+  const peer = await fixture.openWith({ peers }, { clock: () => Date.now() + aheadMs });
   const store = new RumeurStore(peer.bucket('default'));
   const withSession = session({
     store,
@@ -53,7 +54,6 @@ async function serve(): Promise<void> {
       else respond();
     });
   });
-  peers.push(peer);
   servers.push(server);
   await once(server.listen(0, 'localhost'), 'listening');
 }
@@ -64,7 +64,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   for (const server of servers) server.close();
-  await Promise.all(peers.map((peer) => peer.close()));
+  await fixture.close();
 });
 
 /** Requests a page with this cookie. Returns the response body and the browser's cookie afterwards. */

@@ -1,12 +1,13 @@
 /** test/system/stacks/keyv.long.test.ts runs the official test suite. */
 import { afterAll, expect, test } from '@jest/globals';
 import Keyv from 'keyv';
-import { Peer } from '../../../src/index.js';
 import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
-const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
-afterAll(() => peer.close());
+const fixture = new PeerFixture();
+const peer = await fixture.openWith({ storage: 'memory' });
+afterAll(() => fixture.close());
 const cache = new Keyv({ store: new RumeurKeyvStore(peer) });
 
 test('stores a value in the bucket', async () => {

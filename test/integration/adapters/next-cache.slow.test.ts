@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import { connect } from '../../../src/client/connect.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { readNextClock } from '../../../src/integrations/next/cache-store.js';
 import { DatabaseStore } from '../../../src/integrations/next/database-store.js';
 import { createCacheHandler, createUseCacheHandler } from '../../../src/integrations/next/index.js';
@@ -12,6 +12,7 @@ import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 let handlerA: UseCacheHandler;
 let handlerB: UseCacheHandler;
@@ -35,13 +36,13 @@ beforeEach(async () => {
   const reported: unknown[] = [];
   errors = reported;
   onError = (error) => void reported.push(error);
-  peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory' });
   handlerA = createUseCacheHandler(() => peer, { onError, timeoutMs: 20_000 });
   handlerB = createUseCacheHandler(() => peer, { onError, timeoutMs: 20_000 });
 });
 afterEach(async () => {
   delete process.env['NEXT_PHASE'];
-  await peer.close();
+  await fixture.close();
 });
 
 test('a read waits for a pending write of its key', async () => {
@@ -133,7 +134,7 @@ test.each([3600, Infinity])('a grace period of %d s applies only to unexpired en
 });
 
 test.each([60, 3600])('a concurrent grace period of %d s keeps an earlier deadline', async (expire) => {
-  const remote = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  const remote = await fixture.openWith({ storage: 'memory' });
   const readClock = Date.now;
   let elapsedMs = 0;
   const clock = jest.spyOn(Date, 'now').mockImplementation(() => readClock() + elapsedMs);
@@ -209,12 +210,7 @@ test('too many revalidations before the database opens expire the whole cache', 
 
 test('a handler waits until its new peer has synced', async () => {
   await handlerA.set('k', render());
-  const joined = await Peer.open({
-    port: 0,
-    peers: [peer.port],
-    storage: 'memory',
-    log: { level: 'silent' },
-  });
+  const joined = await fixture.openWith({ peers: [peer.port], storage: 'memory' });
   const handler = createUseCacheHandler(() => joined, { timeoutMs: 20_000 });
   const entry = await handler.get('k', []).finally(() => joined.close());
   expect(entry).toBeDefined();
@@ -228,12 +224,7 @@ test.each([
   await handlerA.updateTags(['a']);
   const proxy = await Proxy.to(peer.port);
   proxy.hold('both');
-  const joined = await Peer.open({
-    port: 0,
-    peers: [proxy.port],
-    storage: 'memory',
-    log: { level: 'silent' },
-  });
+  const joined = await fixture.openWith({ peers: [proxy.port], storage: 'memory' });
   try {
     const db = Object.create(joined, { status: { value: status } }) as Peer;
     const store = new DatabaseStore(() => db, { onError, timeoutMs: 300 });

@@ -1,8 +1,8 @@
-import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 /** Two in-process peers, whose only link passes through a proxy. */
 export interface ProxiedPair {
@@ -13,18 +13,12 @@ export interface ProxiedPair {
   close(): Promise<void>;
 }
 
-/** @param directory where the peers store their data. Default: in memory */
-export async function openPair(
-  buckets: ConfigInput['buckets'] = {},
-  directory?: string,
-): Promise<ProxiedPair> {
+export async function openPair(buckets: ConfigInput['buckets'] = {}): Promise<ProxiedPair> {
   const gossip = { discovery: false, dialBackoffMs: [10, 100] } satisfies ConfigInput['gossip'];
-  const config = { port: 0, log: { level: 'silent' }, gossip, buckets } as const;
-  const storeAs = (name: string) =>
-    directory === undefined ? ({ storage: 'memory' } as const) : { dataDir: join(directory, name) };
-  const first = await Peer.open({ ...config, ...storeAs('first') });
-  const proxy = await Proxy.to(first.port);
-  const second = await Peer.open({ ...config, ...storeAs('second'), peers: [proxy.port] });
+  const fixture = new PeerFixture({ storage: 'memory', gossip, buckets });
+  const first = await fixture.openWith();
+  const proxy = fixture.track(await Proxy.to(first.port));
+  const second = await fixture.openWith({ peers: [proxy.port] });
   const peers = [first, second] as const;
   const readVector = async (peer: Peer) => (await peer.status()).buckets['default']?.vector;
   return {
@@ -36,9 +30,6 @@ export async function openPair(
         return isDeepStrictEqual({ ...firstVector }, { ...secondVector });
       });
     },
-    async close() {
-      await proxy.close();
-      await Promise.all(peers.map((peer) => peer.close()));
-    },
+    close: () => fixture.close(),
   };
 }

@@ -2,11 +2,12 @@ import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
 import { connect } from '../../../src/client/connect.js';
-import { type Database, Peer } from '../../../src/index.js';
+import type { Database, Peer } from '../../../src/index.js';
 import { RateLimiter, RumeurRateLimitStore } from '../../../src/integrations/rate-limit.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { openVoters, waitForLeader } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { listen } from './express-server.js';
 import { openPair } from './peer-pair.js';
 
@@ -21,6 +22,9 @@ async function countAllowed(limiters: readonly RateLimiter[], requestsEach: numb
   return results.filter(({ allowed }) => allowed).length;
 }
 
+const fixture = new PeerFixture();
+afterAll(() => fixture.close());
+
 describe.each([
   ['embedded', 'counter'],
   ['embedded', 'leader'],
@@ -33,8 +37,8 @@ describe.each([
   beforeAll(async () => {
     const [port = 0] = await findFreePorts(1);
     const buckets = { limits: policy === 'leader' ? { policy, voters: [port] } : { policy } };
-    const config = { port, storage: 'memory', log: { level: 'silent' }, buckets } as const;
-    peer = await Peer.open(config, { clock: () => Date.now() + aheadMs });
+    const config = { port, storage: 'memory', buckets } as const;
+    peer = await fixture.openWith(config, { clock: () => Date.now() + aheadMs });
     await peer.whenSynced();
     db = implementation === 'remote' ? await connect(peer.url) : peer;
   });
@@ -142,7 +146,7 @@ test('in a counter bucket, each side of a partition admits the limit until it he
 });
 
 test('in a leader bucket, the limit is exact at the leader, the followers and a client', async () => {
-  const peers = await openVoters();
+  const peers = await openVoters(fixture);
   const client = await connect(peers[2].url);
   try {
     const limiters = [...peers, client].map((db) => new RateLimiter(db, { ...LIMIT, limit: 10 }));
@@ -156,10 +160,10 @@ test('in a leader bucket, the limit is exact at the leader, the followers and a 
 test('a follower that does not forward writes names the setting', async () => {
   const [port = 0] = await findFreePorts(1);
   const buckets = { default: { policy: 'leader', voters: [port] as number[], forward: false } } as const;
-  const config = { storage: 'memory', log: { level: 'silent' }, buckets } as const;
+  const config = { storage: 'memory', buckets } as const;
   const peers = [
-    await Peer.open({ ...config, port }),
-    await Peer.open({ ...config, port: 0, peers: [port] }),
+    await fixture.openWith({ ...config, port }),
+    await fixture.openWith({ ...config, peers: [port] }),
   ];
   try {
     await waitForLeader(peers);

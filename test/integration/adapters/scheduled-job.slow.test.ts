@@ -6,6 +6,7 @@ import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { readPage, ROOT } from '../../tools/markdown.js';
 import { openVoters } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const GUIDE = readPage('docs/guides/locks.md').text;
 /** The source of `runIfDue`, up to the first closing brace that is not indented. */
@@ -31,12 +32,13 @@ const WORKER = `
   });
   process.send({});`;
 
+const fixture = new PeerFixture();
 let peers: Peer[] = [];
 const workers: ChildProcess[] = [];
 let started: number[] = [];
 
 beforeAll(async () => {
-  peers = await openVoters();
+  peers = await openVoters(fixture);
   for (const { url } of peers) {
     const args = ['--input-type=module', '--eval', WORKER, url];
     workers.push(
@@ -47,7 +49,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   for (const worker of workers) worker.kill('SIGKILL');
-  await Promise.all(peers.map((peer) => peer.close()));
+  await fixture.close();
 });
 
 function tick(index: number, name: string, now: number, ending = 'return'): Promise<void> {

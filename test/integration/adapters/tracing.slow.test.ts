@@ -1,12 +1,11 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { connect } from '../../../src/client/connect-node.js';
-import { type Database, openShared, Peer, type TracedCall } from '../../../src/index.js';
+import { type Database, openShared, type Peer, type TracedCall } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const CONFIG = {
   port: 0,
@@ -14,8 +13,9 @@ const CONFIG = {
   buckets: { carts: { policy: 'lww' }, bank: { policy: 'leader', voters: 1 } },
 } as const;
 
-const folder = mkdtempSync(join(tmpdir(), 'rumeur-tracing-'));
-const createConfig = (name: string) => ({ ...CONFIG, dataDir: join(folder, name) });
+const fixture = new PeerFixture();
+
+const createConfig = (name: string) => ({ ...CONFIG, dataDir: join(fixture.folder, name) });
 
 let peer: Peer;
 let calls: TracedCall[];
@@ -23,12 +23,9 @@ const record = (call: unknown): void => void calls.push(call as TracedCall);
 const listOperations = (): string[] => calls.map(({ operation }) => operation);
 
 beforeAll(async () => {
-  peer = await Peer.open(createConfig('remote'));
+  peer = await fixture.openWith(createConfig('remote'));
 });
-afterAll(async () => {
-  await peer.close();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => fixture.close());
 beforeEach(() => {
   calls = [];
   subscribe('tracing:rumeur:call:asyncEnd', record);
@@ -36,7 +33,7 @@ beforeEach(() => {
 afterEach(() => void unsubscribe('tracing:rumeur:call:asyncEnd', record));
 
 describe.each<[string, () => Promise<Database>]>([
-  ['an embedded peer', () => Peer.open(createConfig('embedded'))],
+  ['an embedded peer', () => fixture.openWith(createConfig('embedded'))],
   ['a shared peer', () => openShared(createConfig('shared'))],
   ['the client of one peer', () => connect(peer.url)],
   ['the cluster client', () => connect({ endpoints: [peer.url] })],

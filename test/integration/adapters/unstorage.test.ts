@@ -2,19 +2,21 @@ import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
 import { createStorage } from 'unstorage';
 import { rumeurDriver } from '../../../src/integrations/unstorage.js';
 import { connect } from '../../../src/client/connect.js';
-import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const fixture = new PeerFixture();
 
 /*
  * unstorage does not publish its driver test suite, so these tests repeat the checks of that suite. They also
  * check TTLs, and that a watch reports writes from other peers.
  */
 let aheadMs = 0;
-const peer = await Peer.open({ port: 0, log: { level: 'silent' } }, { clock: () => Date.now() + aheadMs });
+const peer = await fixture.openWith({}, { clock: () => Date.now() + aheadMs });
 const client = await connect(peer.url);
 afterAll(async () => {
   await client.close();
-  await peer.close();
+  await fixture.close();
 });
 
 describe.each([
@@ -73,7 +75,7 @@ describe.each([
   test("a watch reports another peer's writes until it is stopped", async () => {
     const events: unknown[] = [];
     const unwatch = await storage.watch((event, key) => events.push([event, key]));
-    const otherPeer = await Peer.open({ port: 0, peers: [peer.url], log: { level: 'silent' } });
+    const otherPeer = await fixture.openWith({ peers: [peer.url] });
     try {
       await otherPeer.set('a:b', 1);
       await eventually('the update is reported', () => events.length === 1);

@@ -1,6 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { verifyBackup } from '../../../src/backup/format/read-backup.js';
-import { Peer } from '../../../src/index.js';
 import { streamBytes, takeBackup } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
@@ -8,13 +7,13 @@ import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { getOutcomeCode, openVoters } from '../../tools/voters.js';
 import { readCells } from './sample-data.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
-let peers: Peer[] = [];
-afterEach(() => Promise.all(peers.map((peer) => peer.close())), 60_000);
+const fixture = new PeerFixture();
+afterEach(() => fixture.close(), 60_000);
 
 test('a backup under load has every acknowledged write of other peers, and only whole batches', async () => {
-  const voters = await openVoters();
-  peers = voters;
+  const voters = await openVoters(fixture);
   const [one, two, three] = voters;
   await waitUntilLinked(one, two, three);
   const keys = Array.from({ length: 20 }, (_, i) => `batch-${i}`);
@@ -53,8 +52,7 @@ test('a backup under load has every acknowledged write of other peers, and only 
 }, 120_000);
 
 test('a backup names the unreachable peers and the buckets without a leader', async () => {
-  const voters = await openVoters();
-  peers = voters;
+  const voters = await openVoters(fixture);
   const [one, two, three] = voters;
   await waitUntilLinked(one, two, three);
   await one.bucket('plain').set('city', 'Lyon');
@@ -66,10 +64,12 @@ test('a backup names the unreachable peers and the buckets without a leader', as
 }, 120_000);
 
 test('a backup names the buckets of other peers that this peer does not replicate', async () => {
-  const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-  const full = await Peer.open({ cluster: TEST_CLUSTER, ...config, buckets: { orders: { policy: 'lww' } } });
-  const partial = await Peer.open({ cluster: TEST_CLUSTER, ...config, peers: [full.url] });
-  peers = [full, partial];
+  const config = { cluster: TEST_CLUSTER, storage: 'memory' } as const;
+  const full = await fixture.openWith({
+    ...config,
+    buckets: { orders: { policy: 'lww' } },
+  });
+  const partial = await fixture.openWith({ ...config, peers: [full.url] });
   await full.set('first', 1, { bucket: 'orders' });
   await eventually('the peers are linked', () => isLinked(partial, full));
   const backup = await takeBackup(partial);
@@ -81,14 +81,10 @@ test.concurrent(
   'a peer that has not finished its first sync refuses a backup',
   async () => {
     const seeds = await findFreePorts(1);
-    const peer = await Peer.open({
-      cluster: TEST_CLUSTER,
-      port: 0,
-      storage: 'memory',
-      peers: seeds,
-      log: { level: 'silent' },
-    });
-    const backup = takeBackup(peer).finally(() => peer.close());
+    // The hooks of the other tests must not close this peer.
+    await using own = new PeerFixture();
+    const peer = await own.openWith({ cluster: TEST_CLUSTER, storage: 'memory', peers: seeds });
+    const backup = takeBackup(peer);
     await expect(backup).rejects.toMatchObject({ code: 'CATCHING_UP' });
   },
   60_000,

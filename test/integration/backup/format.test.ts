@@ -2,11 +2,13 @@ import { describe, expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { verifyBackup } from '../../../src/backup/format/read-backup.js';
 import { streamBytes, takeBackup } from '../../tools/backup.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { openSamplePeer, readCells } from './sample-data.js';
 
 async function backUpSamplePeer(): Promise<Uint8Array> {
-  const peer = await openSamplePeer();
-  return takeBackup(peer).finally(() => peer.close());
+  await using fixture = new PeerFixture();
+  const peer = await openSamplePeer(fixture);
+  return await takeBackup(peer);
 }
 
 describe.each([

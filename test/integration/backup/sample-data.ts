@@ -1,17 +1,17 @@
 import { readBackup } from '../../../src/backup/format/read-backup.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import type { Cell } from '../../../src/model/cell.js';
 import { streamBytes } from '../../tools/backup.js';
 import { findFreePorts } from '../../tools/ports.js';
+import type { PeerFixture } from '../../tools/peer-fixture.js';
 
 /** Opens a peer with a bucket of each policy, and with each kind of entry. `golden/v1.backup` has this data. */
-export async function openSamplePeer(): Promise<Peer> {
+export async function openSamplePeer(fixture: PeerFixture): Promise<Peer> {
   const [port = 0] = await findFreePorts(1);
-  const peer = await Peer.open({
+  const peer = await fixture.openWith({
     port,
     name: 'sample',
     storage: 'memory',
-    log: { level: 'silent' },
     leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
     buckets: {
       names: { policy: 'fww' },

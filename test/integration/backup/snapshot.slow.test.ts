@@ -1,36 +1,30 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { takeBackup } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
 import { readCells } from './sample-data.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const KEYS = Array.from({ length: 400 }, (_, i) => `key-${i}`);
-let dataDir = '';
+const fixture = new PeerFixture();
 let context = '';
 let peer = {} as Peer;
 
 beforeEach(async () => {
-  dataDir = mkdtempSync(join(tmpdir(), 'rumeur-backup-'));
-  peer = await Peer.open({
+  peer = await fixture.openWith({
     cluster: TEST_CLUSTER,
-    port: 0,
-    dataDir,
-    log: { level: 'silent' },
+    dataDir: fixture.folder,
     buckets: { default: { policy: 'siblings' } },
   });
   await peer.set('first', 1);
   context = (await peer.siblings('first')).context ?? '';
 });
-afterEach(async () => {
-  await peer.close();
-  rmSync(dataDir, { recursive: true, force: true });
-});
+afterEach(() => fixture.close());
 
 /** Writes 10 kB to each key. Every third key gets a sibling in a later frame. */
 async function writeRound(round: number, keys = KEYS): Promise<void> {
@@ -53,7 +47,7 @@ async function describeCells(bytes: Uint8Array): Promise<string[]> {
 }
 
 const listSegments = (): string[] =>
-  readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.log'));
+  readdirSync(fixture.folder, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.log'));
 
 test('a slow backup keeps its snapshot during overwrites, deletes and compaction', async () => {
   await writeRound(0);
@@ -73,7 +67,7 @@ test('a slow backup keeps its snapshot during overwrites, deletes and compaction
   }
   let size = 0;
   for (const name of listSegments()) {
-    const stats = statSync(join(dataDir, name), { throwIfNoEntry: false });
+    const stats = statSync(join(fixture.folder, name), { throwIfNoEntry: false });
     size += stats?.size ?? 0;
   }
   expect(size).toBeLessThan(60e6);

@@ -29,6 +29,7 @@ test.each(['off', 'required'] as const)(
   async (mode) => {
     const segment = await buildSegment(1);
     writeFileSync(join(dataDir, SEGMENT), segment);
+    // eslint-disable-next-line no-restricted-properties -- opening is the subject
     const opening = Peer.open({ port: 0, dataDir, security: { mode }, log: { level: 'silent' } });
     await expect(opening).rejects.toMatchObject({
       code: 'CONFIG_INVALID',

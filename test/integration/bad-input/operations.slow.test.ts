@@ -1,16 +1,14 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import { getBodyArgument } from '../../../src/server/http/request.js';
 import { type JsonSchema as Schema, toJsonSchema } from '../../../src/contract/parameter-builders.js';
 import { type Operation, OPERATIONS } from '../../../src/services/dispatcher.js';
-import { type BucketPolicy, type ErrorCode, Peer } from '../../../src/index.js';
+import type { BucketPolicy, ErrorCode, Peer } from '../../../src/index.js';
 import { ApiValidator } from '../../tools/api-validator.js';
 import { validRecords, validValues, invalidValues, invalidRecords } from '../../tools/schema-arbitraries.js';
 import fc, { scaleRuns } from '../../tools/properties.js';
 import { call, connect } from '../../tools/socket-client.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { ERROR_STATUSES } from '../../../src/model/base/error-table.js';
 
 /**
@@ -26,8 +24,9 @@ const BUCKETS = {
   kept: { policy: 'lww' },
 } as const;
 
+const fixture = new PeerFixture();
+
 /** The peer uses disk storage, because `ackedBy` never lists an in-memory peer. */
-const dataDir = mkdtempSync(join(tmpdir(), 'rumeur-operations-'));
 let peer: Peer;
 let socket: Socket;
 let description: ApiValidator;
@@ -35,7 +34,7 @@ let description: ApiValidator;
 const invalidMessages: string[] = [];
 
 beforeAll(async () => {
-  peer = await Peer.open({ port: 0, dataDir, buckets: BUCKETS, log: { level: 'silent' } });
+  peer = await fixture.openWith({ dataDir: fixture.folder, buckets: BUCKETS });
   await peer.recoverQuorum({ bucket: 'locks', acceptDataLoss: true });
   await peer.whenSynced();
   [socket, description] = await Promise.all([connect(peer.url), ApiValidator.fetch(peer.url)]);
@@ -48,8 +47,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   socket.disconnect();
-  await peer.close();
-  rmSync(dataDir, { recursive: true });
+  await fixture.close();
   expect(invalidMessages).toEqual([]);
 });
 

@@ -1,15 +1,17 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peers: [Peer, Peer];
 beforeAll(async () => {
-  const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-  const first = await Peer.open(config);
-  const second = await Peer.open({ ...config, peers: [first.url] });
+  const config = { storage: 'memory' } as const;
+  const first = await fixture.openWith(config);
+  const second = await fixture.openWith({ ...config, peers: [first.url] });
   peers = [first, second];
 });
-afterAll(() => Promise.all(peers.map((peer) => peer.close())));
+afterAll(() => fixture.close());
 
 test('invalidating a tag deletes only the tagged values, on every peer', async () => {
   const [one, two] = peers;

@@ -1,29 +1,20 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const HOUR_MS = 3_600_000;
 
-let root: string;
+const fixture = new PeerFixture();
 let a: Peer;
 let b: Peer;
 /** The offset added to the clocks of both peers, in milliseconds. */
 let elapsedMs: number;
 
 const open = (name: string, peers: string[] = []): Promise<Peer> =>
-  Peer.open(
-    {
-      name,
-      port: 0,
-      peers,
-      dataDir: join(root, name),
-      log: { level: 'silent' },
-      gossip: { durableWatermarkIntervalMs: 100 },
-      buckets: { hits: { policy: 'counter' } },
-    },
+  fixture.open(
+    name,
+    { peers, gossip: { durableWatermarkIntervalMs: 100 }, buckets: { hits: { policy: 'counter' } } },
     { clock: () => Date.now() + elapsedMs },
   );
 
@@ -64,16 +55,12 @@ const readBoth = (key: string, bucket = 'default'): Promise<unknown[]> =>
   Promise.all([a, b].map((peer) => peer.get(key, { bucket })));
 
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'rumeur-amendments-'));
   elapsedMs = 0;
   a = await open('a');
   b = await open('b', [a.url]);
 });
 
-afterEach(async () => {
-  await Promise.all([a.close(), b.close()]);
-  rmSync(root, { recursive: true });
-});
+afterEach(() => fixture.close());
 
 describe('a renewal', () => {
   test('loses to a concurrent delete, set or invalidation, even after restarts', async () => {

@@ -1,16 +1,17 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, type CliResult, Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const BYTES = Uint8Array.of(0, 255, 10);
 const BOM = '\uFEFF';
 const cluster = new Cluster();
 const path = (name: string): string => join(cluster.folder, name);
-const peers: Peer[] = [];
+const fixture = new PeerFixture();
 let source: Peer;
 let backup: string;
 
@@ -25,13 +26,7 @@ async function open(buckets?: ConfigInput['buckets']): Promise<Peer> {
     seats: { policy: 'leader', voters: [port] },
     unused: {},
   } as const;
-  const peer = await Peer.open({
-    port,
-    storage: 'memory',
-    log: { level: 'silent' },
-    buckets: buckets ?? all,
-  });
-  peers.push(peer);
+  const peer = await fixture.openWith({ port, storage: 'memory', buckets: buckets ?? all });
   if (!buckets) {
     await eventually(
       'the peer is the leader',
@@ -70,7 +65,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await Promise.all(peers.map((peer) => peer.close()));
+  await fixture.close();
   await cluster.stop();
 });
 

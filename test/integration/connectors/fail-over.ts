@@ -33,7 +33,10 @@ interface Failover {
 /** Delivers `new` without a checkpoint, and then starts a runner whose peer has only `old`. The caller restores the mocks. */
 export async function failOver(fixture: Fixture, layout: object, retentionMs = 3_600_000): Promise<Failover> {
   // The peers advertise dead ports, so that no forwarded call bypasses the proxy.
-  const ahead = await fixture.open({ dataDir: `${fixture.folder}/ahead`, advertise: 'http://127.0.0.1:1' });
+  const ahead = await fixture.openPeer({
+    dataDir: `${fixture.folder}/ahead`,
+    advertise: 'http://127.0.0.1:1',
+  });
   const { peer: behind, proxy } = await fixture.openBehindProxy(ahead, {
     dataDir: `${fixture.folder}/behind`,
     advertise: 'http://127.0.0.1:2',

@@ -8,22 +8,24 @@ import {
   type Sink,
 } from '../../../src/connectors/index.js';
 import { SecretFilter } from '../../../src/connectors/secret-filter.js';
-import { type ErrorCode, Peer, RumeurError } from '../../../src/index.js';
+import { type ErrorCode, type Peer, RumeurError } from '../../../src/index.js';
 import { eventually, eventuallyPasses } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { MemoryTarget } from './memory-target.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 let target: MemoryTarget;
 let stops: (() => Promise<void>)[];
 
 beforeEach(async () => {
-  peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory' });
   target = new MemoryTarget();
   stops = [];
 });
 afterEach(async () => {
   await Promise.all(stops.map((stop) => stop()));
-  await peer.close();
+  await fixture.close();
 });
 
 function start(overrides: Partial<ConnectorDefinition> = {}, onLog?: () => void): () => Promise<void> {

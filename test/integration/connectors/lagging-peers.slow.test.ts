@@ -29,7 +29,7 @@ const waitForRows = (target: MemoryTarget, ...ids: string[]): Promise<boolean> =
 test(
   'a runner sweeps the buckets that were deleted or replaced while no runner was up',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     const { db } = await fixture.connect(peer);
     const target = new MemoryTarget();
     for (const bucket of ['t-1', 't-2']) {
@@ -50,8 +50,8 @@ test(
 test(
   'a runner waits at a peer that knows only another bucket of the same name',
   withFixture(async (fixture) => {
-    const current = await fixture.open();
-    const behind = await fixture.open();
+    const current = await fixture.openPeer();
+    const behind = await fixture.openPeer();
     for (const peer of [current, behind]) await peer.createBucket('t');
     await current.set('k', 1, { bucket: 't' });
     const target = new MemoryTarget();
@@ -69,7 +69,7 @@ test.each([{}, { shards: 2, replicas: 2 }])(
   'a read outside the feed refuses a holder that lags: %j',
   (layout) =>
     withFixture(async (fixture) => {
-      const ahead = await fixture.open({ dataDir: `${fixture.folder}/ahead` });
+      const ahead = await fixture.openPeer({ dataDir: `${fixture.folder}/ahead` });
       const { peer: behind, proxy } = await fixture.openBehindProxy(ahead, {
         dataDir: `${fixture.folder}/behind`,
       });
@@ -96,7 +96,7 @@ test.each([{}, { shards: 2, replicas: 2 }])(
 test(
   'a receiver that drops repeated ids sees each disappearance and return of an ephemeral key',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     await peer.createBucket('connectors', { policy: 'leader', voters: 1 });
     const { peer: host, proxy } = await fixture.openBehindProxy(peer);
     const byId = new Map<string, unknown>();
@@ -121,7 +121,7 @@ test.each([{ policy: 'lww' }, { policy: 'leader', voters: 1 }] as const)(
   'the rumeur sink writes nothing for the delete of an absent key: %j',
   (layout) =>
     withFixture(async (fixture) => {
-      const peer = await fixture.open({ dataDir: `${fixture.folder}/peer` });
+      const peer = await fixture.openPeer({ dataDir: `${fixture.folder}/peer` });
       await peer.createBucket('copy', layout);
       await eventually('the bucket is writable', () => peer.bucket('copy').set('other', 1));
       const sink = await openRumeurSink(fixture, peer, 'copy');

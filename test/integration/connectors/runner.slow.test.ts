@@ -15,26 +15,28 @@ import {
   verifyConnector,
 } from '../../../src/connectors/index.js';
 import { connect } from '../../../src/client/connect.js';
-import { type Database, Peer } from '../../../src/index.js';
+import type { Database, Peer } from '../../../src/index.js';
 import { eventually, eventuallyPasses } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { MemoryTarget } from './memory-target.js';
 
-const CONFIG = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
+const CONFIG = { storage: 'memory' } as const;
 const from = { bucket: 'default' };
+const fixture = new PeerFixture();
 let peer: Peer;
 let target: MemoryTarget;
 let logs: string[];
 let stops: (() => Promise<void>)[];
 
 beforeEach(async () => {
-  peer = await Peer.open({ ...CONFIG, buckets: { tags: { policy: 'set' } } });
+  peer = await fixture.openWith({ ...CONFIG, buckets: { tags: { policy: 'set' } } });
   target = new MemoryTarget();
   logs = [];
   stops = [];
 });
 afterEach(async () => {
   await Promise.all(stops.map((stop) => stop()));
-  await peer.close();
+  await fixture.close();
 });
 
 function start(
@@ -241,7 +243,7 @@ test('waits at a peer that lacks a value which a repair has delivered', async ()
   const stop = start();
   await untilStatus({ state: 'streaming' });
   await stop();
-  await using otherPeer = await Peer.open(CONFIG);
+  await using otherPeer = await fixture.openWith(CONFIG);
   const session = otherPeer.session();
   await session.set('unseen', 1);
   const checkpoint = JSON.parse(target.checkpoint ?? '') as object;
@@ -259,7 +261,7 @@ test('waits at a peer that is behind the cursor, and copies again only after the
   const stop = start();
   await untilStatus({ state: 'streaming' });
   await stop();
-  await using behind = await Peer.open(CONFIG);
+  await using behind = await fixture.openWith(CONFIG);
   await behind.set('b', 'old');
   target.fence = { scope: '', token: 0 };
   const stopBehind = start({ retentionMs: 1000 }, 'behind', behind);
@@ -363,7 +365,7 @@ test('finishes a copy while writes continue', async () => {
 test('a retry completes while many buckets start their copies', async () => {
   const buckets: Record<string, { policy: 'lww' }> = {};
   for (let i = 0; i < 40; i++) buckets[`b${i}`] = { policy: 'lww' };
-  await using many = await Peer.open({ ...CONFIG, buckets });
+  await using many = await fixture.openWith({ ...CONFIG, buckets });
   await many.set('k', 1, { bucket: 'b39' });
   await many.createBucket('connectors', { policy: 'leader' });
   await many.set('request/c/retry', true, { bucket: 'connectors' });
@@ -372,8 +374,8 @@ test('a retry completes while many buckets start their copies', async () => {
 });
 
 test('runners at three peers share one state bucket, and a remote runner takes over', async () => {
-  await using second = await Peer.open({ ...CONFIG, peers: [peer.port] });
-  await using third = await Peer.open({ ...CONFIG, peers: [peer.port] });
+  await using second = await fixture.openWith({ ...CONFIG, peers: [peer.port] });
+  await using third = await fixture.openWith({ ...CONFIG, peers: [peer.port] });
   await Promise.all([second.whenSynced(), third.whenSynced()]);
   const stopAll = [peer, second, third].map((db) => start({}, 'embedded', db));
   await third.set('a', 1);
@@ -397,7 +399,7 @@ test('resumes from a checkpoint whose session token is damaged', async () => {
 });
 
 test('moves to the oldest state bucket if two were created, and keeps its target', async () => {
-  await using otherPeer = await Peer.open(CONFIG);
+  await using otherPeer = await fixture.openWith(CONFIG);
   const { createdAt } = await otherPeer.createBucket('connectors', { policy: 'leader', voters: 1 });
   await eventually('the clock advances', () => Date.now() > (createdAt ?? 0) + 10);
   start();

@@ -9,7 +9,7 @@ import { EPHEMERAL, Mirror, readTableSize, waitForValue, withFixture } from './f
 test(
   'the keys of an unresponsive client disappear, and return when it reconnects',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     const { db, proxy } = await fixture.connect(peer);
     const watch = new Mirror().follow(peer.watch());
     await db.set('k', 1, { ...EPHEMERAL, ttlMs: 600_000, tags: ['t'] });
@@ -29,7 +29,7 @@ test(
 test(
   'a reconnect restores no key that was deleted or overwritten',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     const { db, proxy } = await fixture.connect(peer);
     const keys = ['own delete', 'own batch', 'deleted', 'invalidated', 'deleted later', 'set later', 'kept'];
     for (const key of keys) await db.set(key, 1, { ...EPHEMERAL, tags: [key] });
@@ -55,7 +55,9 @@ test(
 test(
   'a client does not restore a key whose tombstone was collected while it was connected',
   withFixture(async (fixture) => {
-    const peer = await fixture.open({ gossip: { durableWatermarkIntervalMs: 1_000, evictAfterMs: 6_000 } });
+    const peer = await fixture.openPeer({
+      gossip: { durableWatermarkIntervalMs: 1_000, evictAfterMs: 6_000 },
+    });
     const { db, proxy } = await fixture.connect(peer);
     for (const key of ['deleted', 'kept']) await db.set(key, 1, EPHEMERAL);
     await peer.delete('deleted');
@@ -74,10 +76,10 @@ test(
 test(
   'a cluster client moves its keys to another peer when their host closes',
   withFixture(async (fixture) => {
-    const observer = await fixture.open();
+    const observer = await fixture.openPeer();
     const hosts = [
-      await fixture.open({ peers: [observer.url] }),
-      await fixture.open({ peers: [observer.url] }),
+      await fixture.openPeer({ peers: [observer.url] }),
+      await fixture.openPeer({ peers: [observer.url] }),
     ];
     const endpointUrls = hosts.map(({ url }) => url);
     const db = fixture.track(await connect({ endpoints: endpointUrls, discover: false }));
@@ -102,7 +104,7 @@ test(
 test(
   'a plain Socket.IO client moves its key to another peer',
   withFixture(async (fixture) => {
-    const first = await fixture.open();
+    const first = await fixture.openPeer();
     const { peer: second } = await fixture.openBehindProxy(first);
     const old = fixture.track(await connectSocket(first.url));
     const next = fixture.track(await connectSocket(second.url));
@@ -128,7 +130,9 @@ test(
 test(
   'HTTP, batches and other policies reject ephemeral keys, and a TTL ends one',
   withFixture(async (fixture) => {
-    const peer = await fixture.open({ buckets: { default: { policy: 'lww' }, first: { policy: 'fww' } } });
+    const peer = await fixture.openPeer({
+      buckets: { default: { policy: 'lww' }, first: { policy: 'fww' } },
+    });
     const response = await fetch(`${peer.url}/key/k?ephemeral=true`, {
       method: 'PUT',
       headers: { 'content-type': 'application/json' },
@@ -165,7 +169,7 @@ test(
 test(
   'a reconnect does not restore a key that the client tried to delete during the outage',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     const { db, proxy } = await fixture.connect(peer);
     for (const key of ['deleted', 'kept']) await db.set(key, 1, EPHEMERAL);
     proxy.partition();
@@ -181,7 +185,7 @@ test(
 test(
   'an idempotency key is rejected, because a retry over a new connection would succeed without a key',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     const { db } = await fixture.connect(peer);
     await expect(db.set('k', 1, { ...EPHEMERAL, idempotencyKey: 'once' })).rejects.toMatchObject({
       code: 'ARGUMENT_INVALID',

@@ -1,42 +1,25 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { connect, type Database, type RumeurError } from '../../../src/client/connect.js';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 export const EPHEMERAL = { ephemeral: true } as const;
 
 /** Opens peers, proxies and clients in this process, and closes them in reverse order. */
-export class Fixture {
-  readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-ephemeral-'));
-  readonly #opened: { close(): unknown }[] = [];
-
-  track<T extends { close(): unknown }>(resource: T): T {
-    this.#opened.unshift(resource);
-    return resource;
-  }
-
+export class Fixture extends PeerFixture {
   /** Peers do not discover each other, so a proxy between two of them carries their only link. */
-  async open(config: Partial<ConfigInput> = {}): Promise<Peer> {
+  async openPeer(config: Partial<ConfigInput> = {}): Promise<Peer> {
     const gossip = { discovery: false, dialBackoffMs: [20, 200] as [number, number], ...config.gossip };
     const storage = config.dataDir === undefined ? ({ storage: 'memory' } as const) : {};
-    const peer = await Peer.open({
-      cluster: TEST_CLUSTER,
-      port: 0,
-      log: { level: 'silent' },
-      ...storage,
-      ...config,
-      gossip,
-    });
+    const peer = await this.openWith({ cluster: TEST_CLUSTER, ...storage, ...config, gossip });
     return this.track(peer);
   }
 
   async openBehindProxy(to: Peer, config?: Partial<ConfigInput>): Promise<{ peer: Peer; proxy: Proxy }> {
     const proxy = this.track(await Proxy.to(to.port));
-    const peer = await this.open({ ...config, peers: [`127.0.0.1:${proxy.port}`] });
+    const peer = await this.openPeer({ ...config, peers: [`127.0.0.1:${proxy.port}`] });
     return { proxy, peer };
   }
 
@@ -46,11 +29,6 @@ export class Fixture {
     const onWarning = (error: RumeurError): void => void warnings.push(error);
     const db = await connect(`127.0.0.1:${proxy.port}`, { onWarning });
     return { proxy, warnings, db: this.track(db) };
-  }
-
-  async close(): Promise<void> {
-    for (const resource of this.#opened.splice(0)) await resource.close();
-    rmSync(this.folder, { recursive: true, force: true });
   }
 }
 

@@ -16,7 +16,7 @@ const waitForState = (db: Database, key: string, state: string): Promise<boolean
 test(
   'a closing peer releases its keys, except those that were overwritten',
   withFixture(async (fixture) => {
-    const observer = await fixture.open();
+    const observer = await fixture.openPeer();
     const { peer } = await fixture.openBehindProxy(observer);
     const watch = new Mirror().follow(observer.watch());
     for (const key of ['gone', 'permanent', 'taken']) await peer.set(key, 1, { ...EPHEMERAL, tags: ['t'] });
@@ -37,7 +37,7 @@ test(
 test(
   'a partition hides keys from every kind of read, and they return when it heals',
   withFixture(async (fixture) => {
-    const observer = await fixture.open();
+    const observer = await fixture.openPeer();
     const { peer: host, proxy } = await fixture.openBehindProxy(observer);
     const { peer: indirect } = await fixture.openBehindProxy(observer);
     const streams = [observer.watch(), indirect.watch(), observer.changes({ prefix: 'k', since: 'start' })];
@@ -72,7 +72,7 @@ test(
 test(
   'a resumed feed learns of keys that were hidden or shown in the meantime',
   withFixture(async (fixture) => {
-    const observer = await fixture.open();
+    const observer = await fixture.openPeer();
     const { peer: host, proxy } = await fixture.openBehindProxy(observer);
     await host.set('k', 1, EPHEMERAL);
     const mirror = new Mirror();
@@ -92,7 +92,7 @@ test(
 test(
   'other peers release the keys of a silent host, which restores them if it returns',
   withFixture(async (fixture) => {
-    const observer = await fixture.open({ gossip: { evictAfterMs: 6_000 } });
+    const observer = await fixture.openPeer({ gossip: { evictAfterMs: 6_000 } });
     const { peer: host, proxy } = await fixture.openBehindProxy(observer);
     await host.set('k', 1, EPHEMERAL);
     await waitForValue(observer, 'k', 1);
@@ -108,7 +108,7 @@ test(
   withFixture(async (fixture) => {
     const cluster = new Cluster();
     fixture.track({ close: () => cluster.stop() });
-    const observer = await fixture.open();
+    const observer = await fixture.openPeer();
     const host = await cluster.start('host', { port: 0, peers: [observer.url] });
     await host.value('set', 'permanent', 1);
     await host.value('set', 'k', 1, EPHEMERAL);
@@ -133,7 +133,7 @@ test(
 test(
   'a corrupt entry ends the watch when its host goes down, and does not crash the process',
   withFixture(async (fixture) => {
-    const host = await fixture.open();
+    const host = await fixture.openPeer();
     const dataDir = join(fixture.folder, 'other');
     const { peer: earlier } = await fixture.openBehindProxy(host, { dataDir });
     await host.set('k', 1, { ...EPHEMERAL, tags: ['Lyon'] });

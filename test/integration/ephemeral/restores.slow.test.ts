@@ -8,7 +8,7 @@ import { callForError, callForValue, connect as connectSocket } from '../../tool
 import { EPHEMERAL, type Fixture, waitForValue, withFixture } from './fixture.js';
 
 const openDurable = (fixture: Fixture): Promise<Peer> =>
-  fixture.open({ dataDir: join(fixture.folder, 'peer'), gossip: { durableWatermarkIntervalMs: 1_000 } });
+  fixture.openPeer({ dataDir: join(fixture.folder, 'peer'), gossip: { durableWatermarkIntervalMs: 1_000 } });
 
 const waitForCollection = (db: Database, key: string): Promise<boolean> =>
   eventually(`the tombstone of ${key} is collected`, async () => (await db.explain(key)).writes.length === 0);
@@ -73,7 +73,7 @@ test(
 test(
   'a key does not return into a bucket that was deleted and created again',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     const { db, proxy } = await fixture.connect(peer);
     await peer.createBucket('tenant');
     await db.bucket('tenant').set('k', 1, EPHEMERAL);
@@ -96,7 +96,7 @@ test(
     const deleted = await writeAndLeave(first, 'deleted');
     await first.delete('deleted');
     await waitForCollection(first, 'deleted');
-    const joined = await fixture.open({ peers: [first.url] });
+    const joined = await fixture.openPeer({ peers: [first.url] });
     await joined.whenSynced();
     const socket = fixture.track(await connectSocket(joined.url));
     expect(await callForError(socket, 'set', 'deleted', 1, deleted)).toMatchObject({
@@ -114,7 +114,7 @@ test(
     const recreateOptions = await writeAndLeave(first, 'k');
     await first.delete('k');
     await waitForCollection(first, 'k');
-    const empty = await fixture.open();
+    const empty = await fixture.openPeer();
     const socket = fixture.track(await connectSocket(empty.url));
     await callForValue(socket, 'set', 'k', 1, recreateOptions);
     await first.addPeer(empty.url);
@@ -126,7 +126,7 @@ test(
 test(
   'a peer that lacks a key delays its restore while its clock is behind',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     const socket = fixture.track(await connectSocket(peer.url));
     const futureStamp = createStamp(Date.now() + 50_000);
     const writerId = 'w'.repeat(21);

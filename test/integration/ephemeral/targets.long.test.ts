@@ -24,7 +24,7 @@ test.each([
       const cluster = new Cluster();
       fixture.track({ close: () => cluster.stop() });
       const host = await cluster.start('host', { port: 0, gossip: { discovery: false } });
-      const neighbour = await fixture.open({ peers: [host.url], gossip: { dialBackoffMs: undefined } });
+      const neighbour = await fixture.openPeer({ peers: [host.url], gossip: { dialBackoffMs: undefined } });
       const { peer: indirect } = await fixture.openBehindProxy(neighbour);
       await host.value('set', 'k', 1, EPHEMERAL);
       await waitForValue(indirect, 'k', 1);
@@ -42,7 +42,7 @@ test.each([
 test(
   'the keys of an unresponsive client are gone within 5 s',
   withFixture(async (fixture) => {
-    const peer = await fixture.open();
+    const peer = await fixture.openPeer();
     const { db, proxy } = await fixture.connect(peer);
     await db.set('k', 1, EPHEMERAL);
     proxy.hold('both');
@@ -55,7 +55,7 @@ test(
   'clients that write up to their limit and close leave nothing behind after a million keys',
   withFixture(async (fixture) => {
     const gossip = { durableWatermarkIntervalMs: 200 };
-    const peer = await fixture.open({ dataDir: join(fixture.folder, 'a'), gossip });
+    const peer = await fixture.openPeer({ dataDir: join(fixture.folder, 'a'), gossip });
     for (let client = 0; client < 100; client++) {
       const db = await connect(peer.url);
       for (let i = 0; i < 10_000; i += 1_000) {

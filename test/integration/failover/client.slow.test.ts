@@ -89,7 +89,7 @@ test('weights 1, 2 and 3 give shares within 5%, and caller errors open no circui
 });
 
 test('the client discovers the leader, and sends writes straight to it', async () => {
-  const voters = (await openVoters()).map((peer) => fixture.track(peer));
+  const voters = (await openVoters(fixture)).map((peer) => fixture.track(peer));
   const leader = await waitForLeader(voters);
   const follower = voters.find((peer) => peer !== leader);
   const db = await open({ endpoints: [follower?.url ?? ''] });
@@ -110,7 +110,7 @@ test('the client discovers the leader, and sends writes straight to it', async (
 longTest(
   'a lock outlives its TTL after its leader has left, and the client drops that endpoint',
   async () => {
-    const voters = (await openVoters()).map((peer) => fixture.track(peer));
+    const voters = (await openVoters(fixture)).map((peer) => fixture.track(peer));
     const leader = await waitForLeader(voters);
     const follower = voters.find((peer) => peer !== leader);
     const db = await open({ endpoints: [follower?.url ?? ''] });
@@ -250,7 +250,7 @@ test('the client writes its ephemeral keys again when the pinned connection move
 });
 
 test('the failover code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
-  const peers = (await openVoters()).map((peer) => fixture.track(peer));
+  const peers = (await openVoters(fixture)).map((peer) => fixture.track(peer));
   const { folder } = fixture;
   const guide = readFileSync(`${ROOT}/docs/guides/client.md`, 'utf8');
   const section = guide.slice(guide.indexOf('## Survive the failure of a peer'));

@@ -1,16 +1,19 @@
 /** A store that is reopened after a failed flush can read writes that are not on disk. */
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { Peer } from '../../../src/index.js';
 import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { collect } from '../failover/helpers.js';
+
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 afterEach(() => {
   jest.restoreAllMocks();
 });
 
 test('a durable consumer receives no write from a failed store until the store has recovered', async () => {
-  await using peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  await using peer = await fixture.openWith({ storage: 'memory' });
   const { cursor } = await peer.retainChanges('index');
   const flush = jest.spyOn(MemoryFileSystem.prototype, 'flush').mockImplementation((_name, done) => {
     setImmediate(done, Object.assign(new Error('injected by the test'), { code: 'EIO' }));

@@ -1,10 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { type FeedItem, type FeedOptions, Peer } from '../../../src/index.js';
+import type { FeedItem, FeedOptions, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let one: Peer;
 let two: Peer;
 const buckets = {
@@ -13,12 +12,12 @@ const buckets = {
   visits: { policy: 'counter' },
 } as const;
 beforeAll(async () => {
-  const config = { port: 0, storage: 'memory', buckets, log: { level: 'silent' } } as const;
-  one = await Peer.open({ ...config, name: 'one' });
-  two = await Peer.open({ ...config, name: 'two', peers: [one.url] });
+  const config = { storage: 'memory', buckets } as const;
+  one = await fixture.openWith({ ...config, name: 'one' });
+  two = await fixture.openWith({ ...config, name: 'two', peers: [one.url] });
   await eventually('the peers are linked', async () => (await two.status()).peers[0]?.state === 'connected');
 });
-afterAll(() => Promise.all([one.close(), two.close()]));
+afterAll(() => fixture.close());
 
 /** Reads the feed until it is up to date. Returns the items and the last cursor. */
 async function readUntilUpToDate(
@@ -79,8 +78,7 @@ describe('change feed', () => {
   });
 
   test('never goes back in time: a lagging peer returns nothing until it has caught up', async () => {
-    const open = (name: string): Promise<Peer> =>
-      Peer.open({ port: 0, name, storage: 'memory', log: { level: 'silent' } });
+    const open = (name: string): Promise<Peer> => fixture.openWith({ name, storage: 'memory' });
     const [here, there] = await Promise.all([open('here'), open('there')]);
     try {
       const { timestamp } = await there.set('k', 'old');
@@ -112,7 +110,7 @@ describe('change feed', () => {
     const waiting = feed.next();
     await feed.return();
     expect(await waiting).toEqual({ done: true, value: undefined });
-    const third = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+    const third = await fixture.openWith({ storage: 'memory' });
     const open = third.changes({ since: 'start' });
     await open.next();
     const end = open.next();
@@ -166,14 +164,12 @@ describe('change feed', () => {
   });
 
   test('reports a delete whose tombstone was garbage-collected, followed by later writes', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'rumeur-feed-'));
     const config = {
-      port: 0,
       name: 'p',
-      dataDir: folder,
+      dataDir: fixture.folder,
       gossip: { durableWatermarkIntervalMs: 100 },
     } as const;
-    const peer = await Peer.open({ ...config, log: { level: 'silent' } });
+    const peer = await fixture.openWith(config);
     try {
       await peer.setMany([
         ['a', 1],
@@ -195,12 +191,7 @@ describe('change feed', () => {
       expect(laterItems).toEqual([]);
       // A new peer never receives the garbage-collected tombstone, only the GC watermark. A reader that
       // starts from the beginning of the new peer's feed therefore sees no delete.
-      const newcomer = await Peer.open({
-        port: 0,
-        storage: 'memory',
-        peers: [peer.url],
-        log: { level: 'silent' },
-      });
+      const newcomer = await fixture.openWith({ storage: 'memory', peers: [peer.url] });
       const seen: unknown[] = [];
       try {
         for await (const { key, value } of newcomer.changes({ since: 'start' })) {
@@ -213,7 +204,6 @@ describe('change feed', () => {
       expect(seen).toEqual([['b', 3]]);
     } finally {
       await peer.close();
-      rmSync(folder, { recursive: true });
     }
   });
 

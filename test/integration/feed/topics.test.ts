@@ -1,12 +1,14 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { call, connect, nextEvent } from '../../tools/socket-client.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peers: [Peer, Peer, Peer];
 beforeAll(async () => {
   const open = (name: string, others: string[]): Promise<Peer> =>
-    Peer.open({ port: 0, name, peers: others, storage: 'memory', log: { level: 'silent' } });
+    fixture.openWith({ name, peers: others, storage: 'memory' });
   const first = await open('one', []);
   peers = [first, await open('two', [first.url]), await open('three', [first.url])];
   for (const peer of peers) {
@@ -16,7 +18,7 @@ beforeAll(async () => {
     });
   }
 });
-afterAll(() => Promise.all(peers.map((peer) => peer.close())));
+afterAll(() => fixture.close());
 
 test('a published message reaches subscribers on all peers, via the library, Socket.IO and HTTP', async () => {
   const [one, two, three] = peers;

@@ -1,17 +1,14 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { type FeedItem, Peer, type RumeurError } from '../../../src/index.js';
+import type { FeedItem, Peer, RumeurError } from '../../../src/index.js';
 import { call, connect, nextEvent, setReading } from '../../tools/socket-client.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 beforeEach(async () => {
-  peer = await Peer.open({
-    port: 0,
-    storage: 'memory',
-    buckets: { tags: { policy: 'set' } },
-    log: { level: 'silent' },
-  });
+  peer = await fixture.openWith({ storage: 'memory', buckets: { tags: { policy: 'set' } } });
 });
-afterEach(() => peer.close());
+afterEach(() => fixture.close());
 
 async function readKeysUntilUpToDate(items: AsyncIterable<FeedItem>): Promise<string[]> {
   const keys: string[] = [];

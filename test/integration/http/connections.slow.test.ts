@@ -2,22 +2,19 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 const open: Socket[] = [];
 beforeAll(async () => {
-  peer = await Peer.open({
-    port: 0,
-    storage: 'memory',
-    limits: { valueBytes: 100_000 },
-    log: { level: 'silent' },
-  });
+  peer = await fixture.openWith({ storage: 'memory', limits: { valueBytes: 100_000 } });
 });
 afterAll(async () => {
   for (const socket of open) socket.destroy();
-  await peer.close();
+  await fixture.close();
 });
 
 /** Opens a connection and sends the given lines. */

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { ROOT } from '../../tools/markdown.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const PROGRAM = `
 import createClient from 'openapi-fetch';
@@ -49,16 +49,15 @@ const node = async (folder: string, ...argv: string[]): Promise<string> => {
   }
 };
 
-const folder = mkdtempSync(join(tmpdir(), 'rumeur-client-'));
+const fixture = new PeerFixture();
+
+const { folder } = fixture;
 let peer: Peer;
 beforeAll(async () => {
   const buckets = { visits: { policy: 'counter' } } as const;
-  peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory', buckets });
 });
-afterAll(async () => {
-  await peer.close();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => fixture.close());
 
 test('a client generated from the OpenAPI document compiles and works', async () => {
   const packages = join(ROOT, 'node_modules');

@@ -2,10 +2,12 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { request as httpRequest } from 'node:http';
 import { OPERATIONS } from '../../../src/services/dispatcher.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { ApiValidator } from '../../tools/api-validator.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 let description: ApiValidator;
 beforeAll(async () => {
@@ -15,18 +17,16 @@ beforeAll(async () => {
     carts: { policy: 'siblings' },
     orders: { policy: 'fww' },
   } as const;
-  peer = await Peer.open({
-    port: 0,
+  peer = await fixture.openWith({
     name: 'http',
     storage: 'memory',
     buckets,
     limits: { valueBytes: 100_000 },
     allowedOrigins: ['http://app.example'],
-    log: { level: 'silent' },
   });
   description = await ApiValidator.fetch(peer.url);
 });
-afterAll(() => peer.close());
+afterAll(() => fixture.close());
 
 interface HttpResult {
   readonly status: number;
@@ -295,12 +295,7 @@ describe('status and cluster routes', () => {
       status: 200,
       body: '[+]store ok\n[+]sync ok\nreadyz check passed\n',
     });
-    const joined = await Peer.open({
-      port: 0,
-      storage: 'memory',
-      peers: [peer.url],
-      log: { level: 'silent' },
-    });
+    const joined = await fixture.openWith({ storage: 'memory', peers: [peer.url] });
     try {
       const status = (): Promise<number> => fetch(`${joined.url}/readyz`).then((response) => response.status);
       await eventually('the peer is ready', async () => (await status()) === 200);

@@ -3,19 +3,19 @@ import { once } from 'node:events';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { gzipSync } from 'node:zlib';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { exchange, open } from '../../unit/net/raw-http.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 let secure: Peer;
 const securePeers = new PeerFixture(SECURE);
 beforeAll(async () => {
-  const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-  peer = await Peer.open({ ...config, allowedOrigins: ['http://app.example'] });
+  peer = await fixture.openWith({ storage: 'memory', allowedOrigins: ['http://app.example'] });
   secure = await securePeers.open('secure', { trustedProxies: ['127.0.0.1'] });
 });
-afterAll(() => Promise.all([peer.close(), securePeers.close()]));
+afterAll(() => Promise.all([fixture.close(), securePeers.close()]));
 
 /** Sends the request line and the header fields exactly as given, and returns the whole response. */
 const sendRaw = (target: Peer, ...lines: string[]): Promise<string> =>

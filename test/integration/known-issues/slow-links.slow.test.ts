@@ -1,21 +1,20 @@
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
+import { afterEach } from '@jest/globals';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
 import { callForValue, connect } from '../../tools/socket-client.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { describeKnownIssue } from './known-issue.js';
 
 const BYTES_PER_SECOND = 40_000;
 /** Its transfer takes 8 s, twice the timeout of an owner or a host of ephemeral keys. */
 const PHOTO = 'x'.repeat(8 * BYTES_PER_SECOND);
 
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
+
 const open = (config: Partial<ConfigInput> = {}): Promise<Peer> =>
-  Peer.open({
-    port: 0,
-    storage: 'memory',
-    log: { level: 'silent' },
-    gossip: { discovery: false },
-    ...config,
-  });
+  fixture.openWith({ storage: 'memory', gossip: { discovery: false }, ...config });
 
 describeKnownIssue('whether a plain Socket.IO owner survives a long download', true, async () => {
   await using peer = await open();

@@ -1,17 +1,16 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { getOutcomeCode, http, waitForLeader, openVoters } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
-const peers: Peer[] = [];
-afterEach(() => Promise.all(peers.splice(0).map((peer) => peer.close())));
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
-async function open(config: Partial<ConfigInput> = {}): Promise<Peer> {
+function open(config: Partial<ConfigInput> = {}): Promise<Peer> {
   const buckets = { default: {}, sets: { policy: 'set' } } as const;
-  const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' }, buckets, ...config });
-  peers.push(peer);
-  return peer;
+  return fixture.openWith({ storage: 'memory', buckets, ...config });
 }
 
 const listKeys = (prefix: string, count: number): string[] =>
@@ -61,8 +60,7 @@ test('reading a large set over several event loop turns never shows part of a co
 });
 
 test('the feed of a leader bucket returns cursors only between transactions', async () => {
-  const voters = await openVoters();
-  peers.push(...voters);
+  const voters = await openVoters(fixture);
   const leader = await waitForLeader(voters);
   // Each transaction overwrites the last write of the previous one.
   for (const prefix of ['a', 'b', 'c']) {

@@ -1,20 +1,22 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { cli } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const KEYS = ['a:1', 'a:2', 'b:1'];
+const fixture = new PeerFixture();
 let peer: Peer;
 let socket: Socket;
 beforeAll(async () => {
-  peer = await Peer.open({ port: 0, log: { level: 'silent' } });
+  peer = await fixture.openWith();
   socket = await connect(peer.url);
 });
 afterAll(() => {
   socket.disconnect();
-  return peer.close();
+  return fixture.close();
 });
 beforeEach(async () => {
   for (const key of KEYS) {
@@ -101,12 +103,11 @@ test.each(['clear', 'invalidate'] as const)(
   '%s deletes keys that together exceed the size limit of a batch',
   async (operation) => {
     const [port = 0] = await findFreePorts(1);
-    const leader = await Peer.open({
+    const leader = await fixture.openWith({
       port,
       storage: 'memory',
       leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
       buckets: { default: { policy: 'leader', voters: [port] } },
-      log: { level: 'silent' },
     });
     try {
       await leader.whenSynced();

@@ -1,16 +1,18 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { call, connect, nextEvent } from '../../tools/socket-client.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 /** Contains every byte value, including string, line and record terminators. */
 const BYTES = Uint8Array.from({ length: 1000 }, (_, i) => i * 7);
 
+const fixture = new PeerFixture();
 let cluster: Cluster;
 let peer: TestPeer;
 let neighbour: Peer;
@@ -18,16 +20,14 @@ beforeAll(async () => {
   cluster = new Cluster();
   const [port = 0] = await findFreePorts(1);
   peer = await cluster.start('one', { port, buckets: { carts: { policy: 'siblings' } } });
-  neighbour = await Peer.open({
+  neighbour = await fixture.openWith({
     cluster: TEST_CLUSTER,
-    port: 0,
     peers: [peer.url],
     buckets: { carts: { policy: 'siblings' } },
-    log: { level: 'silent' },
   });
 });
 afterAll(async () => {
-  await neighbour.close();
+  await fixture.close();
   await cluster.stop();
 });
 

@@ -1,10 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RECORD_PREFIX } from '../../../src/model/idempotency-record-keys.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { compactStore } from '../../../src/storage/offline-maintenance.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
@@ -33,23 +31,21 @@ interface RetryCase {
 const settle = (request: Promise<unknown>): Promise<unknown> =>
   request.catch((error: unknown) => (error as { code: string }).code);
 
+const fixture = new PeerFixture();
+
 describe('in buckets without a leader', () => {
-  let folder: string;
   let ports: number[];
   let a: Peer;
   let b: Peer;
 
   const open = (i: number): Promise<Peer> =>
-    Peer.open({
+    fixture.open(`p${i}`, {
       cluster: TEST_CLUSTER,
       port: ports[i] as number,
-      name: `p${i}`,
       peers: ports,
-      dataDir: join(folder, `p${i}`),
       buckets: BUCKETS,
       limits: { siblings: 1 },
       gossip: { dialBackoffMs: [20, 200] },
-      log: { level: 'silent' },
     });
 
   async function readVectors(peer: Peer): Promise<unknown[]> {
@@ -132,14 +128,10 @@ describe('in buckets without a leader', () => {
   ];
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'rumeur-idempotency-'));
     ports = await findFreePorts(2);
     a = await open(0);
   });
-  afterAll(async () => {
-    await Promise.all([a, b].map((peer) => peer.close()));
-    await rm(folder, { recursive: true, force: true });
-  });
+  afterAll(() => fixture.close());
 
   test('a peer that catches up after an overwrite answers a retry with the original outcome, even after compaction', async () => {
     const outcomes: Record<string, unknown> = {};
@@ -164,7 +156,7 @@ describe('in buckets without a leader', () => {
     };
     await expectReplays(b);
     await b.close();
-    await compactStore(join(folder, 'p1'), () => randomUUID().slice(0, 21));
+    await compactStore(join(fixture.folder, 'p1'), () => randomUUID().slice(0, 21));
     b = await open(1);
     await expectReplays(b);
     await expectReplays(a);
@@ -244,9 +236,9 @@ describe('in buckets without a leader', () => {
 describe('in a leader bucket', () => {
   let peers: Peer[];
   beforeAll(async () => {
-    peers = await openVoters();
+    peers = await openVoters(fixture);
   });
-  afterAll(() => Promise.all(peers.map((peer) => peer.close())));
+  afterAll(() => fixture.close());
 
   test('retrying a rejected write, a no-op or a write with a TTL returns the original outcome on every peer', async () => {
     const leader = await waitForLeader(peers);

@@ -1,19 +1,18 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { BucketIndex } from '../../../src/storage/index/bucket-index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { temporaryFolder } from '../../unit/storage/folder.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const KEYS = Array.from({ length: 30_000 }, (_, i) => `k${String(i).padStart(5, '0')}`);
 /** One step of a build handles 1,024 keys. */
 const STEPS_PER_BUILD = KEYS.length / 1_024;
 const [port = 0] = await findFreePorts(1);
 const buckets = { tags: { policy: 'set' }, locks: { policy: 'leader', voters: [port] } } as const;
-// Registered first, so that the peer closes before its folder is removed.
-afterEach(() => peer.close());
-const folder = temporaryFolder();
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 function blockThread(ms: number): void {
   const neverNotified = new Int32Array(new SharedArrayBuffer(4));
   Atomics.wait(neverNotified, 0, 0, ms);
@@ -31,7 +30,7 @@ const buildOrder = jest.spyOn(BucketIndex.prototype, 'buildOrder').mockImplement
 let peer: Peer;
 
 async function open(): Promise<void> {
-  peer = await Peer.open({ port, dataDir: folder(), buckets, log: { level: 'silent' } });
+  peer = await fixture.openWith({ port, dataDir: fixture.folder, buckets });
 }
 
 const waitForLeader = (): Promise<unknown> =>

@@ -1,18 +1,15 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { getOutcomeCode, http } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const BUCKETS = ['default', 'visits', 'tags', 'carts', 'seats'];
-let folder: string;
+const fixture = new PeerFixture();
 let peers: [Peer, Peer, Peer];
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'rumeur-no-op-'));
   const ports = await findFreePorts(3);
   const buckets = {
     visits: { policy: 'counter' },
@@ -20,20 +17,15 @@ beforeAll(async () => {
     carts: { policy: 'siblings' },
     seats: { policy: 'leader', forward: true, voters: ports.slice(0, 1) },
   } as const;
-  const common = { peers: ports, buckets, log: { level: 'silent' } } as const;
-  const opening = ports.map((port, i) =>
-    Peer.open({ ...common, port, name: `p${i}`, dataDir: join(folder, `p${i}`) }),
-  );
+  const common = { peers: ports, buckets } as const;
+  const opening = ports.map((port, i) => fixture.open(`p${i}`, { ...common, port }));
   peers = (await Promise.all(opening)) as typeof peers;
   await eventually('the quorum is three peers', async () => {
     await Promise.all(peers.map((peer) => peer.set('k', 1, { bucket: 'seats', acks: 3 })));
     return true;
   });
 });
-afterAll(async () => {
-  await Promise.all(peers.map((peer) => peer.close()));
-  await rm(folder, { recursive: true, force: true });
-});
+afterAll(() => fixture.close());
 
 describe('explain', () => {
   const explain = async (key: string, bucket: string): Promise<string> =>

@@ -1,23 +1,21 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import type { FeedItem } from '../../../src/contract/types/options.js';
 import { collectEntries } from '../../../src/protocol/frame/frame-builder.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { RawPeer } from '../../tools/raw-peer.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { answer, BUCKET, chunk, op, push, TestReplica, vector } from '../../unit/replica/builders.js';
 
 const CATCHING_UP = { code: 'CATCHING_UP' };
-let dataDir: string;
+const fixture = new PeerFixture();
 let peer: Peer;
 let neighbour: RawPeer;
 
 async function open(): Promise<void> {
-  peer = await Peer.open({ port: 0, cluster: TEST_CLUSTER, dataDir, log: { level: 'silent' } });
+  peer = await fixture.openWith({ cluster: TEST_CLUSTER, dataDir: fixture.folder });
   neighbour = await RawPeer.join(peer.url);
 }
 
@@ -47,12 +45,11 @@ async function readUntilCursor(feed: AsyncIterable<FeedItem>, onPartial?: () => 
 }
 
 beforeEach(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), 'rumeur-partial-'));
   await open();
 });
 afterEach(async () => {
   await close();
-  await rm(dataDir, { recursive: true, force: true });
+  await fixture.close();
 });
 
 test.each(['default', 'sharded', 'siblings'])(

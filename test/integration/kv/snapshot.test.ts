@@ -1,20 +1,14 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
-let folder: string;
+const fixture = new PeerFixture();
 let peer: Peer;
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'rumeur-snapshot-'));
   const buckets = { tags: { policy: 'set' }, visits: { policy: 'counter' } } as const;
-  peer = await Peer.open({ port: 0, dataDir: folder, buckets, log: { level: 'silent' } });
+  peer = await fixture.openWith({ dataDir: fixture.folder, buckets });
 });
-afterAll(async () => {
-  await peer.close();
-  await rm(folder, { recursive: true, force: true });
-});
+afterAll(() => fixture.close());
 
 const collectRows = async (rows: AsyncIterable<{ key: string; value: unknown }>): Promise<unknown[]> => {
   const all = [];

@@ -1,12 +1,14 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 beforeEach(async () => {
   const limits = { valueCacheBytes: 2048 };
-  peer = await Peer.open({ port: 0, storage: 'memory', limits, log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory', limits });
 });
-afterEach(() => peer.close());
+afterEach(() => fixture.close());
 
 const countHits = async (): Promise<number | undefined> => (await peer.status()).counters['valueCacheHits'];
 

@@ -1,29 +1,19 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const buckets = { visits: { policy: 'counter' }, tags: { policy: 'set' } } as const;
-let folder: string;
+const fixture = new PeerFixture();
 let ports: number[];
 let peers: Peer[];
 
 const open = (i: number): Promise<Peer> =>
-  Peer.open({
-    port: ports[i] as number,
-    name: `p${i}`,
-    peers: ports.slice(0, 3),
-    dataDir: join(folder, `p${i}`),
-    buckets,
-    log: { level: 'silent' },
-  });
+  fixture.open(`p${i}`, { port: ports[i] as number, peers: ports.slice(0, 3), buckets });
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'rumeur-safety-'));
   ports = await findFreePorts(3);
   peers = await Promise.all([0, 1, 2].map(open));
   await Promise.all(peers.map((peer) => peer.whenSynced()));
@@ -36,10 +26,7 @@ beforeAll(async () => {
   // A linked peer counts towards `all` only once its member record has arrived.
   await Promise.all(peers.map((peer) => peer.set('ready', true, { acks: 3 })));
 });
-afterAll(async () => {
-  await Promise.all(peers.map((peer) => peer.close()));
-  await rm(folder, { recursive: true, force: true });
-});
+afterAll(() => fixture.close());
 
 const getNames = (held: readonly { name: string | null }[] | undefined): unknown[] =>
   (held ?? []).map(({ name }) => name).sort();

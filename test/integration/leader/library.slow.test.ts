@@ -1,10 +1,12 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
 import { toArray } from '../../tools/to-array.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
+const fixture = new PeerFixture();
 let peers: Peer[];
 let first: Peer;
 let follower: Peer;
@@ -12,10 +14,10 @@ let follower: Peer;
 let outsider: Peer;
 
 beforeAll(async () => {
-  peers = await openVoters(4);
+  peers = await openVoters(fixture, 4);
   [first, follower, , outsider] = peers as [Peer, Peer, Peer, Peer];
 });
-afterAll(() => Promise.all(peers.map((peer) => peer.close())));
+afterAll(() => fixture.close());
 
 test("the bucket's internal keys are hidden from all reads", async () => {
   await follower.set('a', 1, { idempotencyKey: 'own' });
@@ -122,13 +124,13 @@ describe('bad input', () => {
     [
       'a config with a duplicate voter',
       'CONFIG_INVALID',
-      () => Peer.open({ port: 0, buckets: { b: { policy: 'leader', voters: [1, 'localhost:1'] } } }),
+      () => fixture.openWith({ buckets: { b: { policy: 'leader', voters: [1, 'localhost:1'] } } }),
     ],
   ])('%s fails with %s', async (_what, code, act) => expect(await getOutcomeCode(act())).toBe(code));
 
   test('two clusters that were bootstrapped separately do not merge', async () => {
-    await using one = (await openVoters(1))[0];
-    await using other = (await openVoters(1))[0];
+    await using one = (await openVoters(fixture, 1))[0];
+    await using other = (await openVoters(fixture, 1))[0];
     await Promise.all([one.set('k', 'one'), other.set('k', 'other')]);
     await one.addPeer(other.url);
     const refusal = await eventually('the bucket is rejected', async () => {

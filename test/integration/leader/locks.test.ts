@@ -1,23 +1,25 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { once } from 'node:events';
-import { type Lock, Peer } from '../../../src/index.js';
+import type { Lock, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { call, connect } from '../../tools/socket-client.js';
 import { getOutcomeCode, http, waitForLeader, openVoters } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peers: Peer[];
 let one: Peer;
 let two: Peer;
 let three: Peer;
 
 beforeAll(async () => {
-  [one, two, three] = await openVoters();
+  [one, two, three] = await openVoters(fixture);
   peers = [one, two, three];
   // Make the peer load its HTTP modules now. Loading them during a test would block the process for longer
   // than the lock TTLs below.
   await http('GET', `${two.url}/locks`);
 });
-afterAll(() => Promise.all(peers.map((peer) => peer.close())));
+afterAll(() => fixture.close());
 
 const waitForPending = (count: number): Promise<boolean> =>
   eventually(`${count} requests are pending`, async () => (await two.locks.query()).pending.length === count);
@@ -146,7 +148,7 @@ test('a holder that blocks the event loop sees at once that its lock may be lost
 });
 
 test('without a leader bucket, the error shows the required config', async () => {
-  await using alone = await Peer.open({ port: 0, log: { level: 'silent' } });
+  await using alone = await fixture.openWith();
   await expect(alone.locks.request('a', () => 1)).rejects.toMatchObject({
     code: 'UNSUPPORTED_BY_POLICY',
     hint: expect.stringContaining('"policy": "leader"'),

@@ -2,18 +2,20 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { waitForLeader, openVoters } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peers: Peer[];
 let leader: Peer;
 let follower: Peer;
 
 beforeAll(async () => {
-  peers = await openVoters();
+  peers = await openVoters(fixture);
   leader = await waitForLeader(peers);
   follower = peers.find((peer) => peer !== leader) as Peer;
 });
 
-afterAll(() => Promise.all(peers.map((peer) => peer.close())));
+afterAll(() => fixture.close());
 
 test('an invalidation sent to a follower does not delete an untagged value that reaches the leader first', async () => {
   for (let round = 0; round < 40; round++) {

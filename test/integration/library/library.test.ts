@@ -146,7 +146,9 @@ describe('Peer', () => {
     await expect(peer.setMany([['a']] as never)).rejects.toThrow(/pair 0/);
     await expect(peer.addPeer(peer.url)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     await expect(peer.removePeer('localhost:9')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    // eslint-disable-next-line no-restricted-properties -- opening is the subject
     await expect(Peer.open({ port: -1 })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+    // eslint-disable-next-line no-restricted-properties -- opening is the subject
     await expect(Peer.open(join(embedded.folder, 'none.json'))).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
     });
@@ -196,8 +198,8 @@ describe('Peer', () => {
   });
 
   test('a peer on port 0 without a name or dataDir uses memory storage', async () => {
-    const peer = await Peer.open({ port: 0, log: { level: 'fatal' } });
-    embedded.track(peer);
+    // eslint-disable-next-line no-restricted-properties -- opening is the subject
+    const peer = embedded.track(await Peer.open({ port: 0, log: { level: 'fatal' } }));
     expect(await peer.status()).toMatchObject({ storage: 'memory', durability: 'memory' });
   });
 

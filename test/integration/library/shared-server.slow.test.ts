@@ -175,6 +175,7 @@ describe("a peer that shares an application's HTTP server", () => {
     );
     // Like an Express application, this is a function with a `listen` method, but not a server.
     const app = Object.assign(() => undefined, { listen: () => undefined });
+    // eslint-disable-next-line no-restricted-properties -- opening is the subject
     await expect(Peer.open({ server: app as never })).rejects.toThrow(/expected a server of node:http/);
   });
 });

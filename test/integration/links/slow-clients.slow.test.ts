@@ -1,8 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
-import { type Database, Peer } from '../../../src/index.js';
+import type { Database } from '../../../src/index.js';
 import { isLong } from '../../tools/long.js';
 import { Proxy } from '../../tools/proxy.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const BYTES_PER_SECOND = 20_000;
 /** Longer than the probes and the pings to an owner. In a long run, also longer than Engine.IO's heartbeat. */
@@ -17,10 +18,11 @@ const CLIENTS = {
 };
 
 async function startBehindThinLinks() {
-  const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-  const peer = await Peer.open(config);
+  const fixture = new PeerFixture();
+  const config = { storage: 'memory' } as const;
+  const peer = await fixture.openWith(config);
   await peer.set('photo', PHOTO);
-  const other = await Peer.open({ ...config, peers: [peer.url] });
+  const other = await fixture.openWith({ ...config, peers: [peer.url] });
   await other.whenSynced();
   const proxies = await Promise.all([peer, other].map(({ port }) => Proxy.to(port, { noDelay: true })));
   for (const proxy of proxies) proxy.bytesPerSecond = BYTES_PER_SECOND;
@@ -28,7 +30,7 @@ async function startBehindThinLinks() {
     proxies,
     urls: proxies.map(({ port }) => `http://127.0.0.1:${port}`),
     [Symbol.asyncDispose]: async () => {
-      for (const resource of [...proxies, other, peer]) await resource.close();
+      for (const resource of [...proxies, other, fixture]) await resource.close();
     },
   };
 }

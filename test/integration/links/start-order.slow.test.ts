@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
-import { Peer } from '../../../src/index.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli } from '../../tools/test-peer.js';
@@ -16,10 +15,8 @@ const CLIENTS: Record<string, (url: string, options: ConnectOptions) => Promise<
   'the cluster client': (url, options) => connect({ endpoints: [url], ...options }),
 };
 
-const opened: { close(): unknown }[] = [];
-afterEach(async () => {
-  for (const resource of opened.splice(0).reverse()) await resource.close();
-});
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 /** Starts a server that responds like a proxy without a backend. */
 async function startPlaceholder() {
@@ -28,7 +25,7 @@ async function startPlaceholder() {
     if (url?.includes('polling')) state.polls++;
     response.writeHead(503, { connection: 'close' }).end();
   });
-  opened.push(server);
+  fixture.track(server);
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
   return { server, state, port, url: `127.0.0.1:${port}` };
@@ -47,15 +44,10 @@ describe.each(Object.entries(CLIENTS))('%s', (_name, open) => {
     const connecting = open(url, { timeoutMs: FOR_EVER_MS });
     await eventually('the client has tried again', () => state.polls >= 2);
     server.close();
-    const peer = await Peer.open({
-      port,
-      cluster: TEST_CLUSTER,
-      storage: 'memory',
-      log: { level: 'silent' },
-    });
-    opened.push(peer);
+    const peer = await fixture.openWith({ port, cluster: TEST_CLUSTER, storage: 'memory' });
+    fixture.track(peer);
     const db = await connecting;
-    opened.push(db);
+    fixture.track(db);
     await db.set('city', 'Lyon');
     expect(await db.get('city')).toBe('Lyon');
   }, 30_000);
@@ -74,7 +66,7 @@ describe.each(Object.entries(CLIENTS))('%s', (_name, open) => {
 
   test('reports an untrusted certificate at once, with its fix', async () => {
     const peers = new PeerFixture(SECURE);
-    opened.push(peers);
+    fixture.track(peers);
     const { port } = await peers.open('a');
     await expect(open(`https://127.0.0.1:${port}`, { timeoutMs: FOR_EVER_MS })).rejects.toMatchObject({
       code: 'PEER_REFUSED',

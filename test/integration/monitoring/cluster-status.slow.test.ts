@@ -4,15 +4,16 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { WebSocketServer } from 'ws';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster } from '../../tools/test-peer.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { SmallDisk } from '../../tools/small-disk.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
-const peers: Peer[] = [];
-afterEach(() => Promise.all(peers.splice(0).map((peer) => peer.close())));
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 /** Opens a peer with discovery disabled, and connects it to the peers in `to`. */
 async function open(
@@ -21,11 +22,10 @@ async function open(
   config: Partial<ConfigInput> = {},
   clock = Date.now,
 ): Promise<Peer> {
-  const peer = await Peer.open(
+  const peer = await fixture.openWith(
     {
       cluster: TEST_CLUSTER,
       name,
-      port: 0,
       storage: 'memory',
       log: { level: 'fatal' },
       gossip: { discovery: false },
@@ -34,7 +34,6 @@ async function open(
     },
     { clock },
   );
-  peers.push(peer);
   await eventually('the peer is linked', async () => {
     for (const seed of to) {
       const neighbours = await seed.getPeers();

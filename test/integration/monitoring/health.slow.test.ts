@@ -1,38 +1,29 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
-import { cpSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const NAMES = ['node1', 'node2', 'node3'] as const;
-const log = { level: 'silent' } as const;
-let folder: string;
+const fixture = new PeerFixture();
 let ports: number[];
-const opened: Peer[] = [];
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'rumeur-health-'));
   ports = await findFreePorts(3);
 });
-afterEach(async () => {
-  await Promise.all(opened.splice(0).map((peer) => peer.close()));
-  rmSync(folder, { recursive: true, force: true });
-});
+afterEach(() => fixture.close());
 
-async function open(index: number, more: Partial<ConfigInput> = {}): Promise<Peer> {
+function open(index: number, more: Partial<ConfigInput> = {}): Promise<Peer> {
   const name = NAMES[index] as string;
-  const peer = await Peer.open({
-    name,
-    log,
+  return fixture.open(name, {
     port: ports[index] as number,
     peers: ports,
-    dataDir: join(folder, name),
     // The long ping timeout delays automatic replacement, so that the tests can follow the manual advice.
     gossip: { dialBackoffMs: [10, 100], durableWatermarkIntervalMs: 100, pingTimeoutMs: 600_000 },
     // A long timeout prevents spurious elections on a busy machine.
@@ -40,8 +31,6 @@ async function open(index: number, more: Partial<ConfigInput> = {}): Promise<Pee
     buckets: { default: { policy: 'leader', forward: true }, plain: {} },
     ...more,
   });
-  opened.push(peer);
-  return peer;
 }
 
 async function openAll(more: Partial<ConfigInput> = {}): Promise<[Peer, Peer, Peer]> {
@@ -71,7 +60,7 @@ const waitUntilHealthy = (peer: Peer): Promise<boolean> =>
 test('a voter that lost its disk is reported, and the recommended commands repair it', async () => {
   const [one, , three] = await openAll();
   await three.close();
-  rmSync(join(folder, 'node3'), { recursive: true });
+  rmSync(join(fixture.folder, 'node3'), { recursive: true });
   const wiped = await open(2);
   await eventually('the peer has the data, but waits for its vote', async () =>
     (await fetchText(wiped, '/readyz')).includes("catching up as a voter of 'default'"),
@@ -103,16 +92,18 @@ test('a voter that lost its disk is reported, and the recommended commands repai
 /** Restores the whole cluster from copies, as in "Copy the data directory" in docs/guides/backup.md. */
 async function restoreFiles(peers: readonly Peer[]): Promise<void> {
   await Promise.all(peers.map((peer) => peer.close()));
-  cpSync(join(folder, 'node1'), join(folder, 'backup'), { recursive: true });
+  cpSync(join(fixture.folder, 'node1'), join(fixture.folder, 'backup'), { recursive: true });
   for (const name of NAMES) {
-    for (const file of readdirSync(join(folder, name))) {
-      if (file !== 'keys') rmSync(join(folder, name, file), { recursive: true });
+    for (const file of readdirSync(join(fixture.folder, name))) {
+      if (file !== 'keys') rmSync(join(fixture.folder, name, file), { recursive: true });
     }
   }
   // Move the files instead of copying them again. New copies could reuse the inode numbers that were just
   // freed. Then node1 would not notice the restore and would keep its peer id.
-  for (const file of readdirSync(join(folder, 'backup'))) {
-    if (file !== 'keys') renameSync(join(folder, 'backup', file), join(folder, 'node1', file));
+  for (const file of readdirSync(join(fixture.folder, 'backup'))) {
+    if (file !== 'keys') {
+      renameSync(join(fixture.folder, 'backup', file), join(fixture.folder, 'node1', file));
+    }
   }
 }
 
@@ -154,7 +145,7 @@ test('a bucket without a leader does not fail the readiness probe', async () => 
 test.each(['off', 'required'] as const)(
   'the restore runbook brings back a cluster with security %s',
   async (mode) => {
-    const secretFile = join(folder, 'secret');
+    const secretFile = join(fixture.folder, 'secret');
     writeFileSync(secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
     const config = mode === 'required' ? { security: { mode }, cluster: { secretFile } } : {};
     await restoreFiles(await openAll(config));
@@ -179,11 +170,10 @@ test.each(['off', 'required'] as const)(
 );
 
 test('a peer reports being out of sync when none of its neighbours respond', async () => {
-  const config = { log, port: 0, storage: 'memory', gossip: { pingMs: 50, pingTimeoutMs: 60_000 } } as const;
-  const one = await Peer.open(config);
+  const config = { storage: 'memory', gossip: { pingMs: 50, pingTimeoutMs: 60_000 } } as const;
+  const one = await fixture.openWith(config);
   const proxy = await Proxy.to(one.port);
-  const two = await Peer.open({ ...config, peers: [proxy.port] });
-  opened.push(one, two);
+  const two = await fixture.openWith({ ...config, peers: [proxy.port] });
   try {
     await eventually('the round trip is measured', async () => {
       const { inSync } = await two.status();

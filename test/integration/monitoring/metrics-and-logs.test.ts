@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { publishStatus } from '../connectors/surface/publish-status.js';
 import { JwtPeers } from '../security/jwt/jwt-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 /** The labels that Prometheus adds to each sample. */
 const PROMETHEUS_LABELS = ['job', 'instance'];
@@ -22,33 +22,27 @@ interface Expression {
   readonly shown: readonly string[];
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'rumeur-'));
-const peers: Peer[] = [];
+const fixture = new PeerFixture();
+
 beforeAll(async () => {
   for (const name of ['one', 'two']) {
-    const seeds = peers.map(({ url }) => url);
-    const config = { port: 0, name, dataDir: join(folder, name), log: { level: 'silent' } } as const;
-    const backup = { to: join(folder, 'backups') };
-    const peer = await Peer.open({
-      ...config,
+    const seeds = fixture.peers.map(({ url }) => url);
+    const backup = { to: join(fixture.folder, 'backups') };
+    await fixture.open(name, {
       backup,
       peers: seeds,
       buckets: { locks: { policy: 'leader' } },
     });
-    peers.push(peer);
   }
 });
-afterAll(async () => {
-  await Promise.all(peers.map((peer) => peer.close()));
-  rmSync(folder, { recursive: true, force: true });
-});
+afterAll(() => fixture.close());
 
 /**
  * Scrapes the metrics of all peers. A peer starts collecting some metrics at its first scrape, so those
  * appear only in later scrapes.
  */
 async function scrape(): Promise<Sample[]> {
-  const texts = await Promise.all(peers.map(fetchMetrics));
+  const texts = await Promise.all(fixture.peers.map(fetchMetrics));
   return texts.flatMap(parseSamples);
 }
 
@@ -145,12 +139,12 @@ test('the alerts and the dashboard use only metrics that peers export', async ()
   const expressions = [...alerts(), ...panels()];
   expect(expressions.length).toBeGreaterThan(25);
   await scrape();
-  const [one, two] = peers as [Peer, Peer];
+  const [one, two] = fixture.peers as [Peer, Peer];
   await fetch(`${one.url}/key/city/incr`, { method: 'POST' });
   await one.set('city', 'Lyon');
   await eventually('the write is replicated', () => two.get('city'));
   await eventually('both have pinged each other', async () => {
-    const neighbourLists = await Promise.all(peers.map((peer) => peer.getPeers()));
+    const neighbourLists = await Promise.all(fixture.peers.map((peer) => peer.getPeers()));
     return neighbourLists.every(([neighbour]) => neighbour?.rttMs);
   });
   await publishStatus(one, { name: 'orders' });
@@ -164,11 +158,13 @@ test.each([
   /^rumeur_messages_received_total\{type="hello"\} [1-9]/m,
   /^rumeur_timer_wakeups_total\{component="anti-entropy"\} [1-9]/m,
 ])('counts the background activity %s', async (sample) => {
-  await eventually('the sample is exported', async () => sample.test(await fetchMetrics(peers[0] as Peer)));
+  await eventually('the sample is exported', async () =>
+    sample.test(await fetchMetrics(fixture.peers[0] as Peer)),
+  );
 });
 
 test('exports latencies as summaries, and the replication lag in both directions', async () => {
-  const [one, two] = peers as [Peer, Peer];
+  const [one, two] = fixture.peers as [Peer, Peer];
   await one.set('country', 'France');
   await eventually('the write is replicated', () => two.get('country'));
   const text = await fetchMetrics(one);

@@ -2,12 +2,16 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.js';
-import { type Database, Peer } from '../../../src/index.js';
+import type { Database } from '../../../src/index.js';
 import { takeBackup } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 let cluster: Cluster;
 const clients: Database[] = [];
@@ -110,7 +114,7 @@ test('a cluster that is backed up under load and destroyed has every acknowledge
 }, 180_000);
 
 test('after kill -9 during the load, the peer starts only with the flag, and then has all keys', async () => {
-  const source = await Peer.open({ cluster: TEST_CLUSTER, port: 0, log: { level: 'silent' } });
+  const source = await fixture.openWith({ cluster: TEST_CLUSTER });
   clients.push(source);
   for (let at = 0; at < 100_000; at += 1000) {
     const rows = Array.from({ length: 1000 }, (_, i) => [`key ${at + i}`, i] as const);

@@ -1,10 +1,14 @@
-import { expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { isLinked } from '../../tools/wait-until-linked.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const ROWS = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, 'x'.repeat(1_000)] as const);
-const open = (): Promise<Peer> => Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
+
+const open = (): Promise<Peer> => fixture.openWith({ storage: 'memory' });
 
 test.each([1, 2, 3, 4, 5, 6])(
   'newly linked peers report being in sync only after the data has arrived (%i)',

@@ -1,31 +1,28 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const fixture = new PeerFixture();
 
 /**
  * A store belongs to one cluster, and each of its buckets has a fixed policy. A peer whose config names a
  * different cluster or policy would misinterpret the stored data.
  */
 describe('a config that contradicts the stored data', () => {
-  let dataDir: string;
   let peer: Peer | undefined;
   beforeEach(async () => {
-    dataDir = mkdtempSync(join(tmpdir(), 'rumeur-mismatch-'));
     peer = await open('counter', 'shop');
     await peer.incr('n', 3, { bucket: 'c' });
     for (let i = 0; i < 20; i++) await peer.set(`key ${i}`, i);
     await peer.close();
   });
-  afterEach(async () => {
-    await peer?.close();
-    rmSync(dataDir, { recursive: true, force: true });
-  });
+  afterEach(() => fixture.close());
 
   const open = (policy: 'counter' | 'lww', cluster: string): Promise<Peer> =>
-    Peer.open({ port: 0, dataDir, cluster, buckets: { c: { policy } }, log: { level: 'silent' } });
+    fixture.openWith({ dataDir: fixture.folder, cluster, buckets: { c: { policy } } });
 
   async function expectRefusals(): Promise<void> {
     await expect(open('lww', 'shop')).rejects.toMatchObject({
@@ -45,7 +42,7 @@ describe('a config that contradicts the stored data', () => {
   });
 
   test('is also rejected when the store is corrupt and must be salvaged', async () => {
-    const log = join(dataDir, '1.log');
+    const log = join(fixture.folder, '1.log');
     const bytes = readFileSync(log);
     const middle = Math.floor(bytes.length / 2);
     // Invert one byte.

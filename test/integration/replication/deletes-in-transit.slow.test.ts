@@ -1,26 +1,22 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
-let folder: string;
+const fixture = new PeerFixture();
 let a: Peer;
 let b: Peer;
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'rumeur-deletes-'));
-  const common = { port: 0, log: { level: 'silent' }, gossip: { durableWatermarkIntervalMs: 100 } } as const;
-  a = await Peer.open({ ...common, name: 'a', dataDir: join(folder, 'a') });
+  const common = { gossip: { durableWatermarkIntervalMs: 100 } } as const;
+  a = await fixture.open('a', common);
   // A peer that is not a member keeps its tombstones while it is alone.
-  b = await Peer.open({ ...common, name: 'b', dataDir: join(folder, 'b'), temporary: true });
+  b = await fixture.open('b', { ...common, temporary: true });
 });
 afterAll(async () => {
   await b.close();
-  await a.close();
-  await rm(folder, { recursive: true, force: true });
+  await fixture.close();
 });
 
 const DELETES: Record<string, (prefix: string) => Promise<unknown>> = {

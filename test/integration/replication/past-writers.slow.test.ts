@@ -1,11 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createHistory } from '../../tools/create-history.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 /** A full version vector with this many writer ids takes 50 KB. */
 const WRITERS = 2000;
@@ -19,23 +18,17 @@ async function readFeed(peer: Peer, since: string): Promise<{ keys: string[]; cu
   throw new Error('the feed has ended');
 }
 
-describe('peers with thousands of past writers', () => {
-  let folder: string;
-  const open: { close(): Promise<void> }[] = [];
-  beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'rumeur-past-writers-'));
-    await createHistory(join(folder, 'a'), { writers: WRITERS, writes: WRITERS, compact: true });
-  });
-  afterEach(async () => {
-    await Promise.all(open.splice(0).map((resource) => resource.close()));
-    rmSync(folder, { recursive: true, force: true });
-  });
+const fixture = new PeerFixture();
 
-  async function start(name: string): Promise<Peer> {
+describe('peers with thousands of past writers', () => {
+  beforeEach(async () => {
+    await createHistory(join(fixture.folder, 'a'), { writers: WRITERS, writes: WRITERS, compact: true });
+  });
+  afterEach(() => fixture.close());
+
+  function start(name: string): Promise<Peer> {
     const gossip = { discovery: false, durableWatermarkIntervalMs: 50 };
-    const peer = await Peer.open({ port: 0, dataDir: join(folder, name), log: { level: 'fatal' }, gossip });
-    open.push(peer);
-    return peer;
+    return fixture.openWith({ dataDir: join(fixture.folder, name), log: { level: 'fatal' }, gossip });
   }
 
   const waitForKey = (peer: Peer, key: string): Promise<unknown> =>
@@ -67,7 +60,7 @@ describe('peers with thousands of past writers', () => {
     await first.close();
     const b = await start('b');
     const proxy = await Proxy.to(a.port);
-    open.push(proxy);
+    fixture.track(proxy);
     await Promise.all([a.set('from a', 1), b.set('from b', 1)]);
     await b.addPeer(`127.0.0.1:${proxy.port}`);
     await Promise.all([waitForKey(a, 'from b'), waitForKey(b, 'from a')]);

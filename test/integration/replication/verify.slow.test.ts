@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { WriterId } from '../../../src/model/base/ids.js';
-import { type BucketComparison, Peer } from '../../../src/index.js';
+import type { BucketComparison } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { flipBit } from '../../tools/flip-bit.js';
 import { buildWrite, buildPush } from '../../tools/hostile-peer-fixture.js';
@@ -9,6 +9,10 @@ import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { longTest } from '../../tools/long.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 let cluster: Cluster;
 beforeEach(() => {
@@ -117,9 +121,9 @@ describe('verify between peers', () => {
 });
 
 test('Peer.verify compares with another peer, and validates its options', async () => {
-  const own = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-  const a = await Peer.open({ ...own, name: 'a' });
-  const b = await Peer.open({ ...own, name: 'b', peers: [a.url] });
+  const own = { storage: 'memory' } as const;
+  const a = await fixture.openWith({ ...own, name: 'a' });
+  const b = await fixture.openWith({ ...own, name: 'b', peers: [a.url] });
   try {
     await b.set('city', 'Lyon');
     await eventually('the write has arrived', async () => (await a.get('city')) === 'Lyon');

@@ -1,25 +1,22 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { createKeys, PATIENT, restore, saveBackup } from './fixture.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const cluster = new Cluster();
 const buckets = { hits: { policy: 'counter' }, sets: { policy: 'set' } } as const;
 const ROUNDS = 8;
 const TOTAL = 2 * ROUNDS * 1000;
+const fixture = new PeerFixture();
+afterAll(() => fixture.close());
+
 let file = '';
 
 beforeAll(async () => {
-  const origin = await Peer.open({
-    cluster: TEST_CLUSTER,
-    port: 0,
-    storage: 'memory',
-    buckets,
-    log: { level: 'silent' },
-  });
+  const origin = await fixture.openWith({ cluster: TEST_CLUSTER, storage: 'memory', buckets });
   for (let round = 0; round < ROUNDS; round++) {
     const keys = createKeys(`${round}:`, 1000);
     await Promise.all(keys.map((key) => origin.incr(key, 3, { bucket: 'hits' })));

@@ -189,6 +189,7 @@ test('a shared server requires tokens for HTTP and Socket.IO, and a slow applica
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   const limits = { anonymous: { connections: 1 } };
   const dataDir = join(peers.folder, 'a');
+  // eslint-disable-next-line no-restricted-properties -- opening on a server is the subject
   const peer = await Peer.open({
     server,
     dataDir,

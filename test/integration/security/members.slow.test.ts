@@ -150,6 +150,7 @@ test('peers whose fingerprints are in the config are trusted, even at an https a
 test("a peer on an application's plain HTTP server can invite other peers", async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
+  // eslint-disable-next-line no-restricted-properties -- opening on a server is the subject
   const a = await Peer.open({
     cluster: TEST_CLUSTER,
     server,

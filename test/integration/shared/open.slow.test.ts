@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { io } from 'socket.io-client';
 import { connect } from '../../../src/client/connect.js';
-import { openShared, Peer, type RumeurError } from '../../../src/index.js';
+import { openShared, type RumeurError } from '../../../src/index.js';
 import { parseConfig } from '../../../src/config/config.js';
 import { registerInstance } from '../../../src/node/register-instance.js';
 import { watchOwner } from '../../../src/node/shared/shared-peer-owner.js';
@@ -17,7 +17,11 @@ import { SharedDirectory } from '../../../src/node/shared/shared-directory.js';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
 import { findFreePorts } from '../../tools/ports.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { readOwner, SharedHost, stopWorker } from './shared-host.js';
+
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 let host: SharedHost;
 beforeEach(() => {
@@ -38,7 +42,7 @@ describe('calls in one process', () => {
     await second.set('a', 1);
     expect((await changes.next()).value).toMatchObject({ key: 'a' });
     await second.close();
-    const peer = await Peer.open(host.config);
+    const peer = await fixture.openWith(host.config);
     await peer.close();
   });
 
@@ -99,7 +103,7 @@ describe('the config', () => {
   });
 
   test('may describe a temporary peer', async () => {
-    const member = await Peer.open({ ...host.config, dataDir: join(host.dataDir, 'member') });
+    const member = await fixture.openWith({ ...host.config, dataDir: join(host.dataDir, 'member') });
     host.configure({ temporary: true, peers: [member.url] });
     const first = await host.open();
     const second = await host.open();
@@ -112,7 +116,7 @@ describe('the config', () => {
   });
 
   test('cannot be shared with Peer.open, and the error names openShared', async () => {
-    const peer = await Peer.open(host.config);
+    const peer = await fixture.openWith(host.config);
     await expect(openShared(host.config)).rejects.toMatchObject({
       code: 'IN_USE',
       hint: expect.stringContaining('openShared'),

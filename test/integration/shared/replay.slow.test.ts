@@ -2,20 +2,20 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
 import { ClusterEndpoint } from '../../../src/client/cluster/cluster-endpoint.js';
-import { type Database, Peer, RumeurError } from '../../../src/index.js';
+import { type Database, type Peer, RumeurError } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { SharedHost, stopWorker } from './shared-host.js';
 
 const PATIENT = { timeoutMs: 60_000 };
 const UNKNOWN = { code: 'OUTCOME_UNKNOWN' };
 
+const fixture = new PeerFixture();
 let host: SharedHost;
 let admin: Database;
-let holders: Peer[];
 beforeEach(() => {
   host = new SharedHost();
   host.configure({ labels: { zone: 'near' } });
-  holders = [];
   // A client then keeps the report that it received when it connected.
   jest.spyOn(ClusterEndpoint.prototype, 'tick').mockImplementation(function (this: ClusterEndpoint) {
     if (!this.connection) this.probe();
@@ -23,16 +23,14 @@ beforeEach(() => {
 });
 afterEach(async () => {
   jest.restoreAllMocks();
-  await Promise.all(holders.map((holder) => holder.close()));
+  await fixture.close();
   await host.remove();
 });
 
 async function openHolder(name: string): Promise<Peer> {
   const { url } = await admin.status();
   const dataDir = join(host.dataDir, name);
-  const holder = await Peer.open({ ...host.config, dataDir, labels: { zone: 'far' }, peers: [url] });
-  holders.push(holder);
-  return holder;
+  return fixture.openWith({ ...host.config, dataDir, labels: { zone: 'far' }, peers: [url] });
 }
 
 async function waitForAccess(db: Database, access: 'local' | 'forwarded'): Promise<void> {

@@ -1,13 +1,13 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PeerProcess } from '../../../cli/demo/peer-process.js';
-import { type ConfigInput, type Database, type OpenSharedOptions, Peer } from '../../../src/index.js';
+import type { ConfigInput, Database, OpenSharedOptions, Peer } from '../../../src/index.js';
 import { openHandle } from '../../../src/node/shared/open-handle.js';
 import type { OwnerRecord } from '../../../src/node/shared/shared-directory.js';
 import { ROOT } from '../../tools/markdown.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 export function readOwner(dataDir: string): OwnerRecord {
   const text = readFileSync(join(dataDir, 'shared', 'owner.json'), 'utf8');
@@ -20,7 +20,8 @@ export async function stopWorker(worker: ChildProcess, signal: NodeJS.Signals): 
 
 /** A data directory, and the processes that share it. */
 export class SharedHost {
-  readonly dataDir = mkdtempSync(join(tmpdir(), 'rumeur-shared-'));
+  readonly #fixture = new PeerFixture();
+  readonly dataDir = this.#fixture.folder;
   config: ConfigInput = {
     port: 0,
     dataDir: this.dataDir,
@@ -45,7 +46,7 @@ export class SharedHost {
   async openFarHolder(): Promise<Peer> {
     this.configure({ buckets: { far: { policy: 'counter', on: ['zone=far'] } } });
     const dataDir = join(this.dataDir, 'holder');
-    const holder = await Peer.open({ ...this.config, dataDir, labels: { zone: 'far' } });
+    const holder = await this.#fixture.openWith({ ...this.config, dataDir, labels: { zone: 'far' } });
     this.configure({ peers: [holder.url] });
     return holder;
   }
@@ -61,6 +62,6 @@ export class SharedHost {
   async remove(): Promise<void> {
     await Promise.all(this.#databases.map((db) => db.close()));
     await Promise.all(this.#workers.map((worker) => stopWorker(worker, 'SIGKILL')));
-    rmSync(this.dataDir, { recursive: true, force: true });
+    await this.#fixture.close();
   }
 }

@@ -1,15 +1,17 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
-import { type Database, Peer, type Transaction } from '../../../src/index.js';
+import type { Database, Peer, Transaction } from '../../../src/index.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli } from '../../tools/test-peer.js';
 import { getOutcomeCode } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { holdCommands } from './steps.js';
 
 const eu = { bucket: 'eu' };
 const us = { bucket: 'us' };
 
+const fixture = new PeerFixture();
 let peer: Peer;
 const readAccounts = (): Promise<unknown[]> =>
   Promise.all([
@@ -20,16 +22,10 @@ const readAccounts = (): Promise<unknown[]> =>
 beforeAll(async () => {
   // With a long election timeout, recovery does not abort the transactions of a stalled process.
   const leader = { electionTimeoutMs: 5000 };
-  peer = await Peer.open({
-    cluster: TEST_CLUSTER,
-    port: 0,
-    storage: 'memory',
-    log: { level: 'silent' },
-    leader,
-  });
+  peer = await fixture.openWith({ cluster: TEST_CLUSTER, storage: 'memory', leader });
   for (const name of ['eu', 'us']) await peer.createBucket(name, { policy: 'leader' });
 }, 60_000);
-afterAll(() => peer.close());
+afterAll(() => fixture.close());
 afterEach(() => void jest.restoreAllMocks());
 beforeEach(async () => {
   await readAccounts();

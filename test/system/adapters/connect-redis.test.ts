@@ -4,15 +4,17 @@ import { RedisStore } from 'connect-redis';
 import type { SessionData } from 'express-session';
 import { randomUUID } from 'node:crypto';
 import { createClient } from 'redis';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
 import fc, { scaleRuns } from '../../tools/properties.js';
 import { RedisServer } from '../../tools/redis-server.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { ODD_IDS, SEED, testDifferences } from '../../integration/adapters/stores/comparison.js';
 
 const HOUR_MS = 3_600_000;
 const YEAR_HOURS = 365 * 24;
 const redis = new RedisServer();
+const fixture = new PeerFixture();
 let client: ReturnType<typeof createClient>;
 let peer: Peer;
 beforeAll(async () => {
@@ -22,14 +24,14 @@ beforeAll(async () => {
   client = createClient({ url: redis.url });
   await client.connect();
   await client.configSet('appendfsync', 'no');
-  peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory' });
   await peer.createBucket('leader', { policy: 'leader' });
   await peer.createBucket('sharded', { shards: 4 });
 });
 afterAll(async () => {
   client.destroy();
   await redis.stop();
-  await peer.close();
+  await fixture.close();
 });
 
 const toHours = (ms: number): number => Math.round(ms / HOUR_MS);

@@ -1,11 +1,11 @@
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
@@ -32,6 +32,9 @@ const LAUNCHERS = {
     peers.write('haproxy.cfg', `global\n  maxconn 100\n${config.trimEnd()}\n`),
   ],
 };
+
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 describe.each(['nginx', 'haproxy'] as const)(
   '%s with the configuration from docs/guides/proxies.md',
@@ -162,9 +165,9 @@ describe.each(['nginx', 'haproxy'] as const)(
 );
 
 test('promtool accepts the metrics and the alert rules', async () => {
-  const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-  const peer = await Peer.open(config);
-  const other = await Peer.open({ ...config, name: 'other', peers: [peer.url] });
+  const config = { storage: 'memory' } as const;
+  const peer = await fixture.openWith(config);
+  const other = await fixture.openWith({ ...config, name: 'other', peers: [peer.url] });
   try {
     const scrape = async (): Promise<string> => (await fetch(`${peer.url}/metrics`)).text();
     await scrape();

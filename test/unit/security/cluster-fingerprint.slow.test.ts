@@ -170,6 +170,7 @@ describe('a cluster fingerprint accepts', () => {
   test("a member on an application's HTTPS server", async () => {
     const server = createHttpsServer(createCertificate());
     const address = await listen(server);
+    // eslint-disable-next-line no-restricted-properties -- opening on a server is the subject
     const peer = await Peer.open({
       cluster: TEST_CLUSTER,
       server,

@@ -5,9 +5,10 @@ import { deserialize, serialize } from 'node:v8';
 import { Server, type ServerOptions, type Socket } from 'socket.io';
 import { io as dial, type Socket as ClientSocket } from 'socket.io-client';
 import { connect, type ConnectOptions } from '../../../../src/client/connect.js';
-import { type ConfigInput, type Database, Peer, type RumeurError } from '../../../../src/index.js';
+import type { ConfigInput, Database, Peer, RumeurError } from '../../../../src/index.js';
 import { type AdapterOptions, createAdapter } from '../../../../src/integrations/socket-io/create-adapter.js';
 import { eventually } from '../../../tools/eventually.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 
 export const MODES = ['embedded', 'remote'] as const;
 /** A timeout that a stalled machine does not reach. */
@@ -50,16 +51,14 @@ type Three<T> = [T, T, T];
 
 /** The peers, Socket.IO servers and clients of a test. */
 export class AdapterFixture {
-  readonly #cleanups: (() => unknown)[] = [];
+  readonly #peers = new PeerFixture({ storage: 'memory' });
 
   defer(cleanup: () => unknown): void {
-    this.#cleanups.push(cleanup);
+    this.#peers.track({ close: cleanup });
   }
 
   async openPeer(config: Partial<ConfigInput> = {}): Promise<Peer> {
-    const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' }, ...config });
-    this.defer(() => peer.close());
-    return peer;
+    return this.#peers.track(await this.#peers.openWith(config));
   }
 
   async connect(url: string, options?: ConnectOptions): Promise<Database> {
@@ -132,8 +131,8 @@ export class AdapterFixture {
     return { client, events, socket };
   }
 
-  async close(): Promise<void> {
-    for (const cleanup of this.#cleanups.splice(0).reverse()) await cleanup();
+  close(): Promise<void> {
+    return this.#peers.close();
   }
 }
 

@@ -1,10 +1,11 @@
 /** The option `min` of `incr`, on which refunds rely. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { Peer } from '../../../../src/index.js';
 import { http } from '../../../tools/voters.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 
-const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
-afterAll(() => peer.close());
+const fixture = new PeerFixture();
+const peer = await fixture.openWith({ storage: 'memory' });
+afterAll(() => fixture.close());
 
 describe.each(['counter', 'leader'] as const)('in a %s bucket', (policy) => {
   const bucket = peer.bucket(policy);

@@ -2,10 +2,14 @@ import { afterAll, expect, jest, test } from '@jest/globals';
 import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
 import { eventually } from '../../../tools/eventually.js';
 import { openVoters } from '../../../tools/voters.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { openPair } from '../peer-pair.js';
 import { createApp, logIn } from './fastify-app.js';
 
 const pair = await openPair();
+const fixture = new PeerFixture();
+afterAll(() => fixture.close());
+
 afterAll(() => pair.close());
 const [first, second] = pair.peers;
 const laggingStore = new RumeurSessionStore(second, { waitMs: 20_000 });
@@ -24,7 +28,7 @@ test('a request waits for a new session that has not reached its peer', async ()
 });
 
 test('with linearizable reads, the login of a guest takes effect at every peer at once', async () => {
-  const peers = await openVoters();
+  const peers = await openVoters(fixture);
   const options = { consistency: 'linearizable', waitMs: 0 } as const;
   try {
     const appA = await createApp({ store: new RumeurSessionStore(peers[0], options) });

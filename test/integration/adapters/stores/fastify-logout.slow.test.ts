@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
-import { Peer } from '../../../../src/index.js';
 import type { BucketSource } from '../../../../src/integrations/arguments.js';
 import {
   RumeurSessionStore,
   type SessionStoreOptions,
 } from '../../../../src/integrations/fastify-session.js';
 import { openVoters } from '../../../tools/voters.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { openPair } from '../peer-pair.js';
 import { createApp, LATE_REGENERATIONS, LATE_SAVES, logIn, LOGOUTS, type SessionApp } from './fastify-app.js';
 import { openSharedTwice } from './shared-peer.js';
@@ -22,15 +22,18 @@ interface Deployment {
   close(): Promise<unknown>;
 }
 
-const CONFIG = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
+const CONFIG = { storage: 'memory' } as const;
+
+const fixture = new PeerFixture();
+afterAll(() => fixture.close());
 
 const DEPLOYMENTS: Record<string, () => Promise<Deployment>> = {
   async 'one server'() {
-    const peer = await Peer.open(CONFIG);
+    const peer = await fixture.openWith(CONFIG);
     return { first: peer, second: peer, close: () => peer.close() };
   },
   async 'a sharded bucket, embedded and remote'() {
-    const peer = await Peer.open(CONFIG);
+    const peer = await fixture.openWith(CONFIG);
     await peer.createBucket('sessions', { shards: 4 });
     const client = await connect(peer.url);
     const close = () => client.close().then(() => peer.close());
@@ -47,7 +50,7 @@ const DEPLOYMENTS: Record<string, () => Promise<Deployment>> = {
     return { first, second, partition: () => pair.proxy.partition(), sync, close: () => pair.close() };
   },
   async 'two peers of a leader bucket'() {
-    const peers = await openVoters();
+    const peers = await openVoters(fixture);
     const [first, second] = peers;
     const options = { consistency: 'linearizable' } as const;
     return { first, second, options, close: () => Promise.all(peers.map((peer) => peer.close())) };

@@ -1,7 +1,8 @@
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
-import { Peer } from '../../../../src/index.js';
+import type { Peer } from '../../../../src/index.js';
 import { RumeurStore } from '../../../../src/integrations/express-session.js';
 import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { openPair } from '../peer-pair.js';
 import { createApp, HOUR_MS, logIn, type RequestAction } from './fastify-app.js';
 import { useMovableClock } from './movable-clock.js';
@@ -12,13 +13,11 @@ const buckets = {
   first: { policy: 'fww' },
   all: { policy: 'siblings' },
 } as const;
-const peer = await Peer.open(
-  { port: 0, storage: 'memory', log: { level: 'silent' }, buckets },
-  { clock: clock.now },
-);
+const fixture = new PeerFixture();
+const peer = await fixture.openWith({ storage: 'memory', buckets }, { clock: clock.now });
 const store = new RumeurSessionStore(peer, { waitMs: 0 });
 afterEach(() => peer.clear({ all: true }));
-afterAll(() => peer.close());
+afterAll(() => fixture.close());
 
 const addBook: RequestAction = (request) => request.session.set('cart', 'a book');
 const rotate: RequestAction = (request) => request.session.regenerate(['user']);

@@ -5,7 +5,6 @@ import session from 'express-session';
 import Keyv from 'keyv';
 import { createStorage } from 'unstorage';
 import { connect } from '../../../../src/client/connect.js';
-import { Peer } from '../../../../src/index.js';
 import { RumeurStore } from '../../../../src/integrations/express-session.js';
 import { RumeurKeyvStore } from '../../../../src/integrations/keyv.js';
 import { RumeurLevel } from '../../../../src/integrations/level.js';
@@ -14,20 +13,18 @@ import { rumeurDriver } from '../../../../src/integrations/unstorage.js';
 import { eventually } from '../../../tools/eventually.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { openVoters } from '../../../tools/voters.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { listen } from '../express-server.js';
 import { openPair } from '../peer-pair.js';
 import { useMovableClock } from './movable-clock.js';
 
 const HOUR_MS = 3_600_000;
 const LIMIT = { limit: 5, windowMs: HOUR_MS };
-const CONFIG = {
-  storage: 'memory',
-  log: { level: 'silent' },
-  buckets: { limits: { policy: 'counter' } },
-} as const;
+const CONFIG = { storage: 'memory', buckets: { limits: { policy: 'counter' } } } as const;
 const clock = useMovableClock();
-const peer = await Peer.open({ ...CONFIG, port: 0 }, { clock: clock.now });
-afterAll(() => peer.close());
+const fixture = new PeerFixture();
+const peer = await fixture.openWith(CONFIG, { clock: clock.now });
+afterAll(() => fixture.close());
 
 test('a save keeps a session that was renewed for hours', async () => {
   const store = new RumeurStore(peer, { waitMs: 0 });
@@ -68,7 +65,7 @@ test('a save keeps a session that was renewed for hours', async () => {
 
 describe('concurrent refunds leave no credit', () => {
   test('at the leader and its followers', async () => {
-    const peers = await openVoters();
+    const peers = await openVoters(fixture);
     try {
       const limiters = peers.map((db) => new RateLimiter(db, LIMIT));
       for (const limiter of limiters) await limiter.consume('ada');
@@ -138,7 +135,7 @@ test.each(['one URL', 'endpoints'])(
     const logged = jest.spyOn(console, 'error').mockImplementation(() => undefined);
     const warned = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const [port = 0] = await findFreePorts(1);
-    let cache = await Peer.open({ ...CONFIG, port });
+    let cache = await fixture.openWith({ ...CONFIG, port });
     const options = { timeoutMs: 3000, onWarning: () => undefined };
     const db =
       kind === 'one URL'
@@ -154,7 +151,7 @@ test.each(['one URL', 'endpoints'])(
       await storage.watch((event, key) => events.push(`${event} ${key}`));
 
       await cache.close();
-      cache = await Peer.open({ ...CONFIG, port });
+      cache = await fixture.openWith({ ...CONFIG, port });
 
       await eventually('a login works', async () => {
         await sessions.set('new', { cookie: {} } as never);

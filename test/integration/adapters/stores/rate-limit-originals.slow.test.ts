@@ -4,10 +4,10 @@ import { afterAll, describe, expect, test } from '@jest/globals';
 import { MemoryStore, type Options } from 'express-rate-limit';
 import Fastify from 'fastify';
 import { randomUUID } from 'node:crypto';
-import { Peer } from '../../../../src/index.js';
 import { createRateLimitStore } from '../../../../src/integrations/fastify-rate-limit.js';
 import { type RateLimitUsage, RumeurRateLimitStore } from '../../../../src/integrations/rate-limit.js';
 import { WindowCounters } from '../../../../src/integrations/stores/window-counters.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import fc, { scaleRuns } from '../../../tools/properties.js';
 import { ODD_IDS, SEED, testDifferences } from './comparison.js';
 import { useMovableClock } from './movable-clock.js';
@@ -18,10 +18,11 @@ const WINDOW_MS = 5 * HOUR_MS;
 /** No multiple of this step is near the end of a window, so the speed of the test does not matter. */
 const STEP_MS = 2 * HOUR_MS;
 const clock = useMovableClock();
-const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } }, { clock: clock.now });
+const fixture = new PeerFixture();
+const peer = await fixture.openWith({ storage: 'memory' }, { clock: clock.now });
 await peer.createBucket('counter', { policy: 'counter' });
 await peer.createBucket('leader', { policy: 'leader' });
-afterAll(() => peer.close());
+afterAll(() => fixture.close());
 
 function createStores(bucket = 'counter') {
   const ours = new RumeurRateLimitStore(peer.bucket(bucket), { prefix: `${randomUUID()}:` });

@@ -27,9 +27,9 @@ function startRunner(fixture: Fixture, source: Peer, target: Peer) {
 test(
   "a new connector keeps another writer's value in transit",
   withFixture(async (fixture) => {
-    const otherWriter = await fixture.open({ dataDir: `${fixture.folder}/other` });
+    const otherWriter = await fixture.openPeer({ dataDir: `${fixture.folder}/other` });
     await otherWriter.set('k', 1);
-    const target = await fixture.open({ dataDir: `${fixture.folder}/target` });
+    const target = await fixture.openPeer({ dataDir: `${fixture.folder}/target` });
     const sink = await openRumeurSink(fixture, target, 'default');
     const record = { id: '', bucket: 'origin', key: 'k', version: '', value: undefined };
     await sink.write({ records: [record], checkpoint: '' });
@@ -44,9 +44,9 @@ test.each([{ restartsRunner: false }, { restartsRunner: true }])(
   'a connector continues while a peer of the target is down, and then deletes its values there: %j',
   ({ restartsRunner }) =>
     withFixture(async (fixture) => {
-      const source = await fixture.open();
+      const source = await fixture.openPeer();
       const open = (name: string, ...peers: string[]): Promise<Peer> =>
-        fixture.open({ dataDir: `${fixture.folder}/${name}`, peers });
+        fixture.openPeer({ dataDir: `${fixture.folder}/${name}`, peers });
       const first = await open('first');
       const joined = await open('second', first.url);
       await eventually('the peers know each other', async () => {
@@ -87,8 +87,8 @@ test.each([{ policy: 'lww' }, { shards: 4, replicas: 1 }, { policy: 'leader', vo
   'the sink catches up with a healthy target: %j',
   (layout) =>
     withFixture(async (fixture) => {
-      const peer = await fixture.open({ dataDir: `${fixture.folder}/peer` });
-      await fixture.open({ dataDir: `${fixture.folder}/other`, peers: [peer.url] });
+      const peer = await fixture.openPeer({ dataDir: `${fixture.folder}/peer` });
+      await fixture.openPeer({ dataDir: `${fixture.folder}/other`, peers: [peer.url] });
       await peer.createBucket('copy', layout);
       const sink = await openRumeurSink(fixture, peer, 'copy');
       await eventually('the sink has caught up', () => sink.isBehind === false);

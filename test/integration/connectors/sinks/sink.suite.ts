@@ -1,9 +1,7 @@
 /** The compliance suite of sinks. The test file of each sink calls `describeSink` with a harness. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { type ConnectorDefinition, parseConnector } from '../../../../src/contract/connectors/definition.js';
 import {
   getConnector,
@@ -21,8 +19,9 @@ import type {
   SinkSession,
 } from '../../../../src/contract/connectors/sink.js';
 import type { Json } from '../../../../src/contract/types/options.js';
-import { Peer, RumeurError } from '../../../../src/index.js';
+import { type Peer, RumeurError } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 
 /** An empty place in the target, such as a table or a stream, that only one test uses. */
 export interface SinkTestTarget {
@@ -103,11 +102,10 @@ export class SinkFixture {
 
   /** Registers the hooks of the enclosing `describe`. */
   constructor(harness: Pick<SinkHarness, 'createTarget'>) {
-    let dataDir = '';
+    const peers = new PeerFixture();
     beforeAll(async () => {
-      dataDir = mkdtempSync(join(tmpdir(), 'rumeur-sink-'));
       const buckets = { 'suite-a': {}, 'suite-b': {} };
-      this.source = await Peer.open({ name: 'suite', port: 0, dataDir, buckets, log: { level: 'silent' } });
+      this.source = await peers.open('suite', { buckets });
     });
     beforeEach(async () => {
       this.connector = `suite-${randomUUID().slice(0, 8)}`;
@@ -118,10 +116,7 @@ export class SinkFixture {
       this.#stopRunner = undefined;
       for (const sink of this.#sinks.splice(0)) await sink.close?.();
     });
-    afterAll(async () => {
-      await this.source.close();
-      rmSync(dataDir, { recursive: true, force: true });
-    });
+    afterAll(() => peers.close());
   }
 
   createSession(more: Partial<SinkSession> = {}): SinkSession {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
-import { type ClusterStatus, Peer } from '../../../../src/index.js';
+import type { ClusterStatus, Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
 import { cli } from '../../../tools/test-peer.js';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
@@ -10,11 +10,12 @@ const lastError = { code: 'TARGET_FAILED', message: 'refused the key secret', at
 // A future time keeps the status from counting as stopped on a slow machine.
 const FAILING = { name: 'orders', state: 'retrying', lastError, updatedAt: Date.now() + 600_000 } as const;
 
+const fixture = new PeerFixture();
 let peer: Peer;
 beforeEach(async () => {
-  peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory' });
 });
-afterEach(() => peer.close());
+afterEach(() => fixture.close());
 
 const runStatus = async (...options: string[]): Promise<string> =>
   (await cli(['--url', peer.url, 'status', ...options])).stdout;

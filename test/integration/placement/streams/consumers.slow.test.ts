@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { type Database, type FeedOptions, Peer } from '../../../../src/index.js';
+import type { Database, FeedOptions, Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
 import { type PlacementFixture, waitForBucket, withPeers } from './fixture.js';
 
@@ -10,12 +10,10 @@ const HOUR_MS = 3_600_000;
 async function start(fixture: PlacementFixture, aheadMs = 0): Promise<Peer> {
   const gossip = { durableWatermarkIntervalMs: 100 };
   const config = fixture.configure('a', {
-    port: 0,
-    log: { level: 'silent' },
     buckets: { other: {} },
     gossip,
   });
-  const peer = await Peer.open({ port: 0, ...config }, { clock: () => Date.now() + aheadMs });
+  const peer = await fixture.openWith(config, { clock: () => Date.now() + aheadMs });
   return fixture.track(peer);
 }
 

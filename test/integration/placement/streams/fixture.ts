@@ -15,7 +15,7 @@ export class PlacementFixture extends Fixture {
 
   start(name: string, seed?: Peer, config?: Partial<ConfigInput>): Promise<Peer> {
     const peers = seed ? [seed.url] : [];
-    return this.open(this.configure(name, { peers, ...config }));
+    return this.openPeer(this.configure(name, { peers, ...config }));
   }
 }
 

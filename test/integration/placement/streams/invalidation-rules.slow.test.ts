@@ -16,13 +16,13 @@ test(
   'a rule survives a restart, spares later writes, and is hidden from readers',
   withFixture(async (fixture) => {
     const config = { dataDir: join(fixture.folder, 'peer') };
-    const writer = await fixture.open();
+    const writer = await fixture.openPeer();
     await writeStaleValue(writer);
-    const earlier = await fixture.open(config);
+    const earlier = await fixture.openPeer(config);
     await earlier.invalidate({ tag: 't' });
     await earlier.set('fresh', 1, { tags: ['t'] });
     await earlier.close();
-    const restarted = await fixture.open(config);
+    const restarted = await fixture.openPeer(config);
     expect(await readTableSize(restarted, 'invalidation_rules_bytes')).toBeGreaterThan(0);
     expect(await readTableSize(restarted, 'idempotency_bytes')).toBe(0);
     await restarted.addPeer(writer.url);
@@ -35,9 +35,9 @@ test(
   'a rule moves with its bucket',
   withFixture(async (fixture) => {
     const configFor = (site: string) => ({ dataDir: join(fixture.folder, site), labels: { site } });
-    const next = await fixture.open(configFor('next'));
+    const next = await fixture.openPeer(configFor('next'));
     const { peer: former } = await fixture.openBehindProxy(next, configFor('former'));
-    const writer = await fixture.open({ ...configFor('writer'), peers: [next.url, former.url] });
+    const writer = await fixture.openPeer({ ...configFor('writer'), peers: [next.url, former.url] });
     const options = { bucket: 'cache' };
     await former.createBucket('cache', { on: ['site=former', 'site=writer'] });
     const waitForHolder = ({ id }: { id: string }) =>
@@ -51,14 +51,14 @@ test(
     await former.close();
     await next.close();
 
-    const alone = await fixture.open(configFor('writer'));
+    const alone = await fixture.openPeer(configFor('writer'));
     await writeStaleValue(alone, 'cache');
     await alone.close();
 
-    const giver = await fixture.open(configFor('former'));
+    const giver = await fixture.openPeer(configFor('former'));
     await giver.invalidate({ ...options, tag: 't' });
     await giver.set('fresh', 1, { ...options, tags: ['t'] });
-    const taker = await fixture.open({ ...configFor('next'), peers: [giver.url] });
+    const taker = await fixture.openPeer({ ...configFor('next'), peers: [giver.url] });
     await giver.updateBucket('cache', { on: ['site=next', 'site=writer'] });
     await eventually(
       'the rule arrives',
@@ -66,7 +66,7 @@ test(
     );
     await giver.close();
 
-    const returned = await fixture.open({ ...configFor('writer'), peers: [taker.url] });
+    const returned = await fixture.openPeer({ ...configFor('writer'), peers: [taker.url] });
     await eventually('only the later write remains', async () => {
       const keys = await returned.keys(options).toArray();
       return keys.join() === 'fresh';
@@ -77,9 +77,9 @@ test(
 test(
   'a holder enforces a rule that does not fit in its memory',
   withFixture(async (fixture) => {
-    const writer = await fixture.open();
+    const writer = await fixture.openPeer();
     await writeStaleValue(writer);
-    const holder = await fixture.open();
+    const holder = await fixture.openPeer();
     // Long patterns are expensive, so few of them use up a share.
     const toPattern = (id: number): string => `x*${id}`.padEnd(1000, 'x');
     let count = 0;
@@ -92,13 +92,13 @@ test(
       await from.close();
     };
     for (const peer of [holder, writer]) {
-      const flooder = await fixture.open();
+      const flooder = await fixture.openPeer();
       await expect(flood(peer)).rejects.toMatchObject({ code: 'RATE_LIMITED' });
       await expect(flood(flooder)).rejects.toMatchObject({ code: 'RATE_LIMITED' });
       await copyRules(flooder, peer);
     }
 
-    const honest = await fixture.open();
+    const honest = await fixture.openPeer();
     await honest.invalidate({ tag: 't', pattern: 's'.padEnd(1020, '*') });
     await copyRules(honest, holder);
     // The writer has no room either, so only an unindexed rule can delete its value.

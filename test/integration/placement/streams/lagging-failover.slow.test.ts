@@ -18,7 +18,7 @@ test.each(Object.entries(REMOVALS))(
   'after a failover, a watch drops a value that %s before it reaches the new peer',
   (_name, remove) =>
     withFixture(async (fixture) => {
-      const first = await fixture.open();
+      const first = await fixture.openPeer();
       const { peer: lagging, proxy: link } = await fixture.openBehindProxy(first);
       await first.set('linked', true);
       await waitForValue(lagging, 'linked', true);

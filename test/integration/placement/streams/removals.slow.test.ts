@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
-import { type Database, type FeedOptions, Peer } from '../../../../src/index.js';
+import type { Database, FeedOptions, Peer } from '../../../../src/index.js';
 import { newId } from '../../../../src/runtime/new-id.js';
 import { compactStore } from '../../../../src/storage/offline-maintenance.js';
 import { eventually } from '../../../tools/eventually.js';
@@ -11,11 +11,10 @@ const MINUTE_MS = 60_000;
 /** The test advances the peer's clock through `time`. */
 async function start(fixture: PlacementFixture, name: string, time = { aheadMs: 0 }): Promise<Peer> {
   const config = fixture.configure(name, {
-    log: { level: 'silent' },
     buckets: { counts: { policy: 'counter' } },
     gossip: { durableWatermarkIntervalMs: 100 },
   });
-  const peer = await Peer.open({ port: 0, ...config }, { clock: () => Date.now() + time.aheadMs });
+  const peer = await fixture.openWith(config, { clock: () => Date.now() + time.aheadMs });
   return fixture.track(peer);
 }
 

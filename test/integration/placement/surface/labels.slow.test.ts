@@ -1,29 +1,18 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { formatStatus } from '../../../../cli/commands/status.js';
 import { countHolders, listOwnBuckets } from '../../../../src/reporting/health/bucket-checks.js';
 import { runHealthChecks } from '../../../../src/reporting/health/health-checks.js';
-import { type ConfigInput, Peer } from '../../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../../src/index.js';
 import { TEST_CLUSTER } from '../../../tools/cluster-name.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { waitFor } from './run-cli.js';
 
-const peers: Peer[] = [];
-const folders: string[] = [];
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
-afterEach(async () => {
-  await Promise.all(peers.splice(0).map((peer) => peer.close()));
-  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
-});
-
-async function open(name: string, config: Partial<ConfigInput>): Promise<Peer> {
-  const dataDir = mkdtempSync(join(tmpdir(), 'rumeur-surface-'));
-  folders.push(dataDir);
-  const common = { name, dataDir, port: 0, cluster: TEST_CLUSTER, log: { level: 'silent' } } as const;
-  const peer = await Peer.open({ ...common, ...config });
-  peers.push(peer);
-  return peer;
+function open(name: string, config: Partial<ConfigInput>): Promise<Peer> {
+  const dataDir = fixture.createFolder();
+  return fixture.openWith({ name, dataDir, cluster: TEST_CLUSTER, ...config });
 }
 
 const waitForWarnings = (peer: Peer, ...expected: string[]): Promise<unknown> =>

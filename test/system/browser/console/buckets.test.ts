@@ -1,10 +1,13 @@
-import { expect, test } from '@jest/globals';
-import { Peer } from '../../../../src/index.js';
+import { afterEach, expect, test } from '@jest/globals';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { expectAccessible, inBrowser } from './visit.js';
+
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 inBrowser('the bucket forms', (visit) => {
   test('create, update and delete a bucket', async () => {
-    const peer = await Peer.open({ name: 'here', port: 0, storage: 'memory', log: { level: 'silent' } });
+    const peer = await fixture.openWith({ name: 'here', storage: 'memory' });
     try {
       const page = await visit(`${peer.url}/#/data`);
       await page.getByRole('link', { name: 'New bucket…' }).click();

@@ -1,11 +1,14 @@
-import { test } from '@jest/globals';
-import { Peer } from '../../../../src/index.js';
+import { afterEach, test } from '@jest/globals';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { publishStatus } from '../../../integration/connectors/surface/publish-status.js';
 import { expectAccessible, inBrowser } from './visit.js';
 
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
+
 inBrowser('the network page', (visit) => {
   test('lists the connectors, and reports one that fails', async () => {
-    const peer = await Peer.open({ name: 'here', port: 0, storage: 'memory', log: { level: 'silent' } });
+    const peer = await fixture.openWith({ name: 'here', storage: 'memory' });
     try {
       const lastError = { code: 'TARGET_FAILED', message: 'connection refused', at: Date.now() } as const;
       // A future time keeps the status from counting as stopped on a slow machine.

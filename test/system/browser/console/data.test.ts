@@ -1,11 +1,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFile } from 'node:fs/promises';
 import type { Locator, Page } from 'playwright-core';
-import { Peer } from '../../../../src/index.js';
+import type { Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
 import { findFreePorts } from '../../../tools/ports.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { expectAccessible, inBrowser, PHONE, tabTo } from './visit.js';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
@@ -24,8 +23,9 @@ const waitForValue = (read: () => Promise<unknown>, expected: unknown): Promise<
 const waitForKeys = (page: Page, keys: string[]): Promise<unknown> =>
   waitForValue(() => page.locator('td a').allTextContents(), keys);
 
+const fixture = new PeerFixture();
+
 inBrowser('the data page', (visit) => {
-  let dataDir: string;
   let here: Peer;
   let there: Peer;
   const at = (path: string): string => `${here.url}/#/data/${path}`;
@@ -39,17 +39,12 @@ inBrowser('the data page', (visit) => {
       tags: { policy: 'set' },
       led: { policy: 'leader', voters: [port], forward: false },
     } as const;
-    const common = { log: { level: 'silent' }, buckets } as const;
     // The peer named `there` uses disk storage. If it used memory storage, other peers could not show its
     // name as the writer of a value.
-    dataDir = await mkdtemp(join(tmpdir(), 'rumeur-data-'));
-    there = await Peer.open({ ...common, name: 'there', port, dataDir });
-    here = await Peer.open({ ...common, name: 'here', port: 0, peers: [port], storage: 'memory' });
+    there = await fixture.openWith({ buckets, name: 'there', port, dataDir: fixture.folder });
+    here = await fixture.openWith({ buckets, name: 'here', peers: [port], storage: 'memory' });
   });
-  afterAll(async () => {
-    await Promise.all([here.close(), there.close()]);
-    await rm(dataDir, { recursive: true });
-  });
+  afterAll(() => fixture.close());
 
   test(
     'finds keys by prefix, pages through them, and links to keys with special characters',

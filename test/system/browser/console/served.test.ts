@@ -1,14 +1,17 @@
-import { expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { Peer } from '../../../../src/index.js';
+import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { inBrowser } from './visit.js';
+
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 inBrowser('the console of a real peer', (visit) => {
   test('on a shared server, loads at most 60 kB, restricts origins, hides fault controls and never overwrites a key', async () => {
     const server = createServer((_request, response) => response.writeHead(404).end()).listen(0, '127.0.0.1');
     await once(server, 'listening');
-    const peer = await Peer.open({ name: 'shop', server, storage: 'memory', log: { level: 'fatal' } });
+    const peer = await fixture.openWith({ name: 'shop', server, storage: 'memory', log: { level: 'fatal' } });
     try {
       await peer.set('city', 'Lyon');
       const url = `${peer.url}/rumeur/`;

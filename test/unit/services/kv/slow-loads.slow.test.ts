@@ -1,6 +1,6 @@
 /** `getOrSet` stores the result of a load that outlasts invalidation rules, unless one of them matched. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { type ConfigInput, Peer } from '../../../../src/index.js';
+import type { Peer } from '../../../../src/index.js';
 import { Fixture } from '../../../integration/ephemeral/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
 
@@ -21,8 +21,7 @@ afterEach(async () => {
 });
 
 async function openPeer(): Promise<Peer> {
-  const config: ConfigInput = { port: 0, dataDir: fixture.folder, log: { level: 'silent' } };
-  const peer = await Peer.open(config, { clock: () => Date.now() + aheadMs });
+  const peer = await fixture.openWith({ dataDir: fixture.folder }, { clock: () => Date.now() + aheadMs });
   return fixture.track(peer);
 }
 
