@@ -11,7 +11,7 @@ import {
   type TargetPeer,
 } from './target-peer.js';
 import type { CliEndpoint } from './connection.js';
-import type { PooledConnection, ReconnectListener } from './pooled-connection.js';
+import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.js';
 import { PROGRAM_NAME } from './program-name.js';
 import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
 import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './find-default-config.js';
@@ -22,6 +22,9 @@ import { retry } from '../src/contract/retry.js';
 
 /** Delay between attempts to reconnect. */
 const RECONNECT_DELAY_MS = 200;
+
+const MISMATCH_HINT =
+  'pass only addresses of one cluster to --url. If the cluster was replaced, run the command again';
 
 const isUnreachable = ({ code }: RumeurError): boolean => code === 'PEER_UNREACHABLE';
 
@@ -42,9 +45,8 @@ export class CliSession {
   /** The config name or path, exactly as the user typed it. */
   readonly #config: string | undefined;
   readonly #defaultUrl: string | undefined;
-  #endpoints: readonly CliEndpoint[] = [];
   #connection: Connection | undefined;
-  #pooled: PooledConnection | undefined;
+  #invoker: ClusterInvoker | undefined;
 
   constructor(config: string | undefined, options: GlobalOptions, defaultUrl: string | undefined) {
     this.#config = config;
@@ -142,8 +144,8 @@ export class CliSession {
       this.close();
       const { openFirst } = await import('./open-first.js');
       const all = await this.#listEndpoints(target, { hasSecret });
-      this.#endpoints = onlyUrl === undefined ? all : all.filter(({ url }) => url === onlyUrl);
-      this.#connection = await openFirst(this.#endpoints, this.options.timeoutMs);
+      const endpoints = onlyUrl === undefined ? all : all.filter(({ url }) => url === onlyUrl);
+      this.#connection = await openFirst(endpoints, this.options.timeoutMs);
       return this.#connection;
     } catch (error) {
       throw await this.#addHint(error, target);
@@ -189,11 +191,31 @@ export class CliSession {
     return [...new Set(urls)].map((url) => ({ url, access }));
   }
 
-  /** Replaces the connection from `connect` whenever it is lost, until the command ends. */
-  async keepConnected(connection: Connection, listener: ReconnectListener): Promise<void> {
-    const { PooledConnection } = await import('./pooled-connection.js');
-    this.#pooled = new PooledConnection(connection, this.#endpoints, this.options.timeoutMs);
-    await this.#pooled.start(listener);
+  /**
+   * Runs a long-running command with the library's remote client, which reconnects, retries and resumes streams.
+   * As in any other command, the first attempt to connect must succeed.
+   * @throws the errors of `connect`, and those of `work`
+   */
+  async withInvoker<T>(work: (invoker: ClusterInvoker) => Promise<T>): Promise<T> {
+    const target = await this.target();
+    const { createRemoteClient } = await import('../src/client/cluster/remote-client.js');
+    const { createConnection } = await import('./connection.js');
+    const { timeoutMs } = this.options;
+    try {
+      const endpoints = await this.#listEndpoints(target, { hasSecret: false });
+      const access = endpoints[0]?.access;
+      const { pool, invoker } = createRemoteClient({
+        endpoints,
+        timeoutMs,
+        outageHint: 'check that the peers are running',
+        createConnection: (url) => createConnection({ url, access }, timeoutMs, { isLibrary: true }),
+      });
+      this.#invoker = invoker;
+      await pool.open({ waitForReady: false });
+      return await work(invoker);
+    } catch (error) {
+      throw await this.#addHint(error, target);
+    }
   }
 
   /**
@@ -217,16 +239,19 @@ export class CliSession {
   }
 
   close(): void {
-    this.#pooled?.close();
+    void this.#invoker?.close();
     this.#connection?.close();
   }
 
   /**
-   * Adds a hint to a `PEER_UNREACHABLE` error. If the peer's config is invalid, throws the config error
+   * Adds the CLI's hint to a failure to connect. If the peer's config is invalid, throws the config error
    * instead, because that is probably why the peer is not running.
    */
   async #addHint(error: unknown, { isFromConfig }: TargetPeer): Promise<unknown> {
-    if (!(error instanceof RumeurError) || error.code !== 'PEER_UNREACHABLE') return error;
+    if (!(error instanceof RumeurError)) return error;
+    if (error.code === 'CLUSTER_MISMATCH')
+      return new RumeurError(error.code, error.message, { hint: MISMATCH_HINT });
+    if (error.code !== 'PEER_UNREACHABLE') return error;
     // The config is loaded only to throw its error, if it is invalid.
     if (isFromConfig) await this.config();
     const defaultHint = isFromConfig

@@ -25,12 +25,24 @@ const HINTS: Hints = {
  * Creates a connection without opening it.
  * @param timeoutMs the timeout for connecting, and also for each reply
  */
-export function createConnection({ url, access }: CliEndpoint, timeoutMs: number): Connection {
+export function createConnection(
+  { url, access }: CliEndpoint,
+  timeoutMs: number,
+  { isLibrary = false } = {},
+): Connection {
   // The cast is needed because the socket.io-client typings describe only the browser form of `agent`.
-  const socket = access ? { agent: access.agent as never, auth: { token: access.token } } : {};
+  const socket = access ? { agent: access.agent as never } : {};
+  const getCredentials = () => ({ token: access?.token });
   // The cast is needed because socket.io-client has two builds, whose classes TypeScript treats as different
   // types.
-  return new Connection(io as never, url, { timeoutMs, socket, hints: HINTS, platform: NODE_PLATFORM });
+  return new Connection(io as never, url, {
+    timeoutMs,
+    isLibrary,
+    socket,
+    getCredentials,
+    hints: HINTS,
+    platform: NODE_PLATFORM,
+  });
 }
 
 /** Connects to a peer that has security off. @throws the errors of `Connection.open` */
@@ -38,25 +50,4 @@ export async function openConnection(url: string, timeoutMs: number): Promise<Co
   const connection = createConnection({ url }, timeoutMs);
   await connection.open();
   return connection;
-}
-
-const PAUSED = new WeakSet<Connection>();
-
-export const isReadingPaused = (connection: Connection): boolean => PAUSED.has(connection);
-
-/**
- * Stops reading from the socket, so that TCP back-pressure slows the peer down. Returns a function that
- * resumes reading. An HTTP long-polling connection cannot be paused, so it is closed instead, and
- * `PooledConnection` reconnects.
- */
-export function pauseReading(connection: Connection): () => void {
-  const { engine } = connection.socket.io;
-  const { ws } = engine.transport as unknown as { ws?: { pause(): void; resume(): void } | null };
-  if (ws) ws.pause();
-  else engine.close();
-  PAUSED.add(connection);
-  return () => {
-    PAUSED.delete(connection);
-    ws?.resume();
-  };
 }

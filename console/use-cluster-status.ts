@@ -2,6 +2,7 @@ import { useRef, useState } from 'preact/hooks';
 import type { ClusterStatus, DemoPeer } from '../src/contract/schemas/diagnostics.js';
 import { ConsoleClient } from './base/client.js';
 import { type PollResult, usePoll } from './base/hooks.js';
+import { unlessAborted } from '../src/contract/abort.js';
 
 const POLL_INTERVAL_MS = 400;
 /** Every peer answers each poll, so the console polls a large cluster less often. */
@@ -75,9 +76,11 @@ function listRunningDemoPeers({ demo, peers }: ClusterStatus): DemoPeer[] {
 async function fetchFromAnyPeer([url, ...others]: readonly string[]): Promise<PolledStatus> {
   const client = ConsoleClient.at(url as string);
   try {
-    const timeoutMs = others.length > 0 ? TIMEOUT_MS : undefined;
-    const { value } = await client.requestWithin(timeoutMs, 'clusterStatus');
-    return { client, clusterStatus: value };
+    const request = () => client.call('clusterStatus', []);
+    const clusterStatus = await (others.length > 0
+      ? unlessAborted(AbortSignal.timeout(TIMEOUT_MS), request)
+      : request());
+    return { client, clusterStatus };
   } catch (error) {
     if (others.length === 0) throw error;
     return fetchFromAnyPeer(others);

@@ -4,6 +4,8 @@ import { LOCK_TTL_MS, lockedError } from '../../src/contract/lock-retry.js';
 import { type CommandModule, getArgument, getRestArguments, parseDurationOption } from '../command.js';
 import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
+import type { Invoker } from '../../src/contract/invoker.js';
+import type { GlobalOptions } from '../cli-session.js';
 
 /** The grace period between SIGTERM and SIGKILL is at most a fifth of the lock's TTL. */
 const GRACE_TTL_DIVISOR = 5;
@@ -43,50 +45,43 @@ export const command: CommandModule = {
     const waiting = new AbortController();
     const ttlMs = parseDurationOption(context, 'ttl') ?? LOCK_TTL_MS;
     const timeoutMs = parseDurationOption(context, 'wait');
-    let client = await cliSession.connect();
-    const replyMs = cliSession.options.timeoutMs;
-    const locks: LockClient = {
-      retryMs: replyMs,
-      async lock(request) {
-        const lockOptions = { ...cliSession.eventOptions(), ...request };
-        const waitMs = lockOptions.timeoutMs ?? 0;
-        const { value } = await client.callWithin(replyMs + waitMs, 'lock', name, lockOptions);
-        return value.fencingToken;
-      },
-      renew: (id) => client.callWithin(replyMs, 'renewLock', name, { ...cliSession.eventOptions(), id }),
-      unlock: (id) => client.callWithin(replyMs, 'unlock', name, { ...cliSession.eventOptions(), id }),
-    };
-    const holder = new LockAcquisition(locks, name, {
-      ttlMs,
-      timeoutMs,
-      graceMs: Math.min(MAX_GRACE_MS, ttlMs / GRACE_TTL_DIVISOR),
-      mode: options['shared'] === true ? 'shared' : 'exclusive',
-      ifAvailable: options['ifAvailable'] === true,
-      signal: waiting.signal,
-    });
-    // A held lock is identified by its id and is not tied to the connection, so the holder can reconnect
-    // to any peer of its cluster.
-    await cliSession.keepConnected(client, {
-      onReconnected: (connection) => {
-        client = connection;
-      },
-      onRefused: (refusal) => {
-        waiting.abort(refusal);
-        holder.close(refusal.message);
-      },
-    });
-    for (const signal of FORWARDED_SIGNALS) {
-      process.on(signal, () => waiting.abort(getSignalExitCode(signal)));
-    }
-    try {
-      return await holder.hold((lock) => {
-        if (!lock) return Promise.reject(lockedError(name));
-        return runWithLock(lock, holder, getRestArguments(context, 1), waiting.signal);
+    return cliSession.withInvoker(async (invoker) => {
+      const locks = createLockClient(invoker, name, cliSession.options);
+      const holder = new LockAcquisition(locks, name, {
+        ttlMs,
+        timeoutMs,
+        graceMs: Math.min(MAX_GRACE_MS, ttlMs / GRACE_TTL_DIVISOR),
+        mode: options['shared'] === true ? 'shared' : 'exclusive',
+        ifAvailable: options['ifAvailable'] === true,
+        signal: waiting.signal,
       });
-    } catch (reason) {
-      // A signal aborts the wait with its exit code as the reason.
-      if (typeof reason === 'number') return reason;
-      throw reason;
-    }
+      for (const signal of FORWARDED_SIGNALS) {
+        process.on(signal, () => waiting.abort(getSignalExitCode(signal)));
+      }
+      try {
+        return await holder.hold((lock) => {
+          if (!lock) return Promise.reject(lockedError(name));
+          return runWithLock(lock, holder, getRestArguments(context, 1), waiting.signal);
+        });
+      } catch (reason) {
+        // A signal aborts the wait with its exit code as the reason.
+        if (typeof reason === 'number') return reason;
+        throw reason;
+      }
+    });
   },
 };
+
+const createLockClient = (
+  invoker: Invoker,
+  name: string,
+  { bucket, timeoutMs }: GlobalOptions,
+): LockClient => ({
+  retryMs: timeoutMs,
+  async lock(request) {
+    const { value } = await invoker.call('lock', [name], { bucket, ...request });
+    return value.fencingToken;
+  },
+  renew: async (id) => invoker.call('renewLock', [name], { bucket, id }),
+  unlock: async (id) => invoker.call('unlock', [name], { bucket, id }),
+});

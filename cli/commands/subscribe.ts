@@ -1,6 +1,7 @@
 import { getArgument, type CommandModule } from '../command.js';
 import { printStream } from '../print-stream.js';
 import { printDiagnostic, formatName } from '../output.js';
+import { isBinaryText, sizeOfBytes } from '../../src/model/base/stored-value.js';
 
 export const command: CommandModule = {
   usage: {
@@ -15,22 +16,17 @@ export const command: CommandModule = {
     const { cliSession } = context;
     const pattern = getArgument(context, 0);
     await printStream<'subscribe'>(cliSession, {
-      event: 'message',
-      reconnectNote: 'messages published while disconnected are not shown',
-      async subscribe(client) {
-        await client.call('subscribe', pattern, { raw: true });
-        printDiagnostic(`listening to ${formatName(pattern)} at ${client.url}`);
-      },
+      open: (invoker) => invoker.stream('subscribe', [pattern]),
+      activity: `listening to ${formatName(pattern)}`,
       format({ topic, message, from }) {
-        const text = message instanceof Uint8Array ? `{"bytes":${message.length}}` : message;
+        const text = isBinaryText(message) ? `{"bytes":${sizeOfBytes(message)}}` : message;
         return cliSession.json
           ? `{"topic":${JSON.stringify(topic)},"message":${text},"from":${JSON.stringify(from)}}\n`
           : `${formatName(topic)} ${text}\n`;
       },
-      isFatal({ code }) {
-        if (code !== 'WATCH_OVERFLOW') return true;
+      recover(error) {
+        if (error.code !== 'WATCH_OVERFLOW') throw error;
         printDiagnostic('messages were dropped because the output is read too slowly; subscribing again');
-        return false;
       },
     });
     return undefined;

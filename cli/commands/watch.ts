@@ -3,6 +3,7 @@ import { getTextOption, type CommandModule } from '../command.js';
 import { printDiagnostic, warnIfPattern, formatName, writeOutput } from '../output.js';
 import { JsonText, renderJson } from '../../src/contract/value-codec.js';
 import type { ItemOf } from '../../src/contract/operations/operation-map.js';
+import { isBinaryText, sizeOfBytes } from '../../src/model/base/stored-value.js';
 
 export const command: CommandModule = {
   usage: {
@@ -23,60 +24,39 @@ export const command: CommandModule = {
     const [prefix = ''] = context.arguments;
     warnIfPattern(prefix);
     const sinceOption = getTextOption(context, 'since');
-    const initialSince = sinceOption ?? 'now';
-    let since = initialSince;
-    // Buffer each change until the peer sends a cursor that points past that change. After a reconnect, the
-    // watch resumes from the last cursor received, and the peer resends all later changes. Without the
-    // buffer, those changes would be printed twice.
-    let pending = '';
+    const since = sinceOption ?? 'now';
+    let hasProgressed = false;
     await printStream<'watch'>(cliSession, {
-      event: 'change',
-      reconnectNote: 'resuming the watch',
-      async subscribe(client) {
-        pending = '';
-        await client.call('watch', cliSession.rawOptions({ prefix, since }));
-        const subject = prefix === '' ? 'all keys' : `keys that begin with ${formatName(prefix)}`;
-        printDiagnostic(`watching ${subject} at ${client.url}`);
-      },
+      open: (invoker) => invoker.stream('watch', [], cliSession.eventOptions({ prefix, since })),
+      activity: prefix === '' ? 'watching all keys' : `watching keys that begin with ${formatName(prefix)}`,
       format(change) {
-        if (!change.upToDate) {
-          pending += `${cliSession.json ? formatChangeJson(change) : formatChange(change)}\n`;
-        }
-        const cursor = change.cursor ?? change.partialCursor;
-        if (cursor === undefined) return '';
-        since = cursor;
+        hasProgressed = true;
+        if (!change.upToDate) return `${cliSession.json ? formatChangeJson(change) : formatChange(change)}\n`;
         const showsUpToDateMarker = cliSession.json && sinceOption !== undefined;
-        if (change.upToDate && showsUpToDateMarker) {
-          pending += `${JSON.stringify({ upToDate: true, cursor: since })}\n`;
-        }
-        const text = pending;
-        pending = '';
-        return text;
+        return showsUpToDateMarker ? `${JSON.stringify({ upToDate: true, cursor: change.cursor })}\n` : '';
       },
-      isFatal({ code }) {
-        if (code !== 'CURSOR_EXPIRED') return true;
+      recover(error) {
+        if (error.code !== 'CURSOR_EXPIRED') throw error;
         // A restart from the same position would fail again.
-        if (since === initialSince) return true;
+        if (!hasProgressed) throw error;
         // Restart the watch only if it began at the position `start` or `now`. A user who passed an explicit
         // cursor maintains state outside this command. That user needs to see the error in order to rebuild
         // the state.
-        if (initialSince !== 'start' && initialSince !== 'now') return true;
-        // After this returns false, `subscribe` runs again and starts from this position.
-        since = initialSince;
-        if (initialSince === 'now') {
+        if (since !== 'start' && since !== 'now') throw error;
+        hasProgressed = false;
+        if (since === 'now') {
           printDiagnostic('the peer cannot resume this watch: changes were missed; continuing from now');
         } else {
           printDiagnostic('the peer cannot resume this watch: printing all values again');
           writeOutput(cliSession.json ? '{"reset":true}\n' : 'reset\n');
         }
-        return false;
       },
     });
     return undefined;
   },
 };
 
-type Change = Exclude<ItemOf<'watch', 'raw'>, { upToDate: true }>;
+type Change = Exclude<ItemOf<'watch', 'stored'>, { upToDate: true }>;
 
 export function formatChange(change: Change): string {
   const key = formatName(change.key);
@@ -85,7 +65,7 @@ export function formatChange(change: Change): string {
   }
   if (change.deleted) return `delete ${key}`;
   const { value, siblings } = change;
-  const shown = value instanceof Uint8Array ? `(${value.length} bytes)` : value;
+  const shown = isBinaryText(value) ? `(${sizeOfBytes(value)} bytes)` : value;
   const others = siblings === undefined ? '' : ` (+${siblings - 1})`;
   return `set ${key} ${shown}${others}`;
 }
@@ -100,6 +80,6 @@ function toContentFields(change: Change): object {
   if (change.member !== undefined) return { member: change.member, added: change.added };
   if (change.deleted) return { deleted: true };
   const { value, siblings, expiresAt, tags } = change;
-  const content = value instanceof Uint8Array ? { bytes: value.length } : { value: new JsonText(value) };
+  const content = isBinaryText(value) ? { bytes: sizeOfBytes(value) } : { value: new JsonText(value) };
   return { ...content, siblings, expiresAt, tags };
 }

@@ -6,7 +6,7 @@ import { usePoll } from '../base/hooks.js';
 const POLL_INTERVAL_MS = 10_000;
 
 export function InsecureWarning({ client }: { readonly client: ConsoleClient }): VNode | null {
-  const { value: status } = usePoll(() => client.call('status'), POLL_INTERVAL_MS, [client]);
+  const { value: status } = usePoll(() => client.call('status', []), POLL_INTERVAL_MS, [client]);
   return status?.insecure ? (
     <p class="problem insecure" role="status">
       This peer is insecure: anyone who can reach its port can read and write all data.
@@ -21,11 +21,11 @@ export function InsecureWarning({ client }: { readonly client: ConsoleClient }):
  */
 export function useFingerprint(client: ConsoleClient, peer: string): string | undefined {
   const fetchFingerprint = async (): Promise<string | undefined> => {
-    const own = await client.call('status');
+    const own = await client.call('status', []);
     const isSecurityOff = own.fingerprint === undefined;
     if (isSecurityOff) return undefined;
     if (own.id === peer) return own.fingerprint;
-    const rows = await client.call('getPeers');
+    const rows = await client.call('getPeers', []);
     return rows.find(({ id }) => id === peer)?.fingerprint ?? 'unknown';
   };
   return usePoll(fetchFingerprint, POLL_INTERVAL_MS, [client, peer]).value;

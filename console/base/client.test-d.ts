@@ -4,12 +4,12 @@ import type { ConsoleClient } from './client.js';
 declare function use(value: unknown): void;
 
 export async function checkConsole(client: ConsoleClient): Promise<void> {
-  const result = await client.call('sadd', 'key', 'member');
+  const result = await client.call('sadd', ['key', 'member']);
   use(result.added);
   // @ts-expect-error a renamed reply field
   use(result.inserted);
   // @ts-expect-error a misspelt operation
-  await client.call('sad', 'key', 'member');
+  await client.call('sad', ['key', 'member']);
   // @ts-expect-error a wrong argument
-  await client.call('sadd', 'key', 1);
+  await client.call('sadd', ['key', 1]);
 }

@@ -1,22 +1,23 @@
 import { io, WebSocket as Transport } from 'socket.io-client';
-import { Connection, isUnanswered } from '../../src/client/connection.js';
+import type { ClusterInvoker } from '../../src/client/cluster/cluster-invoker.js';
+import { createRemoteClient, type RemoteClient } from '../../src/client/cluster/remote-client.js';
+import { Connection } from '../../src/client/connection.js';
 import type { Reply } from '../../src/contract/operation.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import { clearLoginProof, getLoginProof } from './login.js';
 import type {
-  EventArgs,
+  ArgsOf,
   LookupName,
   OperationName,
-  RawEventArgs,
+  OptionsOf,
   ReplyOf,
-  SiblingsEventArgs,
   SiblingsReplyOf,
   ValueOf,
 } from '../../src/contract/operations/operation-map.js';
 
 const CONNECT_TIMEOUT_MS = 3_000;
-const REPLY_TIMEOUT_MS = 15_000;
+const CALL_TIMEOUT_MS = 15_000;
 /** After a disconnect, the client waits this many milliseconds before it connects to the same peer again. */
 const REDIAL_DELAY_MS = 2_000;
 
@@ -31,13 +32,15 @@ class QuietWebSocketTransport extends Transport {
 }
 
 /**
- * Wraps the library's `Connection` to one peer and adds the console's login. The connection is opened on
- * demand.
+ * The library's remote client for one peer, with the console's login. Values are their stored text.
+ *
+ * The client opens on demand and ends with its connection. A demo stops and replaces peers on purpose, and the
+ * browser would log an error for each attempt to reach them again.
  */
 export class ConsoleClient {
   static readonly #all = new Map<string, ConsoleClient>();
   readonly url: string;
-  readonly #connection: Connection;
+  #invoker: Promise<ClusterInvoker> | undefined;
   #disconnectedAt = -Infinity;
 
   static at(url: string): ConsoleClient {
@@ -46,50 +49,83 @@ export class ConsoleClient {
 
   private constructor(url: string) {
     this.url = url;
-    this.#connection = new Connection(io, url, {
-      timeoutMs: CONNECT_TIMEOUT_MS,
-      socket: {
-        transports: [QuietWebSocketTransport],
-        auth: (send) => send(url === location.origin ? { proof: getLoginProof() } : {}),
-      },
-    });
-    this.#connection.socket.on('disconnect', () => (this.#disconnectedAt = performance.now()));
   }
 
   /** Returns the value of the reply. @throws RumeurError */
-  async call<N extends OperationName>(event: N, ...args: EventArgs<N>): Promise<ValueOf<N>> {
-    const reply: ReplyOf<N> = await this.request<N>(event, ...args);
+  async call<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
+    options?: OptionsOf<N>,
+  ): Promise<ValueOf<N, 'stored'>> {
+    const reply: ReplyOf<N, 'stored'> = await this.request<N>(name, args, options);
     return reply.value;
   }
 
   /** Returns the whole reply. @throws RumeurError */
-  request<N extends LookupName>(event: N, ...args: SiblingsEventArgs<N>): Promise<SiblingsReplyOf<N, 'raw'>>;
-  request<N extends OperationName>(event: N, ...args: RawEventArgs<N>): Promise<ReplyOf<N, 'raw'>>;
-  request<N extends OperationName>(event: N, ...args: EventArgs<N>): Promise<ReplyOf<N>>;
-  request<N extends OperationName>(event: N, ...args: EventArgs<N>): Promise<Reply> {
-    return this.requestWithin(undefined, event, ...args);
+  request<N extends LookupName>(
+    name: N,
+    args: ArgsOf<N>,
+    options: OptionsOf<N> & { siblings: true },
+  ): Promise<SiblingsReplyOf<N, 'stored'>>;
+  request<N extends 'entries' | 'explain'>(
+    name: N,
+    args: ArgsOf<N>,
+    options: OptionsOf<N> & { raw: true },
+  ): Promise<ReplyOf<N, 'raw'>>;
+  request<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
+    options?: OptionsOf<N>,
+  ): Promise<ReplyOf<N, 'stored'>>;
+  async request<N extends OperationName>(name: N, args: ArgsOf<N>, options?: OptionsOf<N>): Promise<Reply> {
+    if (performance.now() - this.#disconnectedAt < REDIAL_DELAY_MS) throw this.#createOutageError();
+    this.#invoker ??= this.#open();
+    const invoker = await this.#invoker;
+    try {
+      return await invoker.call(name, args, options);
+    } catch (error) {
+      const { code, message } = toRumeurError(error);
+      if (code === 'CLOSED') throw this.#createOutageError();
+      if (code === 'OUTCOME_UNKNOWN')
+        throw new RumeurError(code, message, { hint: 'check before you retry' });
+      throw error;
+    }
   }
 
-  async requestWithin<N extends OperationName>(
-    ms: number | undefined,
-    event: N,
-    ...args: EventArgs<N>
-  ): Promise<ReplyOf<N>> {
-    const message = `${new URL(this.url).host} is not responding`;
-    if (!this.#connection.isOpen) await this.#open(message);
-    return this.#connection.callWithin(ms ?? REPLY_TIMEOUT_MS, event, ...args).catch((error: unknown) => {
-      const hint = 'the write may still be applied, so check before you retry';
-      throw isUnanswered(error) ? new RumeurError('OUTCOME_UNKNOWN', message, { hint }) : error;
+  async #open(): Promise<ClusterInvoker> {
+    const { pool, invoker }: RemoteClient = createRemoteClient({
+      endpoints: [{ url: this.url }],
+      timeoutMs: CALL_TIMEOUT_MS,
+      createConnection: (url) => {
+        const connection = createConnection(url);
+        connection.onClose(() => {
+          this.#disconnectedAt = performance.now();
+          this.#invoker = undefined;
+          pool.close();
+        });
+        return connection;
+      },
     });
-  }
-
-  async #open(unreachableMessage: string): Promise<void> {
-    const unreachable = new RumeurError('PEER_UNREACHABLE', unreachableMessage);
-    if (performance.now() - this.#disconnectedAt < REDIAL_DELAY_MS) throw unreachable;
-    await this.#connection.open().catch((error: unknown) => {
+    try {
+      await pool.open({ waitForReady: false });
+      return invoker;
+    } catch (error) {
+      this.#invoker = undefined;
       const { code } = toRumeurError(error);
       if (code === 'UNAUTHENTICATED') clearLoginProof();
-      throw code === 'PEER_UNREACHABLE' ? unreachable : error;
-    });
+      throw code === 'PEER_UNREACHABLE' ? this.#createOutageError() : error;
+    }
+  }
+
+  #createOutageError(): RumeurError {
+    return new RumeurError('PEER_UNREACHABLE', `${new URL(this.url).host} is not responding`);
   }
 }
+
+const createConnection = (url: string): Connection =>
+  new Connection(io, url, {
+    timeoutMs: CONNECT_TIMEOUT_MS,
+    isLibrary: true,
+    socket: { transports: [QuietWebSocketTransport] },
+    getCredentials: () => (url === location.origin ? { proof: getLoginProof() } : {}),
+  });

@@ -44,7 +44,10 @@ export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
   const { run, isBusy, error } = useAction();
   const create = ({ name = '', policy, ...fields }: Fields): void =>
     run(async () => {
-      await client.call('createBucket', name, { policy: policy as BucketPolicy, ...parsePlacement(fields) });
+      await client.call('createBucket', [name], {
+        policy: policy as BucketPolicy,
+        ...parsePlacement(fields),
+      });
       location.assign(href(['data', name], { view: 'placement' }));
     });
   return (
@@ -84,7 +87,7 @@ export function BucketPlacement({
   clusterStatus,
   bucket,
 }: Pick<PageProps, 'client' | 'clusterStatus'> & { readonly bucket: string }): VNode {
-  const load = (): Promise<BucketDetails> => client.call('showBucket', bucket, {});
+  const load = (): Promise<BucketDetails> => client.call('showBucket', [bucket]);
   const { value: details, error } = usePoll(load, REFRESH_INTERVAL_MS, [client]);
   if (!details || error) return <ErrorMessage error={error} />;
   return (
@@ -197,7 +200,7 @@ function UpdateBucket({ client, details }: Props): VNode {
   const update = (fields: Fields): void => {
     const options = parsePlacement(fields);
     const change = options.on ? options : { ...options, everywhere: true };
-    run(() => client.call('updateBucket', toQualifiedName(details), change));
+    run(() => client.call('updateBucket', [toQualifiedName(details)], change));
   };
   return (
     <Form class="bucket-admin" onSend={update}>
@@ -226,7 +229,7 @@ function DeleteBucket({ client, details }: Props): VNode {
     setConfirming(true);
   };
   const remove = async (): Promise<void> => {
-    await client.call('deleteBucket', toQualifiedName(details), {});
+    await client.call('deleteBucket', [toQualifiedName(details)]);
     location.assign(href(['data']));
   };
   return (

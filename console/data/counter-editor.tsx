@@ -9,7 +9,7 @@ import { type KeyProps, formatWriter } from './key-state.js';
 export function CounterEditor({ client, bucket, name, keyState, isBusy, write }: KeyProps): VNode {
   // Fetch the counter's total instead of adding up the per-writer subtotals. One writer's subtotal may
   // already include the subtotals of other writers, so adding them up could count increments twice.
-  const { value: sum, error } = usePoll(() => client.call('get', name, { bucket }), REFRESH_INTERVAL_MS, [
+  const { value: sum, error } = usePoll(() => client.call('get', [name], { bucket }), REFRESH_INTERVAL_MS, [
     client,
     isBusy,
   ]);
@@ -25,7 +25,7 @@ export function CounterEditor({ client, bucket, name, keyState, isBusy, write }:
         class="one-line"
         onSend={({ event, by }) => {
           const operation = event === 'decr' ? 'decr' : 'incr';
-          write(() => client.call(operation, name, Number(by), { bucket }));
+          write(() => client.call(operation, [name, Number(by)], { bucket }));
         }}
       >
         <input name="by" type="number" aria-label="Amount" defaultValue="1" min="1" required />

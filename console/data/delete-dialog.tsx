@@ -29,7 +29,7 @@ export function DeleteDialog({ client, name, keyState, write }: KeyProps): VNode
             <button class="btn">Cancel</button>
             <button
               class="btn main"
-              onClick={() => write(() => client.call('delete', name, buildWriteCondition(target)))}
+              onClick={() => write(() => client.call('delete', [name], buildWriteCondition(target)))}
             >
               Delete on all peers
             </button>

@@ -88,9 +88,8 @@ export async function save(routeState: DataRouteState, draft: EditorDraft): Prom
   const { keyState, unloaded } = draft;
   const value = unloaded ? await fetchFullValue(routeState, keyState, unloaded) : toJson(draft);
   const tags = parseTags(draft);
-  await routeState.client.call('set', routeState.name, value, {
+  await routeState.client.call('set', [routeState.name, value], {
     ...buildWriteCondition(keyState),
-    raw: typeof value === 'string',
     ttlMs: getTtlMs(draft),
     ...(tags.length > 0 && { tags }),
   });

@@ -36,7 +36,7 @@ async function fetchPage(routeState: DataRouteState): Promise<KeyPage> {
     maxValueBytes: LISTED_BYTES,
   } as const;
   const { value: rows, after: further } = await fetchNonEmptyPage(end ?? start, (after) =>
-    client.request('entries', { ...options, after }),
+    client.request('entries', [], { ...options, after }),
   );
   const firstFetchedKey = rows[0]?.key ?? '';
   // A page that ends at a cursor was fetched in reverse order.

@@ -4,7 +4,6 @@ import { formatSize } from '../../src/reporting/format.js';
 import type { DataRouteState } from './route-state.js';
 import type {
   ExplainedValue,
-  EncodedValue,
   ListedValue,
   OptionsOf,
   ValueOf,
@@ -40,7 +39,7 @@ export interface KeyProps extends DataRouteState {
 }
 
 export async function fetchKeyState({ client, bucket, name }: DataRouteState): Promise<KeyState> {
-  const { value: explained } = await client.request('explain', name, {
+  const { value: explained } = await client.request('explain', [name], {
     bucket,
     raw: true,
     maxValueBytes: MAX_POLLED_BYTES,
@@ -65,31 +64,26 @@ export function buildWriteCondition({ bucket, policy, values, context }: KeyStat
 }
 
 /**
- * Fetches a whole value, as JSON text or bytes.
+ * Fetches a whole value, as its stored text.
  * @throws RumeurError `PRECONDITION_FAILED` if the value has changed
  */
 export async function fetchFullValue(
   { client, bucket, name }: DataRouteState,
   keyState: KeyState,
   write: KeyWrite,
-): Promise<string | ArrayBuffer> {
-  const options = { bucket, raw: true } as const;
+): Promise<string> {
   if (keyState.values.length > 1) {
-    const { value, context } = await client.request('get', name, { ...options, siblings: true });
+    const { value, context } = await client.request('get', [name], { bucket, siblings: true });
     const sibling = value[keyState.values.indexOf(write)];
-    if (context === keyState.context && sibling !== undefined) return toContent(sibling);
+    if (context === keyState.context && sibling !== undefined) return sibling;
   } else {
-    const { value: entry } = await client.request('entry', name, options);
-    if (entry?.version === write.version) return toContent(entry.value);
+    const { value: entry } = await client.request('entry', [name], { bucket });
+    if (entry?.version === write.version) return entry.value;
   }
   throw new RumeurError('PRECONDITION_FAILED', 'the value has changed', {
     hint: 'review the new value and try again',
   });
 }
-
-/** In a browser, Socket.IO delivers bytes as an `ArrayBuffer`. This conversion accepts either form. */
-const toContent = (value: EncodedValue<'raw'>): string | ArrayBuffer =>
-  typeof value === 'string' ? value : new Uint8Array(value).buffer;
 
 /** Formats a short preview of a value. */
 export function formatPreview({

@@ -5,6 +5,7 @@ import { formatSize } from '../../src/reporting/format.js';
 import { EMPTY_DRAFT, type DraftContent, toEditable } from './editor-draft.js';
 import type { DataRouteState } from './route-state.js';
 import { type KeyState, fetchFullValue, type KeyWrite } from './key-state.js';
+import { bytesFromJson, isBinaryText } from '../../src/model/base/stored-value.js';
 
 /** Larger values cannot be edited, because the text area would lag on every keystroke. */
 const MAX_EDITABLE_BYTES = 100_000;
@@ -41,7 +42,7 @@ export function LazyValue({ routeState, keyState, value, isFinal, change }: Prop
     URL.revokeObjectURL(href);
   };
   const fetchThen = (use: typeof show): void =>
-    action.run(() => fetchFullValue(routeState, keyState, value).then(use));
+    action.run(() => fetchFullValue(routeState, keyState, value).then(toContent).then(use));
   return (
     <div class="lazy-value">
       <p>
@@ -73,3 +74,6 @@ function formatHex(bytes: ArrayBuffer): string {
   if (bytes.byteLength > FIRST_BYTES) parts.push('…');
   return parts.join(' ');
 }
+
+const toContent = (stored: string): string | ArrayBuffer =>
+  isBinaryText(stored) ? new Uint8Array(bytesFromJson(stored)).buffer : stored;

@@ -30,7 +30,7 @@ export async function listPrefixes(client: ConsoleClient, bucket: string, prefix
   const found = new Set<string>();
   let cursor = {};
   for (let requests = 0; requests < MAX_PREFIXES && found.size < MAX_PREFIXES; requests++) {
-    const { value: keys, after } = await client.request('keys', {
+    const { value: keys, after } = await client.request('keys', [], {
       bucket,
       prefix,
       limit: 100,

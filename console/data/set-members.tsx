@@ -16,7 +16,7 @@ export function SetMembers(props: KeyProps): VNode {
   const { value: page, error } = usePoll(
     () =>
       fetchNonEmptyPage(start, (after) =>
-        client.request('smembers', name, { bucket, after, limit: PAGE_SIZE }),
+        client.request('smembers', [name], { bucket, after, limit: PAGE_SIZE }),
       ),
     REFRESH_INTERVAL_MS,
     [client, start, isBusy],
@@ -25,7 +25,7 @@ export function SetMembers(props: KeyProps): VNode {
     // Ignore the second click of a double click, which would remove the next member.
     if (clickCount > 1) return;
     list.current?.focus();
-    write(() => client.call('srem', name, member, { bucket }));
+    write(() => client.call('srem', [name, member], { bucket }));
   };
   return (
     <>
@@ -56,7 +56,7 @@ export function SetMembers(props: KeyProps): VNode {
         class="one-line"
         onSend={({ member = '' }, form) =>
           write(async () => {
-            await client.call('sadd', name, member, { bucket });
+            await client.call('sadd', [name, member], { bucket });
             // Clear the field, unless the user has already typed the next member.
             if (new FormData(form).get('member') === member) form.reset();
           })

@@ -74,7 +74,9 @@ const PLOTS: Readonly<Record<string, ChartSpec>> = {
 };
 
 export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode {
-  const { value: history, error } = usePoll(() => client.call('recentMetrics'), POLL_INTERVAL_MS, [client]);
+  const { value: history, error } = usePoll(() => client.call('recentMetrics', []), POLL_INTERVAL_MS, [
+    client,
+  ]);
   const own = clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
   if (!history) return <ErrorMessage error={error} />;
   const { convergenceLatency, points, intervalMs } = history;

@@ -52,7 +52,7 @@ export function NetworkPage(props: PageProps): VNode {
     arrivals.some((arrival) => arrival.peer === peer.id) ||
     isKnownTarget(clusterStatus, peer, trace?.bucket ?? '');
   const injectFault = (fault: Fault): void =>
-    action.run(() => pickFaultClient(fault, props).call('fault', fault));
+    action.run(() => pickFaultClient(fault, props).call('fault', [fault]));
   const toggleLinks = (touched: readonly MapLink[], by: 'click' | 'line'): void => {
     const heals = by === 'click' && touched.some(({ state }) => state === 'cut' || state === 'slow');
     const named = links.filter((link) => touched.includes(link)).map(({ names }) => names);

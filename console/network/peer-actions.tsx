@@ -32,12 +32,12 @@ export function PeerActions({
   const isNeighbour = status?.links.some((link) => link.peer === clusterStatus.self);
   const canCompare = directClient ? isResponding : isNeighbour;
   const compare = (): Promise<void> => {
-    const reply = directClient ? directClient.call('verify', {}) : client.call('verify', { peer: id });
+    const reply = directClient ? directClient.call('verify', []) : client.call('verify', [], { peer: id });
     return reply.then(setCompared);
   };
   // A peer whose id is unknown is listed under its URL.
   const hasPeerId = id !== peer.url;
-  const evict = (): Promise<unknown> => client.call('removePeer', id, { evict: hasPeerId });
+  const evict = (): Promise<unknown> => client.call('removePeer', [id], { evict: hasPeerId });
   return (
     <>
       <div class="actions">

@@ -78,13 +78,13 @@ function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
       bucket = 'default',
       url,
     } = Object.fromEntries(new FormData(form)) as Partial<Record<string, string>>;
-    const text = isJson(value) ? value : JSON.stringify(value);
+    const text = isJson(value) ? value.trim() : JSON.stringify(value);
     const onlyIfAbsent = demo ? {} : { ifVersion: null };
-    const options = { bucket, raw: true, ...onlyIfAbsent };
+    const options = { bucket, ...onlyIfAbsent };
     const writer = url ? ConsoleClient.at(url) : client;
-    const { version } = await writer.call('set', key, text, options);
+    const { version } = await writer.call('set', [key, text], options);
     const isSharded = typeof clusterStatus.placement?.[bucket]?.shards === 'number';
-    const explanation = isSharded ? await client.call('explain', key, { bucket }) : undefined;
+    const explanation = isSharded ? await client.call('explain', [key], { bucket }) : undefined;
     const shard = explanation?.shard;
     onWritten({ bucket, version, ...(shard !== undefined && { shard }) });
   };

@@ -21,7 +21,7 @@ function fetchTrace(client: PageProps['client'], writeId: string): Promise<Trace
   const parts = writeId.split('.');
   const version = parts.slice(-2).join('.');
   const [bucket, shard] = parts.slice(0, -2);
-  return client.call('trace', version, { bucket, ...(shard && { shard: Number(shard) }) });
+  return client.call('trace', [version], { bucket, ...(shard && { shard: Number(shard) }) });
 }
 
 function isEverywhere({ bucket, arrivals }: Trace, { peers, placement }: ClusterStatus): boolean {

@@ -4,11 +4,10 @@
  * `RumeurError`.
  */
 import type { AsyncStream } from '../contract/database.js';
-import type { CallKind, Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
+import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { SessionState } from '../model/base/sessions/session-state.js';
 import { getAbortSignal, unlessAborted } from '../contract/abort.js';
 import { createAsyncStream } from './async-stream.js';
 import { isRecord } from './connection-errors.js';
@@ -24,11 +23,8 @@ import type {
   StreamName,
   ValueOf,
 } from '../contract/operations/operation-map.js';
-
-export const READ: CallKind = { isWrite: false, isLong: false };
-export const WRITE: CallKind = { isWrite: true, isLong: false };
-export const LONG_READ: CallKind = { isWrite: false, isLong: true };
-export const LONG_WRITE: CallKind = { isWrite: true, isLong: true };
+import { OPERATION_TABLE } from '../contract/operations/operation-table.js';
+import type { Lifetime } from './lifetime.js';
 
 /**
  * Wire protocol options that library users must not set, either because they change the shape of a result, or
@@ -51,64 +47,6 @@ const RESERVED_OPTIONS = new Set([
 type Args<N extends OperationName> = ArgsOf<N> | (() => MaybePromise<ArgsOf<N>>);
 
 export type CallOptions<N extends OperationName> = (OptionsOf<N> & AbortOption) | undefined;
-
-/** What a remote client or an explicit session has seen. */
-export interface DatabaseSession {
-  readonly state: SessionState;
-  /** Present in a remote client. */
-  readonly onWarning?: (warning: RumeurError) => void;
-  reset(): void;
-}
-
-/** Tracks whether a database is open, and notifies listeners when it closes. */
-export class Lifetime {
-  /** The outermost lifetime: that of the client or peer to which a session belongs. */
-  readonly root: Lifetime;
-  /** The session of the database. An embedded `Peer` has none. */
-  readonly session: DatabaseSession | undefined;
-  /** Receives the problems that fail no call. */
-  readonly onWarning: (warning: RumeurError) => void;
-  /** Each listener, with the function that removes it from the parent. */
-  readonly #listeners = new Map<() => void, (() => void) | undefined>();
-  readonly #parent: Lifetime | undefined;
-  #isOpen = true;
-
-  /** @param parent closing it also closes this lifetime. It references only the listeners of its children. */
-  constructor(parent?: Lifetime, session?: DatabaseSession, onWarning = session?.onWarning) {
-    this.onWarning = onWarning ?? parent?.onWarning ?? console.warn;
-    this.session = session;
-    this.#parent = parent;
-    this.root = parent?.root ?? this;
-  }
-
-  /** @throws `CLOSED` */
-  check(): void {
-    if (!this.#isOpen) {
-      throw new RumeurError('CLOSED', 'the database has been closed', { hint: 'open or connect again' });
-    }
-    this.#parent?.check();
-  }
-
-  /**
-   * Registers `listener` to be called when the database closes. Returns a function that removes the listener.
-   */
-  onClose(listener: () => void): () => void {
-    const removeFromParent = this.#parent?.onClose(listener);
-    this.#listeners.set(listener, removeFromParent);
-    return () => {
-      this.#listeners.delete(listener);
-      removeFromParent?.();
-    };
-  }
-
-  close(): void {
-    this.#isOpen = false;
-    for (const [listener, removeFromParent] of this.#listeners) {
-      removeFromParent?.();
-      listener();
-    }
-  }
-}
 
 export class CallGuard {
   readonly invoker: Invoker;
@@ -134,7 +72,6 @@ export class CallGuard {
    * @param ownOptions further options that the facade sets
    */
   call<N extends OperationName>(
-    kind: CallKind,
     name: N,
     args: Args<N>,
     options: CallOptions<N>,
@@ -142,7 +79,6 @@ export class CallGuard {
     ownOptions?: OptionsOf<N>,
   ): Promise<ValueOf<N, 'stored'>>;
   call<N extends OperationName, R>(
-    kind: CallKind,
     name: N,
     args: Args<N>,
     options: CallOptions<N>,
@@ -150,7 +86,6 @@ export class CallGuard {
     ownOptions?: OptionsOf<N> & { siblings?: never },
   ): Promise<R>;
   call<N extends LookupName, R>(
-    kind: CallKind,
     name: N,
     args: Args<N>,
     options: CallOptions<N>,
@@ -158,7 +93,6 @@ export class CallGuard {
     ownOptions: { siblings: true },
   ): Promise<R>;
   call(
-    kind: CallKind,
     name: OperationName,
     args: Args<OperationName>,
     options: unknown,
@@ -170,7 +104,7 @@ export class CallGuard {
       try {
         this.lifetime.check();
         const prepared = this.prepareOptions(options, ownOptions);
-        return Promise.resolve(settle(this.invoker.call(name, args, prepared, kind), toResult));
+        return Promise.resolve(settle(this.#invoke(name, args, prepared), toResult));
       } catch (thrown) {
         return Promise.reject(toRumeurError(thrown));
       }
@@ -179,15 +113,26 @@ export class CallGuard {
       const prepared = this.prepareOptions(options, ownOptions);
       const list = typeof args === 'function' ? args() : args;
       if (!(list instanceof Promise)) {
-        return settle(this.invoker.call(name, list, prepared, kind, signal), toResult);
+        return settle(this.#invoke(name, list, prepared, signal), toResult);
       }
       const invoke = (ready: ArgsOf<OperationName>): MaybePromise<Reply> => {
         signal?.throwIfAborted();
         this.lifetime.check();
-        return this.invoker.call(name, ready, prepared, kind, signal);
+        return this.#invoke(name, ready, prepared, signal);
       };
       return settle(list.then(invoke), toResult);
     });
+  }
+
+  #invoke(
+    name: OperationName,
+    args: ArgsOf<OperationName>,
+    options: unknown,
+    signal?: AbortSignal,
+  ): MaybePromise<Reply> {
+    const reply = this.invoker.call(name, args, options, signal && { signal });
+    if (reply instanceof Promise && !OPERATION_TABLE[name].isBlocking) this.lifetime.track(reply);
+    return reply;
   }
 
   /** Runs `action` unless the database is closed or the signal in `options` is aborted. */

@@ -1,7 +1,4 @@
-/**
- * The limits and intervals of the client. This file has no imports, so that a bundler inlines the numbers,
- * which keeps the browser bundle small.
- */
+/** The limits and intervals of the client. */
 
 /** The default of the option `timeoutMs`, for `connect` and for `transaction`. */
 export const DEFAULT_TIMEOUT_MS = 10_000;
@@ -9,8 +6,8 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
 export const EPHEMERAL_SYNC_MS = 1_000;
 /** Minimum time between two attempts to connect, in milliseconds. */
 export const REDIAL_INTERVAL_MS = 250;
-/** How long `close` waits for the next reply to a pending call, in milliseconds. */
-export const CLOSE_GRACE_MS = 1_000;
+/** How long `close` waits for any peer to respond, in milliseconds. It exceeds the longest supported round trip. */
+export const CLOSE_GRACE_MS = 2_000;
 
 /** A client starts a call while fewer calls and bytes than this are in flight. Both are below a peer's limits. */
 export const MAX_IN_FLIGHT = { calls: 1_000, bytes: 4_194_304 };

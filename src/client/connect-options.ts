@@ -1,4 +1,4 @@
-/** The options that the client of one peer and the cluster client share, and their validation. */
+/** The options that both forms of `connect` take, and their validation. */
 import { parsePeerUrl } from '../contract/client-handshake.js';
 import { checkString } from '../contract/key-value-validation.js';
 import { RumeurError } from '../model/base/errors.js';
@@ -25,9 +25,9 @@ export interface ConnectOptions {
   /** TLS settings, in Node.js only. A browser uses its own trusted certificates. */
   readonly tls?: TlsOptions | undefined;
   /**
-   * Time limit for connecting and for each reply, in milliseconds. Default 10,000. If a call has its own
-   * `timeoutMs` option, that time is added to this limit. There is no limit for calls whose duration grows
-   * with the amount of data, such as `clear` and `verify`.
+   * The time limit for connecting and for each call, with all its waits and retries, in milliseconds. Default
+   * 10,000. A call's own `timeoutMs` option is added to it. There is no limit for a reply whose duration grows with
+   * the amount of data, as with `clear` and `verify`.
    */
   readonly timeoutMs?: number | undefined;
   /**
@@ -35,6 +35,11 @@ export interface ConnectOptions {
    * attempt. A refusal, such as a wrong token, always fails at once.
    */
   readonly waitForReady?: boolean | undefined;
+  /**
+   * Whether a call rejects at once with `PEER_UNREACHABLE` while the client has no connection, as a cache needs.
+   * Default: false, so a call waits for `timeoutMs`. In both cases the client reconnects, and open streams resume.
+   */
+  readonly failFast?: boolean | undefined;
   /**
    * Receives the problems that fail no call. The code is `SESSION_BEHIND` if no peer has had the client's writes
    * for `timeoutMs`, so that the client continues without them. It is `PRECONDITION_FAILED` if the ephemeral key
@@ -65,7 +70,15 @@ export interface TlsOptions {
  * @throws `ARGUMENT_INVALID`
  */
 export function checkOptions(
-  { token, tls, timeoutMs = DEFAULT_TIMEOUT_MS, waitForReady = true, onWarning, ...unknown }: ConnectOptions,
+  {
+    token,
+    tls,
+    timeoutMs = DEFAULT_TIMEOUT_MS,
+    waitForReady = true,
+    failFast = false,
+    onWarning,
+    ...unknown
+  }: ConnectOptions,
   others = '',
 ): number {
   const unknownTlsField = Object.keys(tls ?? {}).find((field) => !TLS_FIELDS.includes(field));
@@ -73,7 +86,7 @@ export function checkOptions(
   if (name !== undefined) {
     throw invalid(
       `unknown option "${name}"`,
-      `valid options: ${others}token, tls, timeoutMs, waitForReady, onWarning`,
+      `valid options: ${others}token, tls, timeoutMs, waitForReady, failFast, onWarning`,
     );
   }
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMER_MS) {
@@ -81,6 +94,9 @@ export function checkOptions(
   }
   if (typeof waitForReady !== 'boolean') {
     throw invalid('option "waitForReady" must be a boolean', 'the default is true');
+  }
+  if (typeof failFast !== 'boolean') {
+    throw invalid('option "failFast" must be a boolean', 'the default is false');
   }
   if (onWarning !== undefined && typeof onWarning !== 'function') {
     throw invalid('option "onWarning" must be a function', 'it receives a RumeurError');

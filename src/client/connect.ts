@@ -3,16 +3,20 @@
  *
  * @packageDocumentation
  */
-// With this import, a bundle has Socket.IO first and all of Rumeur in one piece, which compresses better.
-// The braces keep it out of the type declarations.
-import {} from 'socket.io-client';
-import type { Database } from '../contract/database.js';
-import type { ClusterDatabase, EndpointOptions } from './cluster/options.js';
-import type { ConnectOptions } from './connect-options.js';
+import { io } from 'socket.io-client';
+import { CallGuard } from './call-guard.js';
+import { type ClusterDatabase, type EndpointOptions, parseEndpointOptions } from './cluster/options.js';
+import { createRemoteClient } from './cluster/remote-client.js';
+import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options.js';
+import { Connection } from './connection.js';
 import { isRecord } from './connection-errors.js';
-import type { LazyFeatures } from './create-database.js';
-import type * as OnDemand from './on-demand.js';
-import { connectPeer } from './remote-database.js';
+import { createDatabase } from './create-database.js';
+import { EphemeralKeys } from './ephemeral-keys.js';
+import { Lifetime } from './lifetime.js';
+import { BROWSER_PLATFORM } from './platform/browser-platform.js';
+import type { ClientPlatform } from './platform/client-platform.js';
+import { NODE_PLATFORM } from './platform/node-platform.js';
+import { TokenSource } from './token-source.js';
 
 export { type ErrorBody, type ErrorCode, RumeurError } from '../model/base/errors.js';
 export type { BalanceRule, ClusterDatabase, EndpointInfo, EndpointOptions } from './cluster/options.js';
@@ -24,21 +28,6 @@ export type * from '../contract/types/transaction-builders.js';
 export type * from '../contract/types/transactions.js';
 export type * from '../contract/types/buckets.js';
 
-let loaded: typeof OnDemand | undefined;
-async function loadOnDemand(): Promise<typeof OnDemand> {
-  loaded = await import('./on-demand.js');
-  return loaded;
-}
-
-const LAZY_FEATURES: LazyFeatures = {
-  runTransaction: async (...args) => (await loadOnDemand()).runTransaction(...args),
-  async requestLock(...args) {
-    // Once the code is loaded, a request starts synchronously, and so keeps its order among other calls.
-    const features = loaded ?? (await loadOnDemand());
-    return features.requestLock(...args);
-  },
-};
-
 /**
  * Connects to a peer, and returns a `Database` with the same methods, results and errors as an embedded
  * `Peer`. It waits up to `timeoutMs` for the peer to start.
@@ -49,15 +38,16 @@ const LAZY_FEATURES: LazyFeatures = {
  * await db.close();
  * ```
  *
- * If the connection drops, writes in flight reject with `OUTCOME_UNKNOWN`; reads and streams reject with
- * `PEER_UNREACHABLE`. The next call reconnects. The client never repeats a call. See docs/guides/client.md.
+ * This is short for `connect({ endpoints: [url], discover: false })`. If the connection drops, the client
+ * reconnects, and its streams resume. It retries a call within `timeoutMs` wherever that is safe. A write that may
+ * have been applied rejects with `OUTCOME_UNKNOWN`. See docs/guides/client.md.
  *
  * @param url `https://host:port`, `http://host:port`, or `host:port`. Without a scheme, TLS is used
  * if `tls` is set, or if a token would be sent to another machine.
  * @throws `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `UNAUTHENTICATED`, `FORBIDDEN`, `RATE_LIMITED`,
- *   `OVERLOADED`; `PEER_REFUSED` if the peer's certificate is not trusted
+ *   `OVERLOADED`, `PROTOCOL_MISMATCH`; `PEER_REFUSED` if the peer's certificate is not trusted
  */
-export function connect(url: string, options?: ConnectOptions): Promise<Database>;
+export function connect(url: string, options?: ConnectOptions): Promise<ClusterDatabase>;
 /**
  * Connects to a cluster, and returns a `Database` that stays with one healthy peer and fails over to the
  * others. It waits up to `timeoutMs` for one endpoint to become reachable.
@@ -66,8 +56,7 @@ export function connect(url: string, options?: ConnectOptions): Promise<Database
  * const db = await connect({ endpoints: ['db1:3001', 'db2:3001'] });
  * ```
  *
- * The client retries a call within `timeoutMs` wherever that is safe. A write that may have been applied
- * rejects with `OUTCOME_UNKNOWN`. Streams resume at another peer. See docs/guides/client.md.
+ * Retries, order and streams follow the same rules as with one URL. See docs/guides/client.md.
  *
  * @throws the same errors as for one peer; `CLUSTER_MISMATCH` if the endpoints are in different clusters
  */
@@ -75,9 +64,60 @@ export function connect(options: EndpointOptions & ConnectOptions): Promise<Clus
 export async function connect(
   target: string | (EndpointOptions & ConnectOptions),
   options: ConnectOptions = {},
-): Promise<Database> {
-  // `connectPeer` rejects a target that is not a string either.
-  if (!isRecord(target)) return connectPeer(target as string, options, LAZY_FEATURES);
-  const features = await loadOnDemand();
-  return features.connectCluster({ ...options, ...(target as EndpointOptions) });
+): Promise<ClusterDatabase> {
+  if (isRecord(target)) {
+    const { endpoints, balance, discover, zone, ...others } = { ...options, ...(target as EndpointOptions) };
+    const timeoutMs = checkOptions(others, 'endpoints, balance, discover, zone, ');
+    return openDatabase({ endpoints, balance, discover, zone }, others, timeoutMs);
+  }
+  const timeoutMs = checkOptions(options);
+  // `resolveUrl` rejects a target that is not a string either.
+  return openDatabase({ endpoints: [{ url: target as string }], discover: false }, options, timeoutMs);
+}
+
+async function openDatabase(
+  endpoints: EndpointOptions,
+  options: ConnectOptions,
+  timeoutMs: number,
+): Promise<ClusterDatabase> {
+  const { token, tls, failFast, onWarning } = options;
+  const hasToken = token !== undefined;
+  const { pool, invoker, session } = createRemoteClient({
+    ...parseEndpointOptions(endpoints, (address) => resolveUrl(address, options)),
+    timeoutMs,
+    failFast,
+    onWarning,
+    needsTls: hasToken || tls !== undefined,
+    hasToken,
+    createConnection: await prepareConnections(options, timeoutMs),
+  });
+  await pool.open(options);
+  const guard = new CallGuard(
+    new EphemeralKeys(invoker, session.onWarning),
+    new Lifetime(undefined, session),
+  );
+  return { ...createDatabase(guard), endpoints: () => Promise.resolve(pool.describe()) };
+}
+
+/**
+ * Returns the function that creates the connections of one client. They share the results of a token function.
+ * @throws `UNAUTHENTICATED` if the token function fails
+ */
+async function prepareConnections(
+  { token, tls, onWarning = console.warn }: ConnectOptions,
+  timeoutMs: number,
+): Promise<(url: string) => Connection> {
+  const options = { timeoutMs, isLibrary: true, platform: detectPlatform(), socket: { ...(tls as object) } };
+  const create = (url: string, getCredentials: () => object) =>
+    new Connection(io, url, { ...options, getCredentials });
+  if (typeof token !== 'function') return (url) => create(url, () => ({ token }));
+  const tokens = new TokenSource(token, timeoutMs, onWarning);
+  await tokens.open();
+  return (url) => tokens.createConnection((getCredentials) => create(url, getCredentials));
+}
+
+function detectPlatform(): ClientPlatform {
+  const { process: runtime } = globalThis as { process?: Partial<NodeJS.Process> };
+  // Bundlers and edge runtimes define parts of `process`.
+  return runtime?.versions?.node && runtime.getBuiltinModule ? NODE_PLATFORM : BROWSER_PLATFORM;
 }

@@ -3,7 +3,8 @@
  * peer.
  */
 import { ERROR_CODES, RumeurError } from '../model/base/errors.js';
-import type { ClientPlatform, ConnectFailure } from './platform/client-platform.js';
+import type { ClientPlatform } from './platform/client-platform.js';
+import { type ConnectFailure, toFailedAttempt } from './platform/socket-internals.js';
 
 /** Overrides for the library's hints. The CLI uses them, because its options have different names. */
 export interface Hints {
@@ -47,13 +48,13 @@ export async function toConnectError(
   platform: ClientPlatform | undefined,
 ): Promise<RumeurError> {
   if (failure.data !== undefined) return parseErrorBody(failure.data, hints);
-  try {
-    if (platform) return parseErrorBody(await platform.explainFailure(url, failure, hints.tls), hints);
-  } catch {
-    // A browser that is offline cannot load the code that explains the failure.
-  }
-  return createUnreachableError(url, 'the connection failed');
+  if (!platform) return createUnreachableError(url, 'the connection failed');
+  const attempt = toFailedAttempt(url, failure, hints.tls);
+  return parseErrorBody(await platform.explainFailure(attempt), hints);
 }
+
+export const createLostError = (url: string): RumeurError =>
+  new RumeurError('PEER_UNREACHABLE', `lost the connection to ${url}`);
 
 const createUnreachableError = (url: string, reason: string, hint?: string) =>
   new RumeurError('PEER_UNREACHABLE', `cannot reach ${url}: ${reason}`, { hint });

@@ -1,18 +1,24 @@
 /**
- * One Socket.IO connection to one peer, at the level of events and replies. The remote `Database`, the CLI
- * and the console all use it.
+ * One Socket.IO connection to one peer, at the level of events and replies. It owns the socket.
  *
- * Call `open` before `call`, and again after a disconnect: the connection never reconnects or resends by
- * itself. Every failure is a `RumeurError`, and every call settles.
+ * Call `open` once, before any call. The connection never reconnects or resends: `EndpointPool` replaces it. Every
+ * failure is a `RumeurError`, and every call settles.
  *
- * If the peer supports pipelining, the calls of one tick share a packet. Call `flush` before you emit an event
- * on `socket`, or the event overtakes those calls.
+ * The connection of a library client pipelines its calls. A one-shot CLI command is a plain Socket.IO client.
  */
-import type { ManagerOptions, Socket, SocketOptions, io } from 'socket.io-client';
-import { CLIENTS_PATH, type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.js';
+import type { ManagerOptions, Socket, io } from 'socket.io-client';
+import {
+  type CallHeader,
+  CLIENTS_PATH,
+  createClientMismatchError,
+  LIBRARY_HANDSHAKE,
+  type LibraryLimits,
+  LIMITS_EVENT,
+} from '../contract/client-handshake.js';
 import type { Reply } from '../contract/operation.js';
 import {
   CALLS_EVENT,
+  MAX_PACKET_CALLS,
   MIN_ATTACHED_LENGTH,
   PacketBuilder,
   REPLIES_EVENT,
@@ -20,7 +26,6 @@ import {
   splitValues,
 } from '../contract/pipelining.js';
 import { toValueBytes, toValueText } from '../model/base/stored-value.js';
-import type { ClusterIdentity } from '../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import {
   type Hints,
@@ -42,17 +47,24 @@ import type {
   SiblingsReplyOf,
 } from '../contract/operations/operation-map.js';
 import { MAX_TIMER_MS } from '../contract/limits.js';
+import { observeProgress, writeEvent } from './platform/socket-internals.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
 
 export interface ConnectionOptions {
   /** Time limit for connecting, and default time limit for each reply, in milliseconds. */
   readonly timeoutMs: number;
-  /** Passed to socket.io-client: `auth`, TLS settings, transports. */
-  readonly socket?: Partial<ManagerOptions & SocketOptions>;
-  /** `open` resolves when this event arrives from the peer. Default: `connect`. */
-  readonly readyEvent?: string;
+  /** Passed to socket.io-client: TLS settings, transports, headers. */
+  readonly socket?: Partial<ManagerOptions>;
+  /** Whether to connect with `LIBRARY_HANDSHAKE`. */
+  readonly isLibrary?: boolean;
+  /**
+   * Returns the credentials for the handshake, such as `token`. It is called once the peer has been reached. If it
+   * fails, `open` rejects with its error.
+   */
+  readonly getCredentials?: () => MaybePromise<object>;
   readonly hints?: Hints;
   /** Without it, a network failure has no explanation, and a silent peer can keep a closed socket open. */
-  readonly platform?: ClientPlatform | Promise<ClientPlatform>;
+  readonly platform?: ClientPlatform;
 }
 
 /** Receives the body of a reply, or nothing if the call has timed out or lost its connection. */
@@ -60,15 +72,12 @@ type SettleCall = (reply?: unknown) => void;
 
 export class Connection {
   readonly url: string;
-  /** The underlying socket. Use it to listen for events that the peer sends without a request. */
-  readonly socket: Socket;
-  /** A peer sends these two to a library client whenever the connection opens. */
+  /** Set once the connection of a library client is open. */
   limits: LibraryLimits | undefined;
-  identity: ClusterIdentity | undefined;
+  readonly #socket: Socket;
   readonly #options: ConnectionOptions;
-  #opening: Promise<void> | undefined;
-  #settleOpen: ((error: RumeurError) => void) | undefined;
-  #isClosed = false;
+  /** Present while `open` is pending. */
+  #settleOpen: ((error?: RumeurError) => void) | undefined;
   /**
    * The calls that wait for a reply, by id. In V8, a long-lived `Map` would keep many settled calls in memory
    * until the next full garbage collection.
@@ -84,35 +93,46 @@ export class Connection {
   constructor(createSocket: typeof io, url: string, options: ConnectionOptions) {
     this.url = url;
     this.#options = options;
-    this.socket = createSocket(url, {
+    this.#socket = createSocket(url, {
       path: CLIENTS_PATH,
       transports: ['websocket', 'polling'],
       tryAllTransports: true,
       forceNew: true,
       reconnection: false,
       autoConnect: false,
+      auth: (send) => void this.#authenticate(send),
       ...options.socket,
     });
     // `open` has its own timer, which also covers the Socket.IO handshake.
-    this.socket.io.timeout(false);
-    this.socket.on('disconnect', () => {
-      // Socket.IO would otherwise send its buffered events after a reconnect.
-      this.socket.sendBuffer = [];
+    this.#socket.io.timeout(false);
+    this.onClose(() => {
+      this.#settleOpen?.(this.#buildDisconnectError('the handshake'));
       this.#packet = new PacketBuilder();
       for (const settle of Object.values(this.#pending)) settle();
     });
-    this.socket.on(LIMITS_EVENT, (limits: LibraryLimits, identity: ClusterIdentity) => {
-      this.limits = limits;
-      this.identity = identity;
-    });
-    this.socket.on(REPLIES_EVENT, (packet: ReplyPacket) => {
+    this.onEvent(REPLIES_EVENT, (packet: ReplyPacket) => this.#receiveReplies(packet));
+  }
+
+  /** Listens for an event of the peer. If the listener throws, the connection closes and its calls fail. */
+  onEvent(event: string, listener: (argument: never) => void): void {
+    this.#socket.on(event, (argument: unknown) => {
       try {
-        this.#receiveReplies(packet);
+        listener(argument as never);
       } catch {
-        // An exception in this listener would end the process. The pending calls fail instead.
-        this.socket.disconnect();
+        // A malformed event must not end the process.
+        this.close();
       }
     });
+  }
+
+  /** Calls `listener` when an open connection closes, at either end. */
+  onClose(listener: () => void): void {
+    this.#socket.on('disconnect', listener);
+  }
+
+  /** Calls `listener` for each message of the peer, and while a slow transfer is moving. Call it after `open`. */
+  onProgress(listener: () => void): void {
+    observeProgress(this.#socket.io, listener);
   }
 
   #receiveReplies(packet: ReplyPacket): void {
@@ -124,50 +144,57 @@ export class Connection {
   }
 
   get isOpen(): boolean {
-    return this.socket.connected && !this.#opening;
+    return this.#socket.connected && !this.#settleOpen;
   }
 
   /**
-   * Connects, unless the connection is open. Concurrent callers share one attempt.
-   * @throws `PEER_UNREACHABLE`; `UNAUTHENTICATED`, `FORBIDDEN` or `RATE_LIMITED` if the peer refuses the
-   *   client
+   * @throws `PEER_UNREACHABLE`; `UNAUTHENTICATED`, `FORBIDDEN`, `RATE_LIMITED` or `PROTOCOL_MISMATCH` if the peer
+   *   refuses the client
    */
-  open(timeoutMs = this.#options.timeoutMs): Promise<void> {
-    if (this.isOpen) return Promise.resolve();
-    this.#opening ??= this.#dial(timeoutMs);
-    return this.#opening;
-  }
-
-  async #dial(timeoutMs: number): Promise<void> {
-    const { socket, url } = this;
-    const { hints = {}, readyEvent = 'connect' } = this.#options;
-    const platform = await this.#options.platform;
-    if (this.#isClosed) throw this.#buildDisconnectError('the handshake');
-    platform?.trackSockets?.(socket.io, url, this.#options.socket?.agent);
+  open(): Promise<void> {
+    const { url } = this;
+    const { hints = {}, isLibrary, platform, timeoutMs } = this.#options;
+    platform?.trackSockets?.(this.#socket.io, url, this.#options.socket?.agent);
+    if (isLibrary) this.onEvent(LIMITS_EVENT, (limits: LibraryLimits) => this.#receiveLimits(limits));
+    else this.onEvent('connect', () => this.#settleOpen?.());
+    this.onEvent('connect_error', (failure: Error) => {
+      const explained = toConnectError(url, failure, hints, platform).catch(toRumeurError);
+      void explained.then((error) => this.#settleOpen?.(error));
+    });
     return new Promise((resolve, reject) => {
-      const settle = (error?: RumeurError): void => {
-        // Ignore a late result, such as an explanation that arrives after the timeout. `#settleOpen` identifies
-        // the current attempt.
-        if (this.#settleOpen !== settle) return;
+      const timer = setTimeout(
+        () => this.#settleOpen?.(createNoResponseError(url, timeoutMs, hints)),
+        timeoutMs,
+      );
+      this.#settleOpen = (error) => {
         clearTimeout(timer);
-        socket.off(readyEvent, onReady).off('connect_error', onError).off('disconnect', onDisconnect);
-        this.#opening = undefined;
         this.#settleOpen = undefined;
         if (error) {
-          socket.disconnect();
+          this.#socket.disconnect();
           reject(error);
         } else {
           resolve();
         }
       };
-      const onReady = (): void => settle();
-      const onError = (failure: Error): void =>
-        void toConnectError(url, failure, hints, platform).then(settle);
-      const onDisconnect = (): void => settle(this.#buildDisconnectError('the handshake'));
-      const timer = setTimeout(() => settle(createNoResponseError(url, timeoutMs, hints)), timeoutMs);
-      this.#settleOpen = settle;
-      socket.on(readyEvent, onReady).on('connect_error', onError).on('disconnect', onDisconnect).connect();
+      this.#socket.connect();
     });
+  }
+
+  async #authenticate(send: (auth: object) => void): Promise<void> {
+    const { getCredentials, isLibrary, timeoutMs } = this.#options;
+    try {
+      const credentials = await getCredentials?.();
+      const handshake = isLibrary ? { ...LIBRARY_HANDSHAKE, timeoutMs } : {};
+      if (this.#settleOpen) send({ ...handshake, ...credentials });
+    } catch (thrown) {
+      this.#settleOpen?.(toRumeurError(thrown));
+    }
+  }
+
+  #receiveLimits(limits: LibraryLimits): void {
+    this.limits = limits;
+    const isCompatible = limits.protocol === LIBRARY_HANDSHAKE.protocol;
+    this.#settleOpen?.(isCompatible ? undefined : createClientMismatchError());
   }
 
   /**
@@ -186,16 +213,22 @@ export class Connection {
    * Like `call`, but with its own timeout in milliseconds. Even if the timeout is `Infinity`, the call fails
    * when the connection closes.
    */
-  callWithin<N extends EventName, E extends Encoding = 'json'>(
-    timeoutMs: number,
+  callWithin<N extends EventName>(timeoutMs: number, event: N, ...args: EventArgs<N>): Promise<ReplyOf<N>> {
+    return this.send<N, 'json'>(event, args, {}, timeoutMs);
+  }
+
+  /** Like `callWithin`, with a header. Only a library client sends the header. */
+  send<N extends EventName, E extends Encoding>(
     event: N,
-    ...args: EventArgs<N>
+    args: readonly unknown[],
+    header: CallHeader,
+    timeoutMs: number,
   ): Promise<ReplyOf<N, E>> {
     return new Promise((resolve, reject) => {
       if (!this.isOpen) throw this.#buildDisconnectError(event);
       const id = this.#nextId++;
       // Serializing the call now keeps its failure, or a later change of its arguments, out of the packet.
-      const { text, value } = this.#serialize(id, event, args);
+      const serialized = this.limits && serializeCall([id, event, header], args, this.limits);
       const settle: SettleCall = (reply) => {
         clearTimeout(timer);
         // eslint-disable-next-line @typescript-eslint/no-dynamic-delete
@@ -211,8 +244,8 @@ export class Connection {
       };
       const timer = setTimeout(settle, Math.min(timeoutMs, MAX_TIMER_MS));
       this.#pending[id] = settle;
-      if (this.limits?.packetCalls) this.#enqueue(text, value);
-      else this.socket.emit<string>(event, ...args, (reply: unknown = null) => settle(reply));
+      if (serialized) this.#enqueue(serialized);
+      else this.#socket.emit<string>(event, ...args, (reply: unknown = null) => settle(reply));
     });
   }
 
@@ -230,43 +263,25 @@ export class Connection {
     });
   }
 
-  /** @throws `TOO_LARGE`, `KEY_INVALID` */
-  #serialize(
-    id: number,
-    event: EventName,
-    args: readonly unknown[],
-  ): { text: string; value?: Uint8Array | undefined } {
-    if (!this.limits) return { text: '' };
-    const value = this.limits.packetCalls ? toAttachedValue(event, args) : undefined;
-    const sentArgs = value ? [args[0], null, ...args.slice(2)] : args;
-    const text = JSON.stringify([id, event, ...sentArgs]);
-    checkRequestSize(this.limits, text, args, value?.length);
-    return { text, value };
-  }
-
-  #enqueue(call: string, value: Uint8Array | undefined): void {
-    if (!this.#packet.hasRoom(call, value)) this.flush();
+  #enqueue({ text, value }: SerializedCall): void {
+    if (!this.#packet.hasRoom(text, value)) this.#flush();
     const packet = this.#packet;
-    packet.add(call, value);
-    if (packet.count === 1) void Promise.resolve().then(() => this.flush());
-    if (packet.count === this.limits?.packetCalls) this.flush();
+    packet.add(text, value);
+    if (packet.count === 1) void Promise.resolve().then(() => this.#flush());
+    if (packet.count === MAX_PACKET_CALLS) this.#flush();
   }
 
-  /** Sends the queued calls now. */
-  flush(): void {
+  #flush(): void {
     const packet = this.#packet;
     if (packet.count === 0) return;
     this.#packet = new PacketBuilder();
-    const { engine } = this.socket.io;
-    const calls = `"${CALLS_EVENT}",${packet.formatItems()}`;
-    const values = packet.joinValues();
-    // These are the encoded forms of a Socket.IO event. `emit` would serialize the calls a second time.
-    if (!values) {
-      engine.write(`2[${calls}]`);
-      return;
-    }
-    engine.write(`51-[${calls},[${values.lengths.join()}],{"_placeholder":true,"num":0}]`);
-    engine.write(values.bytes);
+    writeEvent(this.#socket.io, CALLS_EVENT, packet.formatItems(), packet.joinValues());
+  }
+
+  /** Sends an event that has no reply, after the calls that were made before it. */
+  notify(event: string, argument: object): void {
+    this.#flush();
+    writeEvent(this.#socket.io, event, JSON.stringify(argument));
   }
 
   /** Converts the `error` of a reply or of a `failed` event. */
@@ -274,17 +289,11 @@ export class Connection {
     return parseErrorBody(body, this.#options.hints ?? {});
   }
 
-  /** Ends the current attempt to connect, if there is one. */
-  failOpen(error: RumeurError): void {
-    this.#settleOpen?.(error);
-  }
-
   /** Disconnects permanently. Pending calls reject. */
   close(): void {
-    this.#isClosed = true;
-    this.failOpen(this.#buildDisconnectError('the handshake'));
-    this.flush();
-    this.socket.disconnect();
+    this.#settleOpen?.(this.#buildDisconnectError('the handshake'));
+    this.#flush();
+    this.#socket.disconnect();
   }
 
   #buildDisconnectError(event: string, details?: { sent: true }): RumeurError {
@@ -294,6 +303,24 @@ export class Connection {
       : 'check that the peer is running';
     return new RumeurError('PEER_UNREACHABLE', message, { hint, details });
   }
+}
+
+interface SerializedCall {
+  readonly text: string;
+  readonly value: Uint8Array | undefined;
+}
+
+/** @throws `TOO_LARGE`, `KEY_INVALID` */
+function serializeCall(
+  [id, event, header]: [number, EventName, CallHeader],
+  args: readonly unknown[],
+  limits: LibraryLimits,
+): SerializedCall {
+  const value = toAttachedValue(event, args);
+  const sentArgs = value ? [args[0], null, ...args.slice(2)] : args;
+  const text = JSON.stringify([id, event, header, ...sentArgs]);
+  checkRequestSize(limits, text, args, value?.length);
+  return { text, value };
 }
 
 /** Returns the value of a `set` as bytes, unless it is short. */

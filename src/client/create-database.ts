@@ -1,59 +1,48 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
 import type { Admin, Bucket, Database } from '../contract/database.js';
-import type { CallKind } from '../contract/invoker.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
 import { checkString, decodeValue, encodeValue, parseList } from '../contract/key-value-validation.js';
 import { toToken } from '../model/base/session-token.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
 import { checkSchema } from './bucket-schema.js';
-import { CallGuard, Lifetime, LONG_READ, LONG_WRITE, READ, WRITE } from './call-guard.js';
+import { CallGuard } from './call-guard.js';
+import { Lifetime } from './lifetime.js';
 import { createKeyValueStore } from './key-value-store.js';
-import { createLocks, type LockRequester } from './locks/locks.js';
+import { createLocks } from './locks/locks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
-import type { runTransaction } from './transactions/run-transaction.js';
 import type { StreamOptions, Message } from '../contract/types/options.js';
-
-const PUBLISH: CallKind = { ...WRITE, isPinned: true };
 
 const toNothing = (): undefined => undefined;
 
-/** The code that a client may load on first use. The caller chooses the chunk that a bundler puts it in. */
-export interface LazyFeatures {
-  readonly runTransaction: typeof runTransaction;
-  readonly requestLock: LockRequester;
-}
-
-export function createDatabase(guard: CallGuard, features: LazyFeatures): Database {
+export function createDatabase(guard: CallGuard): Database {
   const { invoker, lifetime } = guard;
   const { session } = lifetime;
-  const { requestLock } = features;
+  let closed: Promise<void> | undefined;
   const close = (): Promise<void> => {
-    lifetime.close();
-    return invoker.close();
+    const pendingCalls = lifetime.close();
+    closed ??= invoker.close(pendingCalls);
+    return closed;
   };
   return {
-    ...createKeyValueStore(guard, requestLock),
+    ...createKeyValueStore(guard),
     ...createAdmin(guard),
-    locks: createLocks(guard, requestLock),
+    locks: createLocks(guard),
     atomic: () => createAtomicOperation(guard),
-    transaction: async (callback, options) => features.runTransaction(guard, callback, options),
+    async transaction(callback, options) {
+      const { runTransaction } = await import('./transactions/run-transaction.js');
+      return runTransaction(guard, callback, options);
+    },
     bucket<T>(name: string, { schema }: { readonly schema?: StandardSchema } = {}): Bucket<T> {
       checkString(name, 'the name of a bucket');
       if (schema !== undefined) checkSchema(schema);
       const bucketGuard = new CallGuard(invoker, lifetime, name);
-      return { name, ...createKeyValueStore(bucketGuard, requestLock, schema) } as Bucket<T>;
+      return { name, ...createKeyValueStore(bucketGuard, schema) } as Bucket<T>;
     },
-    buckets: (options) => guard.call(READ, 'buckets', [], options),
+    buckets: (options) => guard.call('buckets', [], options),
     publish: (topic, message) =>
-      guard.call(
-        PUBLISH,
-        'publish',
-        () => [topic, encodeValue(message, invoker.limits)],
-        undefined,
-        toNothing,
-      ),
+      guard.call('publish', () => [topic, encodeValue(message, invoker.limits)], undefined, toNothing),
     subscribe: <T>(pattern: string, options?: StreamOptions) =>
       guard.stream('subscribe', [pattern], options, (item): Message<T> => ({
         ...item,
@@ -64,7 +53,7 @@ export function createDatabase(guard: CallGuard, features: LazyFeatures): Databa
     session(token) {
       const child = new SessionInvoker(invoker, token);
       const childLifetime = new Lifetime(lifetime, child);
-      return createDatabase(new CallGuard(child, childLifetime), features);
+      return createDatabase(new CallGuard(child, childLifetime));
     },
     resetSession: () => session?.reset(),
     close,
@@ -80,27 +69,26 @@ function issueToken(state: SessionState, { onWarning }: Lifetime): string {
 }
 
 const createAdmin = (guard: CallGuard): Admin => ({
-  status: (options) => guard.call(READ, 'status', [], options),
-  createBucket: (name, options) => guard.call(LONG_WRITE, 'createBucket', [name], options),
-  showBucket: (name, options) => guard.call(READ, 'showBucket', [name], options),
-  updateBucket: (name, options) => guard.call(WRITE, 'updateBucket', [name], options),
-  deleteBucket: (name, options) => guard.call(WRITE, 'deleteBucket', [name], options),
-  retainChanges: (consumer, options) => guard.call(WRITE, 'retainChanges', [consumer], options),
-  getPeers: (options) => guard.call(READ, 'getPeers', [], options),
-  addPeer: (url, options) => guard.call(WRITE, 'addPeer', [url], options, ({ value }) => value ?? undefined),
-  removePeer: (peer, options) => guard.call(WRITE, 'removePeer', [peer], options),
-  invite: (options) => guard.call(WRITE, 'invite', [], options),
-  join: (invitation, options) => guard.call(LONG_WRITE, 'join', [invitation], options),
-  createToken: (name, options) => guard.call(WRITE, 'createToken', [name], options),
-  tokens: (options) => guard.call(READ, 'tokens', [], options),
-  revokeToken: (nameOrId, options) => guard.call(WRITE, 'revokeToken', [nameOrId], options),
-  voters: (options) => guard.call(READ, 'voters', [], options),
-  setVoters: (peers, options) =>
-    guard.call(LONG_WRITE, 'setVoters', () => [parseList(peers, 'peers')], options),
-  recoverQuorum: (options) => guard.call(LONG_WRITE, 'recoverQuorum', [], options),
-  checkSync: (options) => guard.call(LONG_READ, 'checkSync', [], options),
-  verify: (options) => guard.call(LONG_READ, 'verify', [], options),
-  clusterStatus: (options) => guard.call(READ, 'clusterStatus', [], options),
-  trace: (version, options) => guard.call(READ, 'trace', [version], options),
-  recentMetrics: (options) => guard.call(READ, 'recentMetrics', [], options),
+  status: (options) => guard.call('status', [], options),
+  createBucket: (name, options) => guard.call('createBucket', [name], options),
+  showBucket: (name, options) => guard.call('showBucket', [name], options),
+  updateBucket: (name, options) => guard.call('updateBucket', [name], options),
+  deleteBucket: (name, options) => guard.call('deleteBucket', [name], options),
+  retainChanges: (consumer, options) => guard.call('retainChanges', [consumer], options),
+  getPeers: (options) => guard.call('getPeers', [], options),
+  addPeer: (url, options) => guard.call('addPeer', [url], options, ({ value }) => value ?? undefined),
+  removePeer: (peer, options) => guard.call('removePeer', [peer], options),
+  invite: (options) => guard.call('invite', [], options),
+  join: (invitation, options) => guard.call('join', [invitation], options),
+  createToken: (name, options) => guard.call('createToken', [name], options),
+  tokens: (options) => guard.call('tokens', [], options),
+  revokeToken: (nameOrId, options) => guard.call('revokeToken', [nameOrId], options),
+  voters: (options) => guard.call('voters', [], options),
+  setVoters: (peers, options) => guard.call('setVoters', () => [parseList(peers, 'peers')], options),
+  recoverQuorum: (options) => guard.call('recoverQuorum', [], options),
+  checkSync: (options) => guard.call('checkSync', [], options),
+  verify: (options) => guard.call('verify', [], options),
+  clusterStatus: (options) => guard.call('clusterStatus', [], options),
+  trace: (version, options) => guard.call('trace', [version], options),
+  recentMetrics: (options) => guard.call('recentMetrics', [], options),
 });

@@ -5,17 +5,17 @@
  * The client forgets a key when it deletes or overwrites the key, when the peer reports the key as lost, and
  * when the peer refuses to recreate it. It reports the refusal, so that the application can set the key again.
  */
-import type { CallKind, CallSession, Invoker } from '../contract/invoker.js';
+import type { CallContext, Invoker } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import { READ, WRITE } from './call-guard.js';
 import { isRecord } from './connection-errors.js';
 import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.js';
-import { getItemKey } from '../model/base/sessions/session-state.js';
+import { listKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
+import { NEW_SESSION_TOKEN } from '../model/base/session-token.js';
 import { EPHEMERAL_SYNC_MS } from './client-limits.js';
 
-const PINNED_READ: CallKind = { ...READ, isPinned: true };
-const PINNED_WRITE: CallKind = { ...WRITE, isPinned: true };
+/** Recreating a key must not wait for the client's writes, which may be lost with the former host. */
+const RECREATION: CallContext = { isPinned: true, session: { owner: {}, getToken: () => NEW_SESSION_TOKEN } };
 /** The errors after which the client stops trying to recreate a key. */
 const FINAL_CODES: readonly string[] = ['PRECONDITION_FAILED', 'FORBIDDEN'];
 /** The errors of a delete or an overwrite after which the key is not recreated. */
@@ -63,26 +63,25 @@ export class EphemeralKeys implements Invoker {
     name: N,
     args: ArgsOf<N>,
     userOptions: unknown,
-    kind: CallKind,
-    signal?: AbortSignal,
-    session?: CallSession,
+    context?: CallContext,
   ): MaybePromise<ReplyOf<N, 'stored'>> {
-    const isEphemeral = name === 'set' && isRecord(userOptions) && userOptions['ephemeral'] === true;
-    const mayAffectOwnedKey = kind.isWrite && this.#keys.size > 0;
+    const { effect } = OPERATION_TABLE[name];
+    const isEphemeral = effect === 'put' && isRecord(userOptions) && userOptions['ephemeral'] === true;
+    const mayAffectOwnedKey = this.#keys.size > 0 && effect !== undefined && effect !== 'lease';
     if (!isEphemeral && !mayAffectOwnedKey) {
-      return this.#inner.call(name, args, userOptions, kind, signal, session);
+      return this.#inner.call(name, args, userOptions, context);
     }
     const options = isRecord(userOptions) ? userOptions : {};
     const bucket = typeof options['bucket'] === 'string' ? options['bucket'] : 'default';
-    const ids = listWrittenKeys(name, args[0])
-      .map((key) => `${bucket}/${String(key)}`)
+    const ids = listKeys(args)
+      .map((key) => `${bucket}/${key}`)
       .filter((id) => isEphemeral || this.#keys.has(id));
     const [id] = ids;
-    if (id === undefined) return this.#inner.call(name, args, userOptions, kind, signal, session);
-    const send = () => this.#inner.call(name, args, userOptions, PINNED_WRITE, signal, session);
-    // The compiler does not narrow `N` from a test of `name`.
+    if (id === undefined) return this.#inner.call(name, args, userOptions, context);
+    const send = () => this.#inner.call(name, args, userOptions, { ...context, isPinned: true });
+    // The compiler does not narrow `N` from a test of `effect`.
     if (isEphemeral) return this.#set(id, args as ArgsOf<'set'>, options, send as Send<N & 'set'>);
-    if (name === 'touch') return this.#touch(id, options, send as Send<N & 'touch'>);
+    if (effect === 'renew') return this.#touch(id, options, send as Send<N & 'touch'>);
     return this.#replace(ids, send);
   }
 
@@ -101,8 +100,7 @@ export class EphemeralKeys implements Invoker {
     try {
       const reply = await send();
       const { bucket, tags } = options;
-      // Recreating the key must not wait for the client's writes, which may be lost with the former host.
-      const resent = { bucket, tags, session: 'new', ephemeral: true, restores: reply.value.restoreToken };
+      const resent = { bucket, tags, ephemeral: true, restores: reply.value.restoreToken };
       owned.written = { args, options: structuredClone(resent), expiresAt, connection };
       return reply;
     } finally {
@@ -159,7 +157,7 @@ export class EphemeralKeys implements Invoker {
     if (this.#isSyncing) return;
     this.#isSyncing = true;
     try {
-      const { value: lost } = await this.#inner.call('lostKeys', [], undefined, PINNED_READ);
+      const { value: lost } = await this.#inner.call('lostKeys', [], undefined);
       for (const id of lost) {
         const owned = this.#keys.get(id);
         if (owned) owned.written = undefined;
@@ -184,7 +182,7 @@ export class EphemeralKeys implements Invoker {
     if (written.connection === connection) return;
     try {
       const options = ttlMs < Infinity ? { ...written.options, ttlMs } : written.options;
-      const reply = await this.#inner.call('set', written.args, options, PINNED_WRITE);
+      const reply = await this.#inner.call('set', written.args, options, RECREATION);
       written.options.restores = reply.value.restoreToken;
       written.connection = connection;
     } catch (thrown) {
@@ -201,20 +199,13 @@ export class EphemeralKeys implements Invoker {
     return this.#inner.stream(...args);
   }
 
-  close(): Promise<void> {
+  close(pendingCalls?: Promise<void>): Promise<void> {
     this.#isClosed = true;
     this.#stopSync?.();
     this.#keys.clear();
-    return this.#inner.close();
+    return this.#inner.close(pendingCalls);
   }
 }
 
 const computeExpiry = ({ ttlMs }: CallOptions): number =>
   typeof ttlMs === 'number' ? Date.now() + ttlMs : Infinity;
-
-/** Returns the keys that an operation names in its first argument. The input is not validated yet. */
-function listWrittenKeys(name: OperationName, first: unknown): unknown[] {
-  if (name === 'set' || name === 'delete' || name === 'touch') return [first];
-  const isBatch = name === 'batch' || name === 'setMany';
-  return isBatch && Array.isArray(first) ? first.map(getItemKey) : [];
-}

@@ -11,9 +11,10 @@ import type { InvalidateFilter } from '../contract/wildcard-pattern.js';
 import { RumeurError } from '../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../model/base/ids.js';
 import { hashText } from '../model/base/session-token.js';
-import { selectRows } from '../model/base/sessions/session-state.js';
-import { CallGuard, type DatabaseSession, type Lifetime, READ, WRITE } from './call-guard.js';
-import type { LockRequester } from './locks/locks.js';
+import { selectRows } from './sessions/select-rows.js';
+import { CallGuard } from './call-guard.js';
+import type { DatabaseSession, Lifetime } from './lifetime.js';
+import { requestLock } from './locks/request-lock.js';
 import type { KeyValueStore } from '../contract/database.js';
 import type { ReplyOf } from '../contract/operations/operation-map.js';
 
@@ -48,25 +49,24 @@ const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? value : 
 /** `encode` and `decode` convert between the values of a bucket and their stored text. */
 export function createGetOrSet(
   guard: CallGuard,
-  requestLock: LockRequester,
   encode: Encode,
   decode: (key: string, text: string) => unknown,
 ): KeyValueStore['getOrSet'] {
-  const joinLoad = createJoinLoad(guard, requestLock, encode);
+  const joinLoad = createJoinLoad(guard, encode);
   return async <T>(key: string, loader: Loader<T>, options: GetOrSetOptions = {}): Promise<T> => {
     if (typeof loader !== 'function') {
       throw new RumeurError('ARGUMENT_INVALID', 'the loader must be a function');
     }
     // This read also validates the key and rejects unknown options.
     const readOptions = { ...options, ttlMs: undefined, tags: undefined, lockBucket: undefined };
-    const cached = await guard.call(READ, 'get', [key], readOptions, toText);
+    const cached = await guard.call('get', [key], readOptions, toText);
     const text = cached ?? (await joinLoad(key, loader, options));
     return (text && decode(key, text)) as T;
   };
 }
 
 /** Returns a function that waits for the running load of a key, and starts one if there is none. */
-function createJoinLoad(guard: CallGuard, requestLock: LockRequester, encode: Encode): JoinLoad {
+function createJoinLoad(guard: CallGuard, encode: Encode): JoinLoad {
   const joinLoad: JoinLoad = async (key, loader, options, hasWaited) => {
     const { signal, ttlMs, tags, lockBucket, bucket = guard.bucket ?? DEFAULT_BUCKET } = options;
     const id = `${bucket}/${key}`;
@@ -85,9 +85,9 @@ function createJoinLoad(guard: CallGuard, requestLock: LockRequester, encode: En
     };
     const consistency = lockBucket === bucket ? 'linearizable' : undefined;
     const read = () =>
-      shared.call(READ, 'get', [key], { bucket, consistency, signal: load.controller.signal }, toText);
+      shared.call('get', [key], { bucket, consistency, signal: load.controller.signal }, toText);
     const loadAndStore = async (): Promise<string | undefined> => {
-      const lease = shared.call(WRITE, 'lease', [key], { bucket, tags });
+      const lease = shared.call('lease', [key], { bucket, tags });
       // A refused lease matters only if there is a value to store.
       await Promise.allSettled([lease]);
       const value = await loader({ signal: load.controller.signal });
@@ -95,7 +95,7 @@ function createJoinLoad(guard: CallGuard, requestLock: LockRequester, encode: En
       try {
         if (text && isCurrent()) {
           const granted = await lease;
-          await shared.call(WRITE, 'set', [key, text], { bucket, ttlMs, tags, ...granted });
+          await shared.call('set', [key, text], { bucket, ttlMs, tags, ...granted });
         }
         return text;
       } catch (error) {
@@ -149,7 +149,7 @@ async function extendSession({ invoker, lifetime }: CallGuard, load: Load, key: 
     session.state.add(source, rows);
   } else {
     // An embedded peer has no session, but a read reaches the copy that its load has used.
-    await invoker.call('get', [key], { bucket }, READ);
+    await invoker.call('get', [key], { bucket });
   }
 }
 

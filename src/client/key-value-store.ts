@@ -20,10 +20,9 @@ import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-
 import type { BucketSchema } from '../contract/value-codec.js';
 import { createAsyncStream } from './async-stream.js';
 import { applySchema } from './bucket-schema.js';
-import { type CallGuard, type CallOptions, copyItem, LONG_WRITE, READ, WRITE } from './call-guard.js';
+import { type CallGuard, type CallOptions, copyItem } from './call-guard.js';
 import { isRecord } from './connection-errors.js';
 import { createGetOrSet, discardLoads } from './get-or-set.js';
-import type { LockRequester } from './locks/locks.js';
 import { readRows } from './pagination.js';
 import type {
   ArgsOf,
@@ -87,26 +86,26 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
     toItem: (row: ListedRow<N>) => MaybePromise<T>,
   ) => {
     const request = (page: OptionsOf<ListingName>) =>
-      guard.call<ListingName, Reply<ListedRow<N>[]>>(READ, name, args, options, (reply) => reply, page);
+      guard.call<ListingName, Reply<ListedRow<N>[]>>(name, args, options, (reply) => reply, page);
     const open = () => readRows(request, options?.limit);
     return createAsyncStream(open, options, toItem);
   };
   return {
     get: <T>(key: string, options?: ReadOptions) =>
-      guard.call(READ, 'get', [key], options, ({ found, value }) =>
+      guard.call('get', [key], options, ({ found, value }) =>
         found ? decode<T>(schema, key, value, guard.invoker.decode) : undefined,
       ),
     entry: <T>(key: string, options?: EntryOptions) =>
-      guard.call(READ, 'entry', [key], options, ({ found, value }) =>
+      guard.call('entry', [key], options, ({ found, value }) =>
         found ? decodeRow<T, typeof value>(schema, value) : undefined,
       ),
-    has: (key, options) => guard.call(READ, 'entry', [key], options, ({ found }) => found),
+    has: (key, options) => guard.call('entry', [key], options, ({ found }) => found),
     getMany<T>(keys: Iterable<string>, options?: ReadOptions) {
       const decodeAll = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => {
         const values = rows.map(({ key, value }) => (value ? decode<T>(schema, key, value) : undefined));
         return waitForAll(values);
       };
-      return guard.call(READ, 'getMany', () => [parseList(keys, 'keys')], options, decodeAll);
+      return guard.call('getMany', () => [parseList(keys, 'keys')], options, decodeAll);
     },
     smembers: (key, options) => list('smembers', [key], options, (member) => member),
     keys: (range) => list('keys', [], range, (key) => key),
@@ -117,11 +116,7 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
   };
 }
 
-export function createKeyValueStore(
-  guard: CallGuard,
-  requestLock: LockRequester,
-  schema?: BucketSchema,
-): KeyValueStore {
+export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): KeyValueStore {
   const toChange = <T>(item: ItemOf<'watch', 'stored'>) => decodeRow<T, typeof item>(schema, item);
 
   // Only a watch with `since` has items that are not changes.
@@ -133,16 +128,16 @@ export function createKeyValueStore(
 
   return {
     ...createKeyReader(guard, schema),
-    ...createWriter(guard, requestLock, schema),
+    ...createWriter(guard, schema),
     siblings<T>(key: string, options?: BucketOption) {
       const toSiblings = ({ value, context }: SiblingsReplyOf<'entry', 'stored'>) => {
         const rows = value.values.map((row) => decodeRow<T, typeof row>(schema, row, key));
         return andThen(waitForAll(rows), (values) => ({ values, context: context ?? undefined }));
       };
-      return guard.call(READ, 'entry', [key], options, toSiblings, { siblings: true });
+      return guard.call('entry', [key], options, toSiblings, { siblings: true });
     },
     explain: <T>(key: string, options?: ReadOptions) =>
-      guard.call(READ, 'explain', [key], options, ({ value }) => {
+      guard.call('explain', [key], options, ({ value }) => {
         const rows = value.writes.map((row) => decodeRow<T, typeof row>(undefined, row));
         return andThen(waitForAll(rows), (writes) => ({ ...value, writes }));
       }),
@@ -158,11 +153,7 @@ type Pair = readonly [key: string, value: unknown];
 
 type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'watch' | 'changes'>;
 
-function createWriter(
-  guard: CallGuard,
-  requestLock: LockRequester,
-  schema: BucketSchema | undefined,
-): Writer {
+function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Writer {
   const validate = (key: unknown, value: unknown): unknown =>
     schema ? applySchema(schema, key, value) : value;
   const toStoredText = schema?.['~stored'] ?? encodeValue;
@@ -201,24 +192,23 @@ function createWriter(
   return {
     getOrSet: createGetOrSet(
       guard,
-      requestLock,
       (key, value) => andThen(validate(key, value), encode),
       (key, text) => decode(schema, key, text),
     ),
-    set: (key, value, options) => guard.call(WRITE, 'set', () => encodeSet(key, value), options),
+    set: (key, value, options) => guard.call('set', () => encodeSet(key, value), options),
     setMany: (rows, options) =>
-      guard.call(WRITE, 'setMany', encodeList(rows, '[key, value] pairs', encodePair), options, getResults),
+      guard.call('setMany', encodeList(rows, '[key, value] pairs', encodePair), options, getResults),
     batch: (changes, options) =>
-      guard.call(WRITE, 'batch', encodeList(changes, 'changes', encodeChange(options)), options, getResults),
-    delete: (key, options) => guard.call(WRITE, 'delete', toDeleteArgs(options, key), options),
-    touch: (key, options) => guard.call(WRITE, 'touch', [key], options),
-    clear: (range) => guard.call(LONG_WRITE, 'clear', toDeleteArgs(range), range, getCount),
-    invalidate: (filter) => guard.call(LONG_WRITE, 'invalidate', toDeleteArgs(filter), filter, getCount),
-    incr: (key, by = 1, options) => guard.call(WRITE, 'incr', [key, by], options),
+      guard.call('batch', encodeList(changes, 'changes', encodeChange(options)), options, getResults),
+    delete: (key, options) => guard.call('delete', toDeleteArgs(options, key), options),
+    touch: (key, options) => guard.call('touch', [key], options),
+    clear: (range) => guard.call('clear', toDeleteArgs(range), range, getCount),
+    invalidate: (filter) => guard.call('invalidate', toDeleteArgs(filter), filter, getCount),
+    incr: (key, by = 1, options) => guard.call('incr', [key, by], options),
     sadd: (key, members, options) =>
-      guard.call(WRITE, 'sadd', toSetMemberArgs(key, members), options, ({ value }) => value.added),
+      guard.call('sadd', toSetMemberArgs(key, members), options, ({ value }) => value.added),
     srem: (key, members, options) =>
-      guard.call(WRITE, 'srem', toSetMemberArgs(key, members), options, ({ value }) => value.removed),
+      guard.call('srem', toSetMemberArgs(key, members), options, ({ value }) => value.removed),
   };
 }
 

@@ -1,9 +1,6 @@
-/**
- * Supplies the connections of one client with tokens from the application's function. It loads on demand. It
- * imports only types from this folder, which a bundler would otherwise split into more chunks.
- */
+/** Supplies the connections of one client with tokens from the application's function. */
 import { TOKEN_EVENT } from '../contract/client-handshake.js';
-import type { RumeurError } from '../model/base/errors.js';
+import { RumeurError } from '../model/base/errors.js';
 import type { TokenFunction } from './connect-options.js';
 import type { Connection } from './connection.js';
 
@@ -14,28 +11,22 @@ const MAX_HANDSHAKE_WAIT_MS = 4000;
 const FUNCTION_HINT = 'the "token" function of connect() must return a new token within "timeoutMs"';
 
 type TokenResult = string | RumeurError;
+type TokenAnswer = (token: string | null) => void;
 
 export class TokenSource {
   readonly #getToken: TokenFunction;
   readonly #timeoutMs: number;
   readonly #onWarning: (error: RumeurError) => void;
-  readonly #errorClass: typeof RumeurError;
   #latest: Promise<TokenResult> | undefined;
   /** When `#latest` settled, or `Infinity` while it is pending. The wall clock also runs while a device sleeps. */
   #settledAt = 0;
   #subject: string | undefined;
   #isOpen = false;
 
-  constructor(
-    getToken: TokenFunction,
-    timeoutMs: number,
-    onWarning: (error: RumeurError) => void,
-    errorClass: typeof RumeurError,
-  ) {
+  constructor(getToken: TokenFunction, timeoutMs: number, onWarning: (error: RumeurError) => void) {
     this.#getToken = getToken;
     this.#timeoutMs = timeoutMs;
     this.#onWarning = onWarning;
-    this.#errorClass = errorClass;
   }
 
   /** Gets the first token. @throws `UNAUTHENTICATED` */
@@ -45,34 +36,27 @@ export class TokenSource {
     this.#isOpen = true;
   }
 
-  /** Call it before the connection opens. */
-  attach(connection: Connection): void {
-    const { socket } = connection;
-    const handshake = socket.auth as object;
+  /** Calls `create`, and supplies the new connection with its first token and with each later one. */
+  createConnection(create: (getCredentials: () => Promise<object>) => Connection): Connection {
     let used: Promise<TokenResult> | undefined;
-    const authenticate = async (send: (auth: object) => void): Promise<void> => {
-      const { engine } = socket.io;
+    const connection = create(async () => {
       used = this.#findRecent() ?? this.#fetch();
       // Give up before the attempt itself does, whose error would blame the peer.
       const result = await this.#limitWait(used, Math.min(MAX_HANDSHAKE_WAIT_MS, this.#timeoutMs / 2));
-      // The attempt has ended, and the socket may be making another one.
-      if (engine.readyState !== 'open') return;
-      if (typeof result === 'string') send({ ...handshake, token: result, refresh: true });
-      else connection.failOpen(result);
-    };
-    const refresh = async (answer: (token: string | null) => void): Promise<void> => {
-      const { engine } = socket.io;
-      // All peers of a cluster client ask at about the same time, and share one result.
+      if (typeof result !== 'string') throw result;
+      return { token: result, refresh: true };
+    });
+    const refresh = async (answer: TokenAnswer): Promise<void> => {
+      // All peers of a client ask at about the same time, and share one result.
       const newer = this.#latest === used ? undefined : this.#latest;
       used = newer ?? this.#fetch();
       const result = await used;
-      if (engine.readyState !== 'open') return;
+      if (!connection.isOpen) return;
       answer(typeof result === 'string' ? result : null);
       if (typeof result !== 'string' && !newer) this.#onWarning(result);
     };
-    // Socket.IO calls this once it has reached the peer, so an endpoint that is down costs no tokens.
-    socket.auth = (send) => void authenticate(send);
-    socket.on(TOKEN_EVENT, refresh);
+    connection.onEvent(TOKEN_EVENT, (answer: TokenAnswer) => void refresh(answer));
+    return connection;
   }
 
   #findRecent(): Promise<TokenResult> | undefined {
@@ -102,7 +86,7 @@ export class TokenSource {
     if (subject === this.#subject) return token;
     if (subject === undefined) return this.#createFunctionError('did not return a JWT with a subject');
     // The client would otherwise resume the streams, ephemeral keys and retries of one user as another.
-    return new this.#errorClass('UNAUTHENTICATED', 'the new token has another subject', {
+    return new RumeurError('UNAUTHENTICATED', 'the new token has another subject', {
       hint: 'close this client, and call connect() again for the new subject',
       details: { reason: 'subject-changed' },
     });
@@ -118,7 +102,7 @@ export class TokenSource {
   }
 
   #createFunctionError(problem: string, cause?: unknown): RumeurError {
-    return new this.#errorClass('UNAUTHENTICATED', `the token function ${problem}`, {
+    return new RumeurError('UNAUTHENTICATED', `the token function ${problem}`, {
       hint: FUNCTION_HINT,
       cause,
       details: { reason: 'token-function' },

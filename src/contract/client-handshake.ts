@@ -1,30 +1,71 @@
 /** The constants that a client needs to connect to a peer, and the handshake of `rumeur/client`. */
+import { RumeurError } from '../model/base/errors.js';
 import type { ValueLimits } from './json-validation.js';
 
 export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.js';
 
 /**
- * A Socket.IO client sends this object as `auth` in its handshake. The peer then exchanges values in their
- * stored text form, and sends the client `LIMITS_EVENT`.
+ * A library client sends this object as `auth`, together with its `timeoutMs`. The peer refuses any other
+ * `protocol` with `PROTOCOL_MISMATCH`. It treats the client differently from a plain Socket.IO client:
+ * - It sends `LIMITS_EVENT` first, and exchanges values as their stored text.
+ * - It accepts pipelined calls, each with a `CallHeader`.
+ * - It sends `STOPPING_EVENT` before it shuts down, and keeps serving until the client disconnects.
+ * - It starts every stream with a marker, which is an event without a key or topic. The marker of a watch has
+ *   the cursor at which the watch starts, and further markers bring that cursor up to date.
  */
-export const LIBRARY_HANDSHAKE = { values: 'stored' } as const;
+export const LIBRARY_HANDSHAKE = { values: 'stored', protocol: 2 } as const;
 
-/** The first event that a library client receives. Its arguments are `LibraryLimits` and `ClusterIdentity`. */
+export const createClientMismatchError = (): RumeurError =>
+  new RumeurError(
+    'PROTOCOL_MISMATCH',
+    'the client and the peer use different versions of the client protocol',
+    {
+      hint: 'install the same version of Rumeur in the application and on the peers',
+    },
+  );
+
+/** The first event that a library client receives. Its argument is `LibraryLimits`. */
 export const LIMITS_EVENT = 'limits';
 
 export interface LibraryLimits extends ValueLimits {
+  /** The peer's version of the client protocol. */
+  readonly protocol: number;
   /** The maximum message size in bytes. The peer disconnects a client that exceeds it. */
   readonly messageBytes: number;
-  /** The maximum number of calls in one packet. Absent if the peer does not support pipelining. */
-  readonly packetCalls?: number;
-  /** The buckets in which the peer runs the reads and writes of a key in the order of their arrival. */
-  readonly orderedBuckets?: readonly string[];
+}
+
+/** The protocol's own fields of a call. They travel beside the caller's options. */
+export interface CallHeader {
+  /** The peer rejects a call that it reads after this time, in milliseconds of `PeerReport.clockMs`. */
+  readonly notAfter?: number | undefined;
+  /** A steady upload extends `notAfter`, at most to this time. */
+  readonly deadline?: number | undefined;
+  readonly requires?: ReplayCondition | undefined;
+  /** The token of an explicit session. Without it, the call belongs to the session of its connection. */
+  readonly session?: string | undefined;
 }
 
 /**
- * Carries a `SessionUpdate` to the peer, and has no reply. The client must have added its `timeoutMs` to the
- * handshake. The peer then treats all calls without the option `session` as one session, and reports the
- * changes of that session in the field `seen` of its reply packets.
+ * Makes sure that the store that executes a replay has the effects of the earlier attempts.
+ * - `leader`: the bucket must be a leader bucket.
+ * - `own-copy`: the peer must not forward the write, except in a leader bucket.
+ */
+export type ReplayCondition = 'leader' | 'own-copy';
+
+/** The `details` of the error for an attempt that did not meet its `ReplayCondition`, and had no effect. */
+export const CONDITION_NOT_MET = { reason: 'replay-condition' } as const;
+
+/** The `details` of an `OVERLOADED` error for a request that was late or that reached a stopping peer. */
+export const NOT_STARTED = { started: false } as const;
+
+/** Requests a `PeerReport`. Its argument says whether the report must list the other peers. */
+export const PROBE_EVENT = 'probe';
+
+export const STOPPING_EVENT = 'stopping';
+
+/**
+ * Carries a `SessionUpdate` to the peer, and has no reply. The peer treats all calls without an explicit session
+ * as one session, and reports the changes of that session in the field `seen` of its reply packets.
  */
 export const SESSION_EVENT = 'seen';
 

@@ -1,6 +1,6 @@
 /**
- * The interface through which the `Database` facade runs operations. It has three implementations: the
- * dispatcher of an embedded peer, a Socket.IO connection, and the cluster client.
+ * The interface through which the `Database` facade runs operations. It has two implementations: the
+ * dispatcher of an embedded peer, and the remote client.
  *
  * Names, arguments, options and replies follow `OperationMap`. Values are passed as stored text
  * (`encodeValue`). A call to an embedded peer needs no other serialisation.
@@ -10,19 +10,15 @@ import type { ValueLimits } from './json-validation.js';
 import type { MaybePromise } from './maybe-promise.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from './operations/operation-map.js';
 
-/** Determines how a remote invoker handles a call that gets no reply. */
-export interface CallKind {
-  /** True if the call modifies state. If its reply is lost, the outcome is unknown. */
-  readonly isWrite: boolean;
+/** What an invoker knows about a call besides its arguments and the caller's options. */
+export interface CallContext {
+  readonly signal?: AbortSignal | undefined;
+  readonly session?: CallSession | undefined;
   /**
-   * True if the call has no timeout, because its duration depends on the amount of data or on other peers.
+   * Set if the call writes an ephemeral key, which belongs to a connection. A remote invoker sends these calls
+   * and all messages over one connection, the *pinned connection*.
    */
-  readonly isLong: boolean;
-  /**
-   * True if the call depends on the connection that carries it, for its order or for state at the peer. An
-   * invoker with several connections sends all such calls over one of them, the *pinned connection*.
-   */
-  readonly isPinned?: boolean;
+  readonly isPinned?: true;
 }
 
 /** The payload of a `change` or `message` event, without its `id` field; or a `StreamStatus` in the field `status`. */
@@ -40,7 +36,7 @@ export interface CallSession {
   /** The same object for all calls of the session. */
   readonly owner: object;
   /**
-   * Returns the current value of the option `session`. An invoker that holds a call back until earlier calls
+   * Returns the current token of the session. An invoker that holds a call back until earlier calls
    * have settled must send this value, so that the call depends on their results.
    */
   getToken(): string;
@@ -54,26 +50,24 @@ export interface Invoker {
   /**
    * Runs an operation. It may return or throw synchronously.
    * @param options as the user passed them. The peer validates them.
-   * @param session set for the calls of an explicit session
    */
   call<N extends OperationName>(
     name: N,
     args: ArgsOf<N>,
     options: unknown,
-    kind: CallKind,
-    signal?: AbortSignal,
-    session?: CallSession,
+    context?: CallContext,
   ): MaybePromise<ReplyOf<N, 'stored'>>;
   /**
    * Starts a watch or a subscription. The stream includes the effects of every call that is made after this
    * one. May throw synchronously.
    */
-  stream(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource;
+  stream(name: StreamName, args: ArgsOf<StreamName>, options: unknown, sessionToken?: string): StreamSource;
   /**
-   * Registers a listener that runs each time a new pinned connection replaces a lost one. While a listener is
-   * registered, the invoker reconnects without waiting for a call. An embedded peer has no such method.
+   * Registers a listener that runs each time a new pinned connection replaces a lost one. An embedded peer
+   * has no such method.
    * @returns a function that removes the listener
    */
   onPinnedReconnect?(listener: () => void): () => void;
-  close(): Promise<void>;
+  /** @param pendingCalls resolves when the calls that must finish first have settled. Absent if there are none. */
+  close(pendingCalls?: Promise<void>): Promise<void>;
 }

@@ -1,12 +1,12 @@
 /**
  * Automatic pipelining: the calls of one tick share a Socket.IO packet, and so do their replies. Only a library
- * client may use it, once the peer has announced `packetCalls`. See docs/internals/protocol.md.
+ * client may use it. See docs/internals/protocol.md.
  */
 import type { SessionUpdate } from './client-handshake.js';
 
 /**
- * Its first argument is a list of calls, each of the form `[id, event, ...arguments]`. The client chooses the
- * ids. The `lengths` and the `bytes` of `AttachedValues` may follow.
+ * Its first argument is a list of calls, each of the form `[id, event, header, ...arguments]`. The client
+ * chooses the ids. The `lengths` and the `bytes` of `AttachedValues` may follow.
  */
 export const CALLS_EVENT = 'calls';
 /** Its argument is a `ReplyPacket`. */

@@ -21,5 +21,5 @@ export function createProgressMeter(onProgress: () => void): (chunk: Uint8Array)
   };
 }
 
-/** The payload of a ping that reports progress to a cluster client. Other pings have none. */
+/** The payload of a ping that reports progress to a library client. Other pings have none. */
 export const PROGRESS_PAYLOAD = 'progress';

@@ -54,7 +54,7 @@ export const WIRE_CODEC: ValueCodec = {
 
 /**
  * The codec for library clients. These clients encode and decode values themselves, so they exchange values
- * in their stored text form.
+ * in their stored text form. With the option `raw`, a listing has only the size of a binary value.
  */
 export const STORED_CODEC: ValueCodec = {
   encode(text, limits) {
@@ -63,7 +63,7 @@ export const STORED_CODEC: ValueCodec = {
     return encodeRaw(raw, limits);
   },
   decode: (text) => text,
-  decodeListed: (value) => ({ value }),
+  decodeListed: (value, options) => (options.raw ? toListedValue(value, options) : { value }),
 };
 
 /**

@@ -1,7 +1,8 @@
 /** Runs the connectors of a peer's config, and reads the status of all connectors. It is loaded on demand. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import { CallGuard, Lifetime } from '../client/call-guard.js';
+import { CallGuard } from '../client/call-guard.js';
+import { Lifetime } from '../client/lifetime.js';
 import type { Config } from '../config/config.js';
 import { type ConnectorDefinition, listConnectors, runConnector } from '../connectors/index.js';
 import { createChildController } from '../connectors/target-session.js';
@@ -12,7 +13,7 @@ import type { ConnectorStatus } from '../contract/schemas/connectors.js';
 import { toRumeurError } from '../model/base/errors.js';
 import type { Dispatcher } from '../services/dispatcher.js';
 import { createLocalInvoker } from './local-invoker.js';
-import { createEmbeddedDatabase } from './embedded-database.js';
+import { createDatabase } from '../client/create-database.js';
 
 /** A scrape or a cluster status waits this long for a state bucket that another peer holds. */
 const MAX_READ_MS = 1000;
@@ -30,7 +31,7 @@ const createInvoker = (dispatcher: Dispatcher): Invoker =>
 /** Returns `null` if the state bucket cannot be read in time. The bucket's own warnings give the reason. */
 export function readConnectors(dispatcher: Dispatcher): Promise<ConnectorStatus[] | null> {
   const guard = new CallGuard(createInvoker(dispatcher), new Lifetime());
-  const db = createEmbeddedDatabase(guard);
+  const db = createDatabase(guard);
   return listConnectors(db, { signal: AbortSignal.timeout(MAX_READ_MS) }).catch(() => null);
 }
 
@@ -50,7 +51,7 @@ export class ConnectorHost {
   constructor(dependencies: ConnectorHostDependencies) {
     this.#dependencies = dependencies;
     const guard = new CallGuard(createInvoker(dependencies.dispatcher), new Lifetime());
-    this.#db = createEmbeddedDatabase(guard);
+    this.#db = createDatabase(guard);
     const connectors = Object.entries(dependencies.config.connectors ?? {});
     this.#runs = connectors.map(([name, definition]) => this.#run(name, definition as ConnectorDefinition));
   }

@@ -22,9 +22,8 @@ import { CallScheduler } from '../client/flow/call-scheduler.js';
 import { MAX_WAITING_BYTES } from '../client/client-limits.js';
 import { processHeap } from '../runtime/js-heap.js';
 import { CallWindow, measureArguments } from '../client/flow/call-window.js';
-import type { OperationName } from '../contract/operations/operation-map.js';
-import { getRouting } from '../contract/operations/operation-routing.js';
-import { pollUntil } from '../contract/poll-until.js';
+import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
+import { waitAtMost } from '../contract/abort.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 
 /**
@@ -55,13 +54,15 @@ export function createLocalInvoker(
   return {
     limits: caller.limits,
     decode: (text) => defaultCaller.services.kv.decode(text),
-    call(name, args, options, _kind, signal) {
+    call(name, args, options, context) {
+      const signal = context?.signal;
       const abortableCaller = signal ? { ...caller, signal } : caller;
-      return dispatcher.call<typeof name, 'stored'>(name, args, options, abortableCaller);
+      const withSession = addSession(options, context?.session?.getToken());
+      return dispatcher.call<typeof name, 'stored'>(name, args, withSession, abortableCaller);
     },
-    stream(name, args, options) {
+    stream(name, args, options, sessionToken) {
       const watches = new LocalSubscription(caller);
-      const started = dispatcher.call(name, args, options, { ...caller, watches });
+      const started = dispatcher.call(name, args, addSession(options, sessionToken), { ...caller, watches });
       if (!(started instanceof Promise)) return watches.source;
       // Only a session or a remote holder can delay the start.
       return deferSource(started.then(() => watches.source));
@@ -70,6 +71,10 @@ export function createLocalInvoker(
   };
 }
 
+/** The dispatcher takes a session token as an option, because plain Socket.IO clients pass it that way. */
+const addSession = (options: unknown, session: string | undefined): unknown =>
+  session === undefined ? options : Object.assign({ session }, options);
+
 /** The share of the peer's limits on pending writes that the window of its own application has. */
 const WINDOW_SHARE = 1 / 4;
 const WAITING_HEAP_SHARE = 1 / 8;
@@ -77,15 +82,11 @@ const WAITING_HEAP_SHARE = 1 / 8;
 const MAX_EMBEDDED_CALLS = 5_000;
 /** An embedded peer has no option `timeoutMs`, but a call must not start long after its caller has given up. */
 const MAX_QUEUE_WAIT_MS = 60_000;
-const CLOSE_POLL = { intervalMs: 5, timeoutMs: 30_000 };
-
-function isKeyCall(name: OperationName): boolean {
-  const { subject } = getRouting(name);
-  return subject === 'key' || subject === 'keyList';
-}
+/** A call without a time limit, or one that waits for a hung disk, must not keep the peer from stopping. */
+const MAX_CLOSE_WAIT_MS = 30_000;
 
 /**
- * Keeps the calls of a key in order, and makes a burst wait. `close` first lets the waiting calls start.
+ * Keeps the calls of a key in order, and makes a burst wait. `close` first lets the pending calls finish.
  * @param pendingWrites the setting `limits.pendingWrites`
  */
 export function scheduleCalls(
@@ -100,24 +101,23 @@ export function scheduleCalls(
   const scheduler = new CallScheduler(window, (bucket) => orderedBuckets.has(bucket));
   return {
     ...invoker,
-    call(name, args, options, kind, signal) {
-      const { isWrite } = kind;
+    call(name, args, options, context) {
+      const traits = OPERATION_TABLE[name];
       // The scheduler would add a fifth to the cost of a local call, so it starts only under load.
-      const hasRoom = !isWrite || (isKeyCall(name) && engine.writeLoad < WINDOW_SHARE);
-      if (hasRoom && scheduler.mayBypass(options)) return invoker.call(name, args, options, kind, signal);
+      const hasRoom = !traits.isWrite || (namesKeys(traits) && engine.writeLoad < WINDOW_SHARE);
+      if (hasRoom && scheduler.mayBypass(options)) return invoker.call(name, args, options, context);
       const call = {
         name,
         args,
         options,
-        isWrite,
-        signal,
+        signal: context?.signal,
         deadline: performance.now() + MAX_QUEUE_WAIT_MS,
         bytes: measureArguments(args),
       };
-      return scheduler.run(call, () => invoker.call(name, args, options, kind, signal));
+      return scheduler.run(call, () => invoker.call(name, args, options, context));
     },
-    async close() {
-      if (scheduler.hasWaitingCalls) await pollUntil(() => !scheduler.hasWaitingCalls, CLOSE_POLL);
+    async close(pendingCalls) {
+      if (pendingCalls) await waitAtMost(pendingCalls, MAX_CLOSE_WAIT_MS);
       await invoker.close();
     },
   };

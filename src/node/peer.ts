@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { traceCalls } from '../client/call-tracing.js';
-import { CallGuard, Lifetime } from '../client/call-guard.js';
+import { CallGuard } from '../client/call-guard.js';
+import { Lifetime } from '../client/lifetime.js';
 import { createKeyReader } from '../client/key-value-store.js';
 import type { ConfigInput } from '../config/config.js';
 import { loadConfig } from '../config/load-config.js';
@@ -15,7 +16,7 @@ import { createLocalInvoker, scheduleCalls } from './local-invoker.js';
 import { PeerNode } from './peer-node.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
 import { extractServer } from './extract-server.js';
-import { createEmbeddedDatabase } from './embedded-database.js';
+import { createDatabase } from '../client/create-database.js';
 
 /**
  * A peer in this process. It serves its port, gossips with other peers and stores its copy of the data.
@@ -134,7 +135,7 @@ function createPeer(node: PeerNode): Peer {
       return action().catch((thrown: unknown) => Promise.reject(toRumeurError(thrown)));
     });
   return traceCalls<Peer>({
-    ...createEmbeddedDatabase(guard),
+    ...createDatabase(guard),
     get id() {
       return services.cluster.peerId;
     },

@@ -1,14 +1,13 @@
 /** Describes where a call may go and what it must wait for. This module has no I/O, timers or clock. */
-import type { CallKind } from '../../contract/invoker.js';
 import { isRecord } from '../connection-errors.js';
-import { getRouting, type OperationRouting } from '../../contract/operations/operation-routing.js';
+import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
 import { listCallKeys } from '../flow/call-keys.js';
 import type { KeyAccess } from '../flow/call-order.js';
 
-export interface CallRoute extends CallKind {
+export interface CallRoute {
   readonly name: OperationName;
-  readonly routing: OperationRouting;
+  readonly traits: OperationTraits;
   /**
    * - `balanced`: any endpoint, by the balancing rule.
    * - `leader`: the leader if the bucket has one, and otherwise any endpoint.
@@ -30,11 +29,11 @@ export function describeCall(
   name: OperationName,
   args: readonly unknown[],
   userOptions: unknown,
-  kind: CallKind,
+  isPinned = false,
 ): CallRoute {
   const options = isRecord(userOptions) ? userOptions : {};
-  const routing = getRouting(name);
-  const { subject } = routing;
+  const traits = OPERATION_TABLE[name];
+  const { subject } = traits;
   // The peer chooses the default bucket of a lock.
   const defaultBucket = subject === 'lock' ? undefined : 'default';
   let bucket = typeof options['bucket'] === 'string' ? options['bucket'] : defaultBucket;
@@ -46,27 +45,22 @@ export function describeCall(
     const [firstKey] = keys.sort();
     bucket = firstKey ? firstKey.split(' ')[0] : defaultBucket;
   }
-  const { isWrite, isLong } = kind;
-  return {
-    name,
-    routing,
-    isWrite,
-    isLong,
-    target: findTarget(subject, kind, options),
-    bucket,
-    keys,
-    // Two writes may go to different peers, or be retried, so they must not overlap.
-    access: routing.access ?? (isWrite ? 'exclusive' : 'read'),
-    options,
-  };
+  const target = isPinned ? 'pinned' : findTarget(traits, options);
+  return { name, traits, target, bucket, keys, access: getAccess(traits), options };
+}
+
+function getAccess({ subject, isWrite, effect }: OperationTraits): KeyAccess {
+  if (subject === 'prefix') return 'clear';
+  if (effect === 'increment') return 'increment';
+  // Two writes may go to different peers, or be retried, so they must not overlap.
+  return isWrite ? 'exclusive' : 'read';
 }
 
 function findTarget(
-  subject: OperationRouting['subject'],
-  { isWrite, isPinned }: CallKind,
+  { subject, isWrite }: OperationTraits,
   options: CallRoute['options'],
 ): CallRoute['target'] {
-  if (isPinned) return 'pinned';
+  if (subject === 'message' || subject === 'connection') return 'pinned';
   if (subject === 'peer') return 'first';
   if (subject === 'admin') return 'first-available';
   if (subject === 'lock' || subject === 'transaction') return 'leader';
@@ -76,7 +70,7 @@ function findTarget(
 
 /** Whether a watch or a subscription can report the effect of the call. */
 export const isVisibleToStreams = (route: CallRoute): boolean =>
-  route.isWrite && !isAdminCall(route) && route.routing.subject !== 'lock';
+  route.traits.isWrite && !isAdminCall(route) && route.traits.subject !== 'lock';
 
 /** Whether the call administers or describes a peer, as opposed to accessing data. */
 export const isAdminCall = ({ target }: CallRoute): boolean =>

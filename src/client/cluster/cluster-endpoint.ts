@@ -1,51 +1,31 @@
 /**
- * One address of the cluster client: its connection, its probes and its circuit breaker.
+ * One address of a client: its connection, its probes and its circuit breaker.
  *
  * The pool calls `tick` at a fixed interval. The endpoint then dials or probes as far as its circuit allows.
  * Call `send` and `openStream` only while `isUp` is true.
  */
-import { CircuitState, ConsecutiveBreaker, circuitBreaker, handleAll, type IBackoff } from 'cockatiel';
-import type { LibraryLimits } from '../../contract/client-handshake.js';
-import { PROBE_EVENT, STOPPING_EVENT } from '../../contract/cluster-handshake.js';
-import type { StreamSource } from '../../contract/invoker.js';
+import { type LibraryLimits, PROBE_EVENT, STOPPING_EVENT } from '../../contract/client-handshake.js';
 import type { PeerReport } from '../../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { type Connection, isUnanswered } from '../connection.js';
-import { isRecord } from '../connection-errors.js';
-import { RemoteStreams } from '../remote-streams.js';
-import type { PlainSession } from '../sessions/plain-session.js';
+import type { Connection } from '../connection.js';
+import { createLostError, isRecord } from '../connection-errors.js';
+import { RemoteStreams, type StreamReceiver } from '../remote-streams.js';
+import type { PlainSession, RemoteRequest } from '../sessions/plain-session.js';
 import { averageRtt, type BalancedEndpoint } from './balancer.js';
-import { FROZEN_AFTER_MS, type ObservedEndpoint, TICK_MS } from './health.js';
+import { FROZEN_AFTER_MS, getFrozenAfterMs, type ObservedEndpoint, TICK_MS } from './health.js';
 import type { EndpointInfo } from './options.js';
 import { isPeerFailure } from './retry-rules.js';
-import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
-import { getRouting } from '../../contract/operations/operation-routing.js';
-import { addJitter } from '../../contract/retry.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
-import { LISTING_INTERVAL_MS, MAX_FAILURES } from '../client-limits.js';
-
-/** How long an open circuit waits before each probe. */
-const HALF_OPEN_BACKOFF = { firstMs: 500, maxMs: 2_000 };
-/** A write expires this long after the last sign of life, and so before a frozen peer is disconnected. */
-const WRITE_EXPIRY_MS = FROZEN_AFTER_MS - TICK_MS;
-
-/** The breaker calls `next` each time that the circuit opens, and waits for the `duration` of the result. */
-const createHalfOpenDelay = (failures: number): IBackoff<unknown> => ({
-  duration: addJitter(getBackoffMs(HALF_OPEN_BACKOFF, failures)),
-  next: () => createHalfOpenDelay(failures + 1),
-});
-
-const createBreaker = () =>
-  circuitBreaker(handleAll, {
-    breaker: new ConsecutiveBreaker(MAX_FAILURES),
-    halfOpenAfter: createHalfOpenDelay(0),
-  });
+import type { OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
+import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
+import { LISTING_INTERVAL_MS, REDIAL_INTERVAL_MS } from '../client-limits.js';
+import { CircuitBreaker } from './circuit-breaker.js';
 
 /** What an endpoint needs from its pool. */
 export interface EndpointHost {
   readonly timeoutMs: number;
   readonly session: PlainSession;
   createConnection(url: string): Connection;
+  countEndpoints(): number;
   /** Checks a report that has the cluster's identity, as the first one of a connection does. @throws `CLUSTER_MISMATCH` */
   admit(endpoint: ClusterEndpoint, report: PeerReport): void;
   /** Called after each probe, and whenever `isUp` may have changed. */
@@ -66,6 +46,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   isJoining = false;
   /** The most recent failure. */
   error: RumeurError | undefined;
+  /** When the circuit breaker last counted a failure. */
+  failedAt = -Infinity;
   /** When the peer announced its shutdown. */
   stoppingAt = -Infinity;
   /** The latest time at which a write that was sent may still be executed. */
@@ -77,9 +59,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   inFlight = 0;
   requests = 0;
   credit = 0;
-  openStreams = 0;
   readonly #host: EndpointHost;
-  #breaker = createBreaker();
+  readonly #breaker = new CircuitBreaker();
   #dialling: Connection | undefined;
   #streams: RemoteStreams | undefined;
   /** The peer's monotonic clock minus the client's. It errs on the low side, so writes expire early. */
@@ -89,7 +70,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   #pendingCalls = 0;
   #isProbing = false;
   #idleMs = 0;
-  #hasFailures = false;
+  #probedAt = -Infinity;
   /** How much longer a drain waits for the calls in flight. `undefined` unless the endpoint is draining. */
   #drainMs: number | undefined;
 
@@ -100,18 +81,20 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   get isUp(): boolean {
-    return (
-      this.connection !== undefined &&
-      this.#drainMs === undefined &&
-      this.#breaker.state === CircuitState.Closed
-    );
+    return this.connection !== undefined && this.#drainMs === undefined && this.#breaker.isClosed;
   }
 
   get circuit(): EndpointInfo['circuit'] {
-    const { state } = this.#breaker;
-    if (state === CircuitState.Closed) return 'closed';
-    if (state === CircuitState.HalfOpen) return 'half-open';
-    return 'open';
+    if (this.#breaker.isClosed) return 'closed';
+    return this.#isProbing ? 'half-open' : 'open';
+  }
+
+  get isLone(): boolean {
+    return this.#host.countEndpoints() === 1;
+  }
+
+  get openStreams(): number {
+    return this.#streams?.size ?? 0;
   }
 
   get isInUse(): boolean {
@@ -136,61 +119,68 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     if (!this.connection || this.#idleMs >= probeIntervalMs) this.probe();
   }
 
-  /** Probes the peer, and connects first if necessary. Does nothing while a probe is pending. */
+  /** Probes the peer if the circuit allows it, and connects first if necessary. */
   probe(): void {
-    if (this.#isProbing) return;
-    this.#isProbing = true;
-    this.#idleMs = 0;
-    // An open circuit rejects without running the probe.
-    let hasRun = false;
-    const run = (): Promise<PeerReport | undefined> => {
-      hasRun = true;
-      return this.connection ? this.#refresh(this.connection) : this.#connect();
-    };
-    const finish = (report?: PeerReport): void => {
-      this.#isProbing = false;
-      this.isStale = false;
-      if (hasRun) this.#host.onChange(this, report);
-    };
-    this.#breaker.execute(run).then(finish, (thrown: unknown) => {
-      if (hasRun) this.error = toRumeurError(thrown);
-      finish();
-    });
+    if (this.#breaker.allowsProbe(performance.now())) void this.#runProbe();
+  }
+
+  /** Probes even if the circuit is open, but at most once in `REDIAL_INTERVAL_MS`. */
+  forceProbe(): void {
+    if (performance.now() - this.#probedAt >= REDIAL_INTERVAL_MS) void this.#runProbe();
   }
 
   /** Replaces the connection at once, even if the circuit is open. */
   redial(): void {
     this.disconnect();
-    this.#breaker = createBreaker();
+    this.#breaker.recordSuccess();
     this.probe();
+  }
+
+  async #runProbe(): Promise<void> {
+    if (this.#isProbing) return;
+    this.#isProbing = true;
+    this.#idleMs = 0;
+    this.#probedAt = performance.now();
+    let report: PeerReport | undefined;
+    try {
+      report = await (this.connection ? this.#refresh(this.connection) : this.#connect());
+      this.#breaker.recordSuccess();
+    } catch (thrown) {
+      this.#recordFailure(toRumeurError(thrown));
+    }
+    this.#isProbing = false;
+    this.isStale = false;
+    this.#host.onChange(this, report);
+  }
+
+  #recordFailure(error: RumeurError): void {
+    this.error = error;
+    this.failedAt = performance.now();
+    this.#breaker.recordFailure(this.failedAt);
   }
 
   async #connect(): Promise<PeerReport> {
     const connection = this.#host.createConnection(this.url);
     this.#dialling = connection;
-    const { socket } = connection;
-    socket.on(STOPPING_EVENT, () => {
+    connection.onEvent(STOPPING_EVENT, () => {
       this.stoppingAt = performance.now();
       if (connection === this.connection) this.drain(Infinity);
       else connection.close();
     });
-    socket.on('disconnect', () => this.#onDisconnect(connection));
+    connection.onClose(() => this.#onDisconnect(connection));
     try {
       await connection.open();
-      // A probe waits behind a slow transfer. A ping with a payload shows that the transfer is moving.
-      socket.io.engine.on('packet', ({ type, data }) => {
-        if (type === 'ping' && data) this.silentMs = 0;
+      // The reply to a probe can wait behind other replies, a stream or a slow transfer.
+      connection.onProgress(() => {
+        this.silentMs = 0;
       });
       this.limits = connection.limits;
       const listsPeers = true;
       const report = await this.#requestReport(connection, listsPeers, this.#host.timeoutMs);
       this.#host.admit(this, report);
-      if (!connection.isOpen) throw this.#createLostError();
-      this.#streams = new RemoteStreams(connection, (name, args, options) =>
-        connection === this.connection
-          ? this.send(name, args, options, this.#host.timeoutMs)
-          : Promise.reject(this.#createLostError()),
-      );
+      if (!connection.isOpen) throw createLostError(this.url);
+      this.#host.session.attach(connection);
+      this.#streams = new RemoteStreams(connection);
       this.connection = connection;
       this.report = report;
       this.stoppingAt = -Infinity;
@@ -216,7 +206,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
       // A peer that limits the rate of this client is alive.
       if (code === 'RATE_LIMITED') return undefined;
       // The peer is closing this connection. The next one may have a new token, so this is no refusal yet.
-      if (code === 'UNAUTHENTICATED') throw this.#createLostError();
+      if (code === 'UNAUTHENTICATED') throw createLostError(this.url);
       throw error;
     } finally {
       this.silentMs = 0;
@@ -249,13 +239,14 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   /**
-   * Returns the options `notAfter` and `deadline` for a write that is sent now.
+   * Returns the header fields `notAfter` and `deadline` for a write that is sent now.
    * @param ageAtExpiryMs the age of the write when it last expired, or 0. Twice that time is added to its
    *   allowance, so that a large write also gets through with long polling, which shows no progress.
    * @param deadline the time at which the caller stops waiting
    */
   reserveExpiry(ageAtExpiryMs: number, deadline: number): { notAfter: number; deadline: number } {
-    const baseMs = WRITE_EXPIRY_MS + 2 * ageAtExpiryMs;
+    // The write expires before the client gives up on a frozen peer.
+    const baseMs = getFrozenAfterMs(this) - TICK_MS + 2 * ageAtExpiryMs;
     // The allowance counts from the peer's last reply, and includes one round trip.
     const allowanceMs = baseMs + this.lastRttMs - this.silentMs;
     const expiresAt = Math.min(deadline, performance.now() + allowanceMs);
@@ -266,26 +257,23 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     };
   }
 
-  async send<N extends OperationName>(
-    name: N,
-    args: ArgsOf<N>,
-    options: unknown,
-    timeoutMs: number,
-  ): Promise<ReplyOf<N, 'stored'>> {
-    const load = getRouting(name).isBlocking ? 0 : 1;
+  async send<N extends OperationName>(request: RemoteRequest<N>): Promise<ReplyOf<N, 'stored'>> {
+    const load = OPERATION_TABLE[request.name].isBlocking ? 0 : 1;
     const connection = this.connection as Connection;
     this.requests++;
     this.#pendingCalls++;
     this.inFlight += load;
     try {
-      const reply = await this.#host.session.call(connection, timeoutMs, name, args, options);
-      this.silentMs = 0;
-      if (this.#hasFailures) this.#recordOutcome(undefined);
+      const reply = await this.#host.session.call(connection, request);
+      // Only a probe closes an open circuit.
+      if (this.#breaker.isClosed) this.#breaker.recordSuccess();
       return reply;
     } catch (thrown) {
       const error = toRumeurError(thrown);
-      if (!isUnanswered(error)) this.silentMs = 0;
-      if (isPeerFailure(error)) this.#recordOutcome(error);
+      if (isPeerFailure(error) && this.#breaker.isClosed && !this.isLone) {
+        this.#recordFailure(error);
+        this.#host.onChange(this);
+      }
       throw error;
     } finally {
       this.#pendingCalls--;
@@ -294,20 +282,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     }
   }
 
-  /** Reports a call to the breaker. Consecutive successes skip this, which keeps the common path short. */
-  #recordOutcome(failure: RumeurError | undefined): void {
-    if (this.#breaker.state !== CircuitState.Closed) return;
-    this.#hasFailures = failure !== undefined;
-    this.error = failure;
-    // The breaker learns only from the functions that it executes.
-    const replayOutcome = (): void => {
-      if (failure) throw failure;
-    };
-    this.#breaker.execute(replayOutcome).catch(() => this.#host.onChange(this));
-  }
-
-  openStream(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource {
-    return (this.#streams as RemoteStreams).open(name, args, options);
+  openStream(request: RemoteRequest<StreamName>, receiver: StreamReceiver): Promise<void> {
+    return (this.#streams as RemoteStreams).open(request.name, this.send(request), receiver);
   }
 
   /** Accepts no more calls, and disconnects after the last reply or after `withinMs`. Streams then move. */
@@ -329,12 +305,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     this.#drainMs = undefined;
     this.silentMs = 0;
     this.rttMs = null;
-    this.error = this.#createLostError();
+    this.error = createLostError(this.url);
     this.#host.onChange(this);
-  }
-
-  #createLostError(): RumeurError {
-    return new RumeurError('PEER_UNREACHABLE', `lost the connection to ${this.url}`);
   }
 }
 

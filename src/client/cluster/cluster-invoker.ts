@@ -1,26 +1,18 @@
 /**
- * The `Invoker` of the cluster client. It sends each call to an endpoint of the pool, and retries the call
+ * The `Invoker` of every remote client. It sends each call to an endpoint of the pool, and retries the call
  * where that is safe. One deadline covers all waits and attempts of a call. See docs/guides/client.md.
  */
 import { waitAtMost, sleep } from '../../contract/abort.js';
-import type { LibraryLimits } from '../../contract/client-handshake.js';
-import type { ReplayCondition } from '../../contract/cluster-handshake.js';
-import type { CallKind, CallSession, Invoker, StreamSource } from '../../contract/invoker.js';
+import type { CallHeader, LibraryLimits, ReplayCondition } from '../../contract/client-handshake.js';
+import type { CallContext, Invoker } from '../../contract/invoker.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { READ } from '../call-guard.js';
 import { checkInput } from '../request-checks.js';
 import { CallOrder, type OrderTicket } from '../flow/call-order.js';
-import {
-  CallWindow,
-  drainCalls,
-  getRemainingMs,
-  measureArguments,
-  type QueuedCall,
-} from '../flow/call-window.js';
+import { CallWindow, getRemainingMs, measureArguments, type QueuedCall } from '../flow/call-window.js';
 import { type CallRoute, describeCall, isAdminCall, isVisibleToStreams } from './call-route.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
 import type { EndpointPool } from './endpoint-pool.js';
-import { ResumingStream, type StartedStream } from './resuming-stream.js';
+import { ResumingStream, type StreamStart } from './resuming-stream.js';
 import {
   canReplay,
   classifyError,
@@ -33,7 +25,6 @@ import {
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
 import { addJitter } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
-import { createLatch, type Latch } from './latch.js';
 import { SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
@@ -48,11 +39,16 @@ interface SessionRouting {
   affinity?: { readonly endpoint: ClusterEndpoint; readonly until: number };
 }
 
-/** The state of one call, across its attempts. */
-interface PendingCall<T> extends QueuedCall {
+interface NewCall<T> extends Pick<QueuedCall, 'bytes' | 'signal'> {
   readonly route: CallRoute;
-  readonly startedAt: number;
   readonly attempt: (endpoint: ClusterEndpoint, call: PendingCall<T>) => Promise<T>;
+  /** Whether the call resumes a stream. No caller waits for it. */
+  readonly isBackground: boolean;
+}
+
+/** The state of one call, across its attempts. */
+interface PendingCall<T> extends NewCall<T>, QueuedCall {
+  readonly startedAt: number;
   readonly ticket: OrderTicket;
   /** The time from the start of the call until a peer last rejected it as expired, or 0. */
   ageAtExpiryMs: number;
@@ -70,9 +66,17 @@ interface PendingCall<T> extends QueuedCall {
 /** Whether the peer held the bucket at the last probe. This hint saves an attempt, and proves nothing. */
 export type OwnCopyHint = (endpoint: ClusterEndpoint, route: CallRoute) => boolean;
 
+export interface InvokerOptions {
+  readonly timeoutMs: number;
+  readonly failFast?: boolean | undefined;
+  /** Pass it only if every connection leads to the same store, as with `openShared`. */
+  readonly expectsOwnCopy?: OwnCopyHint;
+}
+
 export class ClusterInvoker implements Invoker {
   readonly #pool: EndpointPool;
   readonly #timeoutMs: number;
+  readonly #failFast: boolean;
   readonly #expectsOwnCopy: OwnCopyHint | undefined;
   readonly #order = new CallOrder();
   readonly #window = new CallWindow(MAX_IN_FLIGHT);
@@ -82,14 +86,10 @@ export class ClusterInvoker implements Invoker {
   readonly #sessions = new WeakMap<object, SessionRouting>();
   #lastSessionId = 0;
   #pending = 0;
-  #idle: Latch | undefined;
-  #closing: Promise<void> | undefined;
 
-  /**
-   * @param pool an open pool, which the invoker closes
-   * @param expectsOwnCopy pass it only if every connection leads to the same store, as with `openShared`
-   */
-  constructor(pool: EndpointPool, timeoutMs: number, expectsOwnCopy?: OwnCopyHint) {
+  /** @param pool an open pool, which the invoker closes */
+  constructor(pool: EndpointPool, { timeoutMs, failFast = false, expectsOwnCopy }: InvokerOptions) {
+    this.#failFast = failFast;
     this.#pool = pool;
     this.#timeoutMs = timeoutMs;
     this.#expectsOwnCopy = expectsOwnCopy;
@@ -103,34 +103,34 @@ export class ClusterInvoker implements Invoker {
     name: N,
     args: ArgsOf<N>,
     options: unknown = {},
-    kind: CallKind,
-    signal?: AbortSignal,
-    session?: CallSession,
+    { signal, session, isPinned }: CallContext = {},
   ): Promise<ReplyOf<N, 'stored'>> {
     checkInput([...args, options]);
-    const route = describeCall(name, args, options, kind);
-    // `describeCall` keeps the options only if they are an object. Any other value is sent unchanged, and the
-    // peer rejects it.
-    const hasValidOptions = route.options === options;
-    const isMessage = route.routing.subject === 'message';
-    const expires = kind.isWrite && hasValidOptions && !isMessage && !isAdminCall(route);
-    const attempt: PendingCall<ReplyOf<N, 'stored'>>['attempt'] = (endpoint, call) => {
+    const route = describeCall(name, args, options, isPinned);
+    const { subject, isWrite, isLong } = route.traits;
+    const isMessage = subject === 'message';
+    const expires = isWrite && !isMessage && !isAdminCall(route);
+    const attempt: NewCall<ReplyOf<N, 'stored'>>['attempt'] = (endpoint, call) => {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
       if (isMessage) this.#order.leave(call.ticket);
       const expiry = expires ? endpoint.reserveExpiry(call.ageAtExpiryMs, call.deadline) : undefined;
-      const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
-      const timeoutMs = kind.isLong ? Infinity : Math.ceil(call.deadline - performance.now());
-      const addsOptions = hasValidOptions && (kind.isWrite || session);
-      if (!addsOptions) return endpoint.send(name, args, options, timeoutMs);
-      // JSON omits the fields that are undefined. `Object.assign` is faster here than a spread.
-      const sent: Record<string, unknown> = Object.assign({}, route.options, expiry, { requires });
-      if (session) sent['session'] = session.getToken();
-      return endpoint.send(name, args, sent, timeoutMs);
+      const header: CallHeader = {
+        notAfter: expiry?.notAfter,
+        deadline: expiry?.deadline,
+        requires: isWrite && isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined,
+        session: session?.getToken(),
+      };
+      const timeoutMs = isLong ? Infinity : getRemainingMs(call.deadline);
+      return endpoint.send({ name, args, options, header, timeoutMs });
     };
     const waitsForStreams = this.#starting.size > 0 && isVisibleToStreams(route);
     const streams = waitsForStreams ? Promise.all(this.#starting) : undefined;
     const routing = this.#getRouting(session?.owner ?? this);
-    return this.#run(route, measureArguments(args), signal, attempt, streams, routing);
+    return this.#run(
+      { route, bytes: measureArguments(args), signal, attempt, isBackground: false },
+      streams,
+      routing,
+    );
   }
 
   #chooseCondition<T>(endpoint: ClusterEndpoint, call: PendingCall<T>): ReplayCondition | undefined {
@@ -152,10 +152,7 @@ export class ClusterInvoker implements Invoker {
   }
 
   async #run<T>(
-    route: CallRoute,
-    bytes: number,
-    signal: AbortSignal | undefined,
-    attempt: PendingCall<T>['attempt'],
+    { route, bytes, signal, attempt, isBackground }: NewCall<T>,
     streams?: Promise<unknown>,
     session?: SessionRouting,
   ): Promise<T> {
@@ -180,6 +177,7 @@ export class ClusterInvoker implements Invoker {
       startedAt,
       deadline,
       attempt,
+      isBackground,
       ticket,
       ageAtExpiryMs: 0,
     };
@@ -198,7 +196,6 @@ export class ClusterInvoker implements Invoker {
     } finally {
       this.#order.leave(ticket);
       this.#pending--;
-      if (this.#pending === 0) this.#idle?.release();
     }
   }
 
@@ -241,10 +238,17 @@ export class ClusterInvoker implements Invoker {
     if (performance.now() >= deadline) throw failure?.error ?? this.#pool.explainOutage();
   }
 
-  #waitForEndpoint<T>(call: PendingCall<T>): Promise<void> {
+  async #waitForEndpoint<T>(call: PendingCall<T>): Promise<void> {
+    const pool = this.#pool;
     this.#throwIfEnded(call);
-    if (this.#pool.isRefused) throw this.#pool.explainOutage();
-    return waitAtMost(this.#pool.whenChanged(), getRemainingMs(call.deadline));
+    if (pool.isRefusedSince(call.isBackground ? -Infinity : call.startedAt)) throw pool.explainOutage();
+    if (!call.isBackground) {
+      pool.probeDuringOutage();
+      if (this.#failFast && !pool.isConnected) throw pool.explainOutage();
+    }
+    const releaseMemory = this.#window.reserveMemory(call);
+    await waitAtMost(pool.whenChanged(), getRemainingMs(call.deadline));
+    releaseMemory();
   }
 
   /** Pauses a call that has tried all of its choices. */
@@ -276,31 +280,51 @@ export class ClusterInvoker implements Invoker {
       const elapsedMs = performance.now() - call.startedAt;
       if (!canReplay(route, mayMeetCondition, elapsedMs)) throw error;
     }
-    if (isNotStarted(error)) call.ageAtExpiryMs = performance.now() - call.startedAt;
+    if (isNotStarted(error)) {
+      call.ageAtExpiryMs = performance.now() - call.startedAt;
+      // The estimate of the peer's clock may be old, for example after this machine has slept.
+      endpoint.forceProbe();
+    }
     call.failure = { error, verdict };
     call.tried ??= new Set();
     call.tried.add(endpoint);
   }
 
-  stream(name: StreamName, args: ArgsOf<StreamName>, userOptions: unknown = {}): StreamSource {
-    checkInput([...args, userOptions]);
-    return new ResumingStream(userOptions, (options, isResuming) => {
-      const route = describeCall(name, args, options, READ);
-      const started = this.#run(route, 0, undefined, async (endpoint): Promise<StartedStream> => {
-        const source = endpoint.openStream(name, args, options);
-        const first = await source.next();
-        return { endpoint, source, marker: first.value as StartedStream['marker'] };
-      });
-      // A stream that starts from a cursor misses no write, however late it starts. One that resumes without
-      // a cursor reports a gap.
-      const since = route.options['since'] ?? 'now';
-      if (since !== 'now' || isResuming) return started;
-      const settled: Promise<unknown> = Promise.allSettled([started]).then(() =>
-        this.#starting.delete(settled),
+  stream(
+    name: StreamName,
+    args: ArgsOf<StreamName>,
+    options: unknown = {},
+    sessionToken?: string,
+  ): ResumingStream {
+    checkInput([...args, options]);
+    return new ResumingStream(options, sessionToken, (start) => this.#startStream(name, args, start));
+  }
+
+  #startStream(name: StreamName, args: ArgsOf<StreamName>, start: StreamStart): Promise<void> {
+    const { options, isResuming, receiver } = start;
+    const route = describeCall(name, args, options);
+    const header = { session: start.sessionToken };
+    const attempt: NewCall<void>['attempt'] = (endpoint, { deadline }) =>
+      endpoint.openStream(
+        { name, args, options, header, timeoutMs: isResuming ? Infinity : getRemainingMs(deadline) },
+        receiver,
       );
-      this.#starting.add(settled);
-      return started;
+    const started = this.#run({
+      route,
+      bytes: 0,
+      signal: receiver.signal,
+      attempt,
+      isBackground: isResuming,
     });
+    // A stream that starts from a cursor misses no write, however late it starts. One that resumes without
+    // a cursor reports a gap.
+    const since = route.options['since'] ?? 'now';
+    if (since !== 'now' || isResuming) return started;
+    const settled: Promise<unknown> = Promise.allSettled([started]).then(() =>
+      this.#starting.delete(settled),
+    );
+    this.#starting.add(settled);
+    return started;
   }
 
   onPinnedReconnect(listener: () => void): () => void {
@@ -309,11 +333,9 @@ export class ClusterInvoker implements Invoker {
     return () => pinnedListeners.delete(listener);
   }
 
-  close(): Promise<void> {
-    if (this.#pending > 0) this.#idle ??= createLatch();
-    const whenIdle = this.#idle?.promise ?? Promise.resolve();
-    this.#closing ??= drainCalls(whenIdle, () => this.#pending).then(() => this.#pool.close());
-    return this.#closing;
+  async close(pendingCalls?: Promise<void>): Promise<void> {
+    if (pendingCalls) await this.#pool.closeAfter(pendingCalls);
+    else this.#pool.close();
   }
 }
 

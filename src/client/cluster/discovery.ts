@@ -14,7 +14,7 @@ export interface PeerListing {
 
 export interface ClientSecurity {
   /** Whether the client has a token or TLS settings. It then dials only with TLS. */
-  readonly needsTls: boolean;
+  readonly needsTls?: boolean;
   /** A client with a token dials only authenticated addresses, because anyone can get a certificate from a CA. */
   readonly hasToken?: boolean;
 }
@@ -27,7 +27,7 @@ export function listDialablePeers(
   { url: source, report }: PeerListing,
   { needsTls, hasToken }: ClientSecurity,
 ): (ReportedPeer & { url: string })[] {
-  const usesTls = needsTls || source.startsWith('https:');
+  const usesTls = needsTls === true || source.startsWith('https:');
   return (report.peers ?? []).flatMap((peer) => {
     const url = hasToken ? peer.authenticatedUrl : peer.url;
     if (!url || !isCanonicalUrl(url)) return [];

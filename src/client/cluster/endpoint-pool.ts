@@ -1,8 +1,14 @@
 /**
- * The endpoints of one cluster client. The pool probes them, discovers more, and selects one for each call.
+ * The endpoints of one remote client. The pool probes them, discovers more, and selects one for each call.
  *
  * Call `open` first. `select` returns `undefined` while a call must wait. The caller then waits for
  * `whenChanged` and selects again.
+ *
+ * `connect(url)` is a pool of one endpoint without discovery. A lone endpoint has three special rules, because the
+ * client has nowhere else to go:
+ * 1. It receives calls while it is silent, and is given up much later (health.ts).
+ * 2. Failed calls do not open its circuit (`ClusterEndpoint.send`).
+ * 3. Without discovery, it is probed only while it receives calls (`#getProbeIntervalMs`).
  */
 import type { LibraryLimits } from '../../contract/client-handshake.js';
 import type {
@@ -16,7 +22,7 @@ import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
 import { isPeerNotReady } from '../connection-errors.js';
 import { Balancer } from './balancer.js';
-import { createLatch, type Latch } from './latch.js';
+import { createLatch, type Latch } from '../latch.js';
 import type { CallRoute } from './call-route.js';
 import {
   type ClientSecurity,
@@ -39,15 +45,23 @@ import {
 import { isOnlyHolder, listHolders } from './holders.js';
 import type { ClusterSettings, EndpointInfo } from './options.js';
 import {
+  CLOSE_GRACE_MS,
   LISTING_INTERVAL_MS,
   MAX_QUOTED_FAILURES,
   MAX_STEP_DOWN_MS,
   REBALANCE_MS,
   UNUSED_AFTER_MS,
 } from '../client-limits.js';
+import type { ConnectOptions } from '../connect-options.js';
 
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
-const REFUSALS: readonly ErrorCode[] = ['UNAUTHENTICATED', 'FORBIDDEN', 'PEER_REFUSED', 'CLUSTER_MISMATCH'];
+const REFUSALS: readonly ErrorCode[] = [
+  'UNAUTHENTICATED',
+  'FORBIDDEN',
+  'PEER_REFUSED',
+  'CLUSTER_MISMATCH',
+  'PROTOCOL_MISMATCH',
+];
 const OUTAGE_HINT = 'nothing was executed. Check that the peers are running; endpoints() returns their state';
 
 export interface PoolOptions
@@ -79,12 +93,14 @@ export class EndpointPool {
   #ticks = 0;
   /** How long the client has had no call, no stream and no ephemeral key. */
   #unusedMs = 0;
+  #hasCallsSinceTick = false;
 
   constructor(options: PoolOptions) {
     this.#options = options;
-    this.#balancer = new Balancer(options.balance, Math.random);
+    this.#balancer = new Balancer(options.balance ?? 'latency', Math.random);
     this.#host = {
       ...options,
+      countEndpoints: () => this.#endpoints.length,
       admit: (endpoint, report) => this.#admit(endpoint, report),
       onChange: (endpoint, report) => {
         if (options.discover && report?.peers && !this.isClosed) this.#discover(endpoint.url, report);
@@ -92,22 +108,23 @@ export class EndpointPool {
       },
     };
     this.#endpoints = options.endpoints.map(
-      ({ url, weight }) => new ClusterEndpoint(url, weight, this.#host),
+      ({ url, weight = 1 }) => new ClusterEndpoint(url, weight, this.#host),
     );
   }
 
   /**
    * Dials all endpoints. Resolves when each has connected or failed, or one second after the first has
    * connected.
-   * @param waitForReady whether to keep dialling for `timeoutMs` while no endpoint is ready
-   * @throws `CLUSTER_MISMATCH`; the error from `explainOutage` if no endpoint connects
+   * @throws `CLUSTER_MISMATCH`; the errors of `Connection.open` if no endpoint connects
    */
-  async open(waitForReady = true): Promise<void> {
+  async open({ waitForReady = true }: Pick<ConnectOptions, 'waitForReady'> = {}): Promise<void> {
     const waitMs = waitForReady ? this.#options.timeoutMs : 0;
     const deadline = performance.now() + waitMs;
-    this.startProbing();
+    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+    for (const endpoint of this.#endpoints) endpoint.probe();
     let deadlineTick = Infinity;
     while (this.#ticks < deadlineTick && this.#isOpening(deadline)) {
+      if (waitForReady) this.probeDuringOutage();
       await this.whenChanged();
       if (this.#available.length > 0) {
         // Once an endpoint has connected, the others get only a grace period.
@@ -115,17 +132,13 @@ export class EndpointPool {
         deadlineTick = Math.min(deadlineTick, graceEndTick);
       }
     }
-    const mismatch = this.listed.find(({ error }) => error?.code === 'CLUSTER_MISMATCH')?.error;
+    const mismatch = this.#listed.find(({ error }) => error?.code === 'CLUSTER_MISMATCH')?.error;
     if (!mismatch && this.#endpoints.some(({ report }) => report)) return;
-    const error = mismatch ?? this.explainOutage(this.listed[0]?.error?.hint);
+    const [first] = this.#listed;
+    const onlyError = first?.isLone ? first.error : undefined;
+    const error = mismatch ?? onlyError ?? this.explainOutage(first?.error?.hint);
     this.close();
     throw error;
-  }
-
-  /** Like `open`, but waits for nothing. From now on, `whenChanged` resolves at least once per tick. */
-  startProbing(): void {
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
-    for (const endpoint of this.#endpoints) endpoint.probe();
   }
 
   #isOpening(deadline: number): boolean {
@@ -136,10 +149,21 @@ export class EndpointPool {
   }
 
   /** The endpoints from the options, as opposed to the discovered ones. */
-  get listed(): ClusterEndpoint[] {
+  get #listed(): ClusterEndpoint[] {
     return this.#endpoints.slice(0, this.#options.endpoints.length);
   }
 
+  get isConnected(): boolean {
+    return this.#endpoints.some(({ isUp }) => isUp);
+  }
+
+  /** While every endpoint is down, a waiting caller matters more than the backoff of the open circuits. */
+  probeDuringOutage(): void {
+    if (this.isConnected) return;
+    for (const endpoint of this.#endpoints) endpoint.forceProbe();
+  }
+
+  /** Resolves at the next tick, or sooner if an endpoint has changed. */
   whenChanged(): Promise<void> {
     this.#change ??= createLatch();
     return this.#change.promise;
@@ -186,6 +210,7 @@ export class EndpointPool {
   #markUsed(): void {
     const wasUnused = this.#unusedMs > UNUSED_AFTER_MS;
     this.#unusedMs = 0;
+    this.#hasCallsSinceTick = true;
     if (!wasUnused) return;
     for (const endpoint of this.#endpoints) {
       endpoint.isStale = true;
@@ -220,7 +245,7 @@ export class EndpointPool {
   }
 
   isLeaderBucket(route: CallRoute): boolean {
-    return route.routing.subject === 'transaction' || this.#findLeader(route) !== undefined;
+    return route.traits.subject === 'transaction' || this.#findLeader(route) !== undefined;
   }
 
   /** Replaces all connections, because `createConnection` now leads to another process. */
@@ -255,8 +280,13 @@ export class EndpointPool {
     if (isRebalanceDue) this.#balancer.keepOnly([]);
     const isInUse = this.pinnedListeners.size > 0 || all.some((endpoint) => endpoint.isInUse);
     this.#unusedMs = isInUse ? 0 : this.#unusedMs + TICK_MS;
-    const probeIntervalMs = this.#unusedMs > UNUSED_AFTER_MS ? LISTING_INTERVAL_MS : PROBE_INTERVAL_MS;
-    for (const endpoint of all) endpoint.tick(probeIntervalMs);
+    const probeIntervalMs = this.#getProbeIntervalMs();
+    this.#hasCallsSinceTick = false;
+    // A peer blocks an address that keeps sending a bad token. The next call of a refused client dials again.
+    const mayDial = !this.isRefusedSince(-Infinity);
+    for (const endpoint of all) {
+      if (endpoint.connection || mayDial) endpoint.tick(probeIntervalMs);
+    }
     for (const endpoint of all) {
       // Wait until the writes in flight have expired, because their callers may write again at once.
       if (isFrozen(endpoint, all, this.#options.timeoutMs) && now >= endpoint.writesExpireAt) {
@@ -273,6 +303,14 @@ export class EndpointPool {
       }
     }
     this.#update();
+  }
+
+  #getProbeIntervalMs(): number {
+    const [first] = this.#endpoints;
+    if (first?.isLone && !this.#options.discover) {
+      return this.#hasCallsSinceTick || first.inFlight > 0 ? LISTING_INTERVAL_MS : Infinity;
+    }
+    return this.#unusedMs > UNUSED_AFTER_MS ? LISTING_INTERVAL_MS : PROBE_INTERVAL_MS;
   }
 
   /** Closes the connection of an impaired endpoint, which moves its streams and pinned calls elsewhere. */
@@ -353,16 +391,17 @@ export class EndpointPool {
     endpoint.disconnect();
   }
 
-  /** Whether every listed endpoint refuses this client, so that waiting is pointless. */
-  get isRefused(): boolean {
-    return (
-      this.#available.length === 0 && this.listed.every(({ error }) => error && REFUSALS.includes(error.code))
+  /** Whether every listed endpoint has refused this client since a time, so that waiting is pointless. */
+  isRefusedSince(time: number): boolean {
+    if (this.#available.length > 0) return false;
+    return this.#listed.every(
+      ({ error, failedAt }) => error && REFUSALS.includes(error.code) && failedAt >= time,
     );
   }
 
   /** Returns the error for a call that found no endpoint. */
   explainOutage(hint = this.#options.outageHint ?? OUTAGE_HINT): RumeurError {
-    const down = this.listed.filter(({ isUp }) => !isUp);
+    const down = this.#listed.filter(({ isUp }) => !isUp);
     const errors = down.flatMap(({ error }) => error ?? []);
     const refusal = errors.find(({ code }) => REFUSALS.includes(code));
     if (refusal && this.#available.length === 0) return refusal;
@@ -390,6 +429,27 @@ export class EndpointPool {
         ...(state === 'down' && error && { error }),
       };
     });
+  }
+
+  /**
+   * Closes the pool when the calls have settled, or when no peer has responded for `CLOSE_GRACE_MS`. It counts
+   * ticks, so a pause of this process does not count as silence.
+   */
+  async closeAfter(pendingCalls: Promise<void>): Promise<void> {
+    void pendingCalls.then(() => this.close());
+    let connectedTick = this.#ticks;
+    while (!this.isClosed) {
+      if (this.isConnected) connectedTick = this.#ticks;
+      const disconnectedMs = (this.#ticks - connectedTick) * TICK_MS;
+      const silencesMs = this.#endpoints
+        .filter(({ connection }) => connection)
+        .map(({ silentMs }) => silentMs);
+      const silentMs = silencesMs.length > 0 ? Math.min(...silencesMs) : disconnectedMs;
+      if (silentMs >= CLOSE_GRACE_MS) break;
+      for (const endpoint of this.#endpoints) endpoint.forceProbe();
+      await this.whenChanged();
+    }
+    this.close();
   }
 
   close(): void {

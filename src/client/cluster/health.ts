@@ -13,12 +13,16 @@ export const PROBE_INTERVAL_MS = 500;
 export const SUSPECT_AFTER_MS = 1_000;
 /** An endpoint that is silent for this long, while another one responds, is disconnected. */
 export const FROZEN_AFTER_MS = 2_250;
+/** The same limit for a lone endpoint. It equals the time that Engine.IO waits for a heartbeat. */
+const LONE_FROZEN_AFTER_MS = 20_000;
 /** An endpoint counts as frozen only if its silence is this many times another endpoint's round trip. */
 const SLOWNESS_FACTOR = 4;
 
 export interface ObservedEndpoint {
   /** Whether the endpoint is connected, is not being drained, and has a closed circuit. */
   readonly isUp: boolean;
+  /** Whether the client has no other endpoint. Avoiding a slow or failing peer then gains nothing. */
+  readonly isLone?: boolean;
   /** How long a probe has been pending since the last reply, or the last progress of a transfer. */
   readonly silentMs: number;
   /** Whether the last probe is too old to rely on. A new one is then pending. */
@@ -28,15 +32,22 @@ export interface ObservedEndpoint {
   readonly report: Pick<PeerReport, 'isServing' | 'known' | 'reachable' | 'leaders'> | undefined;
 }
 
-export const acceptsCalls = ({ isUp, isStale, silentMs }: ObservedEndpoint): boolean =>
-  isUp && !isStale && silentMs < SUSPECT_AFTER_MS;
+const isResponsive = ({ isStale, silentMs }: ObservedEndpoint): boolean =>
+  !isStale && silentMs < SUSPECT_AFTER_MS;
+
+export const acceptsCalls = (endpoint: ObservedEndpoint): boolean =>
+  endpoint.isUp && (endpoint.isLone === true || isResponsive(endpoint));
+
+/** Returns the shortest silence after which the client may close the connection, in milliseconds. */
+export const getFrozenAfterMs = ({ isLone }: ObservedEndpoint): number =>
+  isLone ? LONE_FROZEN_AFTER_MS : FROZEN_AFTER_MS;
 
 export function judgeState(
   endpoint: ObservedEndpoint,
   all: readonly ObservedEndpoint[],
 ): EndpointInfo['state'] {
   if (!endpoint.isUp) return 'down';
-  return acceptsCalls(endpoint) && !isImpaired(endpoint, all) ? 'healthy' : 'degraded';
+  return isResponsive(endpoint) && !isImpaired(endpoint, all) ? 'healthy' : 'degraded';
 }
 
 /**
@@ -57,14 +68,15 @@ export function isImpaired({ report }: ObservedEndpoint, all: readonly ObservedE
  * for `timeoutMs`.
  */
 export function isFrozen(
-  { silentMs }: ObservedEndpoint,
+  endpoint: ObservedEndpoint,
   all: readonly ObservedEndpoint[],
   timeoutMs: number,
 ): boolean {
-  if (silentMs < FROZEN_AFTER_MS) return false;
+  const { silentMs } = endpoint;
+  if (silentMs < getFrozenAfterMs(endpoint)) return false;
   if (silentMs >= timeoutMs) return true;
   const isMuchFaster = (other: ObservedEndpoint): boolean =>
-    acceptsCalls(other) && SLOWNESS_FACTOR * other.lastRttMs <= silentMs;
+    other.isUp && isResponsive(other) && SLOWNESS_FACTOR * other.lastRttMs <= silentMs;
   return all.some(isMuchFaster);
 }
 

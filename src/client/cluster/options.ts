@@ -58,17 +58,17 @@ export interface EndpointInfo {
   readonly error?: RumeurError;
 }
 
-/** A `Database` that spreads its calls over several peers, and fails over between them. */
+/** The `Database` that `connect` returns. */
 export interface ClusterDatabase extends Database {
   /** Returns the listed endpoints in their given order, followed by the discovered ones. Sends no request. */
   endpoints(): Promise<EndpointInfo[]>;
 }
 
 export interface ClusterSettings {
-  readonly endpoints: readonly { readonly url: string; readonly weight: number }[];
-  readonly balance: BalanceRule;
-  readonly discover: boolean;
-  readonly zone: string | undefined;
+  readonly endpoints: readonly { readonly url: string; readonly weight?: number }[];
+  readonly balance?: BalanceRule;
+  readonly discover?: boolean;
+  readonly zone?: string | undefined;
 }
 
 /**

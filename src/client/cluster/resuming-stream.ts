@@ -1,62 +1,80 @@
 /**
- * A watch, feed or subscription that continues at another endpoint when its connection closes. A watch or
+ * A watch, feed or subscription that continues on a new connection when its connection closes. A watch or
  * feed resumes from its last cursor. A subscription misses the messages that are published in between, and
  * reports that gap. An outage of any length ends no stream that has started.
+ *
+ * If the reader of a feed falls behind, the client stops the feed at the peer, and resumes it in the same way once
+ * the reader has caught up.
  */
-import { sleep } from '../../contract/abort.js';
+import { waitAtMost } from '../../contract/abort.js';
 import type { StreamItem, StreamSource } from '../../contract/invoker.js';
 import { StreamBuffer } from '../../contract/stream-buffer.js';
 import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import type { StreamStatus } from '../../contract/types/options.js';
-import { REDIAL_INTERVAL_MS } from '../client-limits.js';
+import { getBackoffMs } from '../../model/base/backoff.js';
 import { isRecord } from '../connection-errors.js';
-import { MAX_FEED_BUFFER_BYTES, measureItem } from '../remote-streams.js';
-import { createLatch, type Latch } from './latch.js';
-import type { ClusterEndpoint } from './cluster-endpoint.js';
+import type { StreamReceiver } from '../remote-streams.js';
+import { createLatch, type Latch } from '../latch.js';
 
 /** The errors that end a stream at one peer only. */
 const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED', 'READ_ONLY'];
 /** How many bytes of changes the stream remembers since its cursor, so that it can skip their repetition. */
 const MAX_RECENT_BYTES = 2 ** 20;
+/** A feed pauses when its buffer holds more than this many unread bytes. */
+const MAX_FEED_BUFFER_BYTES = 4 * 2 ** 20;
+/** The pause after a stream has failed to resume. */
+const RESUME_BACKOFF = { firstMs: 250, maxMs: 2_000 };
 
-/** A stream that has started at one endpoint. */
-export interface StartedStream {
-  readonly endpoint: ClusterEndpoint;
-  readonly source: StreamSource;
-  readonly marker: StreamItem;
+export interface StreamStart {
+  readonly options: unknown;
+  readonly sessionToken: string | undefined;
+  readonly isResuming: boolean;
+  readonly receiver: StreamReceiver;
 }
 
-type StartStream = (options: unknown, isResuming: boolean) => Promise<StartedStream>;
+type StartStream = (start: StreamStart) => Promise<void>;
 
 export class ResumingStream implements StreamSource {
   readonly started: Promise<RumeurError | undefined>;
+  /** The endpoint at which the stream first started. Each status item has the `url` that it refers to. */
+  firstUrl: string | undefined;
   readonly #firstStart = createLatch();
   readonly #buffer: StreamBuffer<StreamItem>;
+  readonly #options: unknown;
+  readonly #sessionToken: string | undefined;
   readonly #isFeed: boolean;
-  #source: StreamSource | undefined;
+  /** Stops the stream at its current endpoint. */
+  #current = new AbortController();
+  #url: string | undefined;
+  /** The items of a feed since its last cursor. */
+  #page: StreamItem[] = [];
   #cursor: string | undefined;
   /** The last change of each key since the cursor. */
   #recent = new Map<unknown, StreamItem>();
   #recentBytes = 0;
   /** The value of `#recent` at the last failover. The resumed stream may repeat these changes. */
   #repeatable = new Map<unknown, StreamItem>();
-  /** Present while a feed waits for its reader. */
-  #pause: Latch | undefined;
+  /** Released when the reader has emptied the buffer. */
+  #emptied: Latch | undefined;
+  readonly #ended = createLatch();
   #hasBeenUpToDate = false;
   #isDisconnected = false;
   #isEnded = false;
 
   /** @param start starts the stream at some endpoint. It is called at once, and again for each failover. */
-  constructor(options: unknown, start: StartStream) {
+  constructor(options: unknown, sessionToken: string | undefined, start: StartStream) {
+    this.#options = options;
+    this.#sessionToken = sessionToken;
     this.#isFeed = isRecord(options) && options['since'] !== undefined;
     const onEnd = (): void => {
       this.#isEnded = true;
-      void this.#source?.return?.();
-      this.#pause?.release();
+      this.#current.abort();
+      this.#ended.release();
+      this.#emptied?.release();
     };
     this.#buffer = new StreamBuffer(() => onEnd, { getCursor: () => this.#cursor });
-    const ended = this.#run(options, start).catch((thrown: unknown) => {
+    const ended = this.#run(start).catch((thrown: unknown) => {
       const error = toRumeurError(thrown);
       this.#buffer.fail(error);
       return error;
@@ -64,76 +82,102 @@ export class ResumingStream implements StreamSource {
     this.started = Promise.race([this.#firstStart.promise.then(() => undefined), ended]);
   }
 
-  async #run(options: unknown, start: StartStream): Promise<undefined> {
+  async #run(start: StartStream): Promise<undefined> {
+    let failures = 0;
     while (!this.#isEnded) {
-      const started = await start(this.#addCursor(options), this.#isDisconnected).catch((thrown: unknown) =>
-        this.#waitToRetry(thrown),
-      );
-      if (!started) continue;
-      const { endpoint, source, marker } = started;
-      this.#source = source;
-      this.#cursor = marker['cursor'] as string | undefined;
-      this.#reportStart();
-      endpoint.openStreams++;
+      let interruption: RumeurError | undefined;
       try {
-        await this.#forward(source);
-      } catch (error) {
-        if (!RESUMABLE.includes(toRumeurError(error).code)) throw error;
-        this.#repeatable = new Map(this.#recent);
-        this.#isDisconnected = true;
-        this.#report('disconnected');
-      } finally {
-        endpoint.openStreams--;
-        void source.return?.();
+        interruption = await this.#follow(start);
+      } catch (thrown) {
+        failures++;
+        await this.#waitToRetry(toRumeurError(thrown), failures);
+        continue;
       }
+      failures = 0;
+      if (interruption) this.#interrupt(interruption);
+      await this.#waitForReader();
     }
   }
 
-  /** @throws the error of a failed start, unless the stream is resuming and a retry may succeed */
-  async #waitToRetry(thrown: unknown): Promise<undefined> {
-    const { code, retryable } = toRumeurError(thrown);
-    const isTemporary = retryable || RESUMABLE.includes(code);
-    if (!this.#isDisconnected || !isTemporary) throw thrown;
-    await sleep(REDIAL_INTERVAL_MS);
+  /**
+   * Follows the stream at one endpoint. Returns the error that has ended it there, unless the client stopped it.
+   * @throws if the stream does not start
+   */
+  #follow(start: StartStream): Promise<RumeurError | undefined> {
+    this.#current = new AbortController();
+    this.#page = [];
+    const { signal } = this.#current;
+    return new Promise((resolve, reject) => {
+      signal.addEventListener('abort', () => resolve(undefined));
+      const receiver: StreamReceiver = {
+        signal,
+        onStart: (url, cursor) => this.#reportStart(url, cursor),
+        onItem: (item) => (this.#isFeed ? this.#addToPage(item) : this.#receive(item)),
+        onError: resolve,
+      };
+      start({ ...this.#describePosition(), isResuming: this.firstUrl !== undefined, receiver }).catch(reject);
+    });
   }
 
-  #reportStart(): void {
+  #describePosition(): Pick<StreamStart, 'options' | 'sessionToken'> {
+    const since = this.#cursor;
+    if (since === undefined) return { options: this.#options, sessionToken: this.#sessionToken };
+    // A peer waits longer for a cursor than for a session, so omit the session once the cursor covers it.
+    const coversSession = !this.#isFeed || this.#hasBeenUpToDate;
+    const sessionToken = coversSession ? NEW_SESSION_TOKEN : this.#sessionToken;
+    return { options: { ...(this.#options as object), since }, sessionToken };
+  }
+
+  /** @throws the error of a failed start, unless the stream is resuming and a retry may succeed */
+  async #waitToRetry(error: RumeurError, failures: number): Promise<void> {
+    const isTemporary = error.retryable || error.code === 'TIMEOUT' || RESUMABLE.includes(error.code);
+    if (this.firstUrl === undefined || !isTemporary) throw error;
+    // A paused feed learns only now that its connection has closed.
+    this.#reportDisconnect();
+    await waitAtMost(this.#ended.promise, getBackoffMs(RESUME_BACKOFF, failures));
+  }
+
+  /** @throws the error, unless the stream can resume */
+  #interrupt(error: RumeurError): void {
+    if (!RESUMABLE.includes(error.code)) throw error;
+    this.#repeatable = new Map(this.#recent);
+    this.#reportDisconnect();
+  }
+
+  async #waitForReader(): Promise<void> {
+    if (!this.#isFeed || this.#isEnded || this.#buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
+    this.#emptied = createLatch();
+    await this.#emptied.promise;
+  }
+
+  #reportDisconnect(): void {
+    if (!this.#isDisconnected) this.#report('disconnected');
+    this.#isDisconnected = true;
+  }
+
+  #reportStart(url: string, cursor: string | undefined): void {
+    this.#url = url;
+    this.#cursor = cursor;
+    this.firstUrl ??= url;
     this.#firstStart.release();
     if (!this.#isDisconnected) return;
     this.#isDisconnected = false;
     this.#report('reconnected');
     // Only a subscription has no cursor.
-    if (this.#cursor === undefined) this.#report('gap');
+    if (cursor === undefined) this.#report('gap');
   }
 
   #report(status: StreamStatus): void {
-    this.#buffer.push({ status }, 0);
+    this.#buffer.push({ status, url: this.#url }, 0);
   }
 
-  #addCursor(options: unknown): unknown {
-    const since = this.#cursor;
-    if (since === undefined) return options;
-    // A peer waits longer for a cursor than for a session, so omit the session once the cursor covers it.
-    const coversSession = !this.#isFeed || this.#hasBeenUpToDate;
-    return { ...(options as object), since, ...(coversSession && { session: NEW_SESSION_TOKEN }) };
-  }
-
-  async #forward(source: StreamSource): Promise<void> {
-    const page: StreamItem[] = [];
-    while (!this.#isEnded) {
-      const { done, value } = await source.next();
-      if (done) return;
-      page.push(value);
-      // An unfinished page may end inside a batch, and the next peer may send a cursor before the rest.
-      const endsPage = 'cursor' in value || 'partialCursor' in value;
-      if (this.#isFeed && !endsPage) continue;
-      for (const item of page.splice(0)) this.#receive(item);
-      // The source pauses the feed at the peer once its own buffer has filled too.
-      if (this.#isFeed && this.#buffer.bytes > MAX_FEED_BUFFER_BYTES) {
-        this.#pause = createLatch();
-        await this.#pause.promise;
-      }
-    }
+  /** An unfinished page may end inside a batch, and the next peer may send a cursor before the rest. */
+  #addToPage(item: StreamItem): void {
+    this.#page.push(item);
+    const endsPage = 'cursor' in item || 'partialCursor' in item;
+    if (!endsPage) return;
+    for (const pageItem of this.#page.splice(0)) this.#receive(pageItem);
+    if (this.#buffer.bytes > MAX_FEED_BUFFER_BYTES) this.#current.abort();
   }
 
   #receive(item: StreamItem): void {
@@ -184,7 +228,7 @@ export class ResumingStream implements StreamSource {
 
   next(): Promise<IteratorResult<StreamItem>> {
     const result = this.#buffer.next();
-    if (this.#buffer.bytes === 0) this.#pause?.release();
+    if (this.#buffer.bytes === 0) this.#emptied?.release();
     return result;
   }
 
@@ -195,4 +239,12 @@ export class ResumingStream implements StreamSource {
   end(): void {
     this.#buffer.end();
   }
+}
+
+function measureItem(item: StreamItem): number {
+  let size = 0;
+  for (const field of Object.values(item)) {
+    if (typeof field === 'string') size += field.length;
+  }
+  return size;
 }

@@ -1,5 +1,5 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
-import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/cluster-handshake.js';
+import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.js';
 import { needsVoters } from '../../contract/retry.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { isUnanswered } from '../connection.js';
@@ -49,15 +49,16 @@ export const isConditionNotMet = (error: RumeurError): boolean =>
 
 export function classifyError(error: RumeurError, route: CallRoute, isLeaderBucket: boolean): RetryVerdict {
   const { code, retryable } = error;
+  const { isWrite, isLong, effect } = route.traits;
   if (isNotStarted(error)) return 'retry';
   if (code === 'SESSION_BEHIND' || needsVoters(error)) return 'elsewhere';
   // A closing peer rejects its pending requests with `PEER_UNREACHABLE`. In the reply to an admin call, that
   // code refers to some other peer.
   const isPeerClosing = code === 'PEER_UNREACHABLE' && !isAdminCall(route);
   const isLost = isUnanswered(error) || isPeerClosing;
-  if (isLost || code === 'OUTCOME_UNKNOWN') return route.isWrite ? 'unknown' : 'retry';
+  if (isLost || code === 'OUTCOME_UNKNOWN') return isWrite ? 'unknown' : 'retry';
   if (isAdminCall(route)) return 'fail';
-  if (!route.isWrite) {
+  if (!isWrite) {
     if (code === 'TIMEOUT') return 'retry';
     // A fault of one peer's store or code leaves a write in doubt, but a read can go to another peer.
     const isStoreFault = retryable && ERROR_TABLE[code].mayHaveWritten === true;
@@ -65,9 +66,9 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
     return NOT_EXECUTED[code] ?? 'fail';
   }
   // A bulk delete may already have deleted some keys.
-  if (route.isLong) return 'fail';
+  if (isLong) return 'fail';
   // The delete of a set may already have made its first commit.
-  if (route.routing.hasSteps && !isLeaderBucket) return 'fail';
+  if (effect === 'delete' && !isLeaderBucket) return 'fail';
   // The wait for `acks` follows the write.
   if (code === 'CATCHING_UP' && route.options['acks'] !== undefined) return 'fail';
   return NOT_EXECUTED[code] ?? 'fail';
@@ -84,8 +85,8 @@ export function canReplay(route: CallRoute, mayMeetCondition: boolean, elapsedMs
 }
 
 /** The two writes of `getOrSet`: a lease changes no value, and a leased write applies only to a missing key. */
-const isIdempotent = ({ routing, options }: CallRoute): boolean =>
-  routing.isIdempotent === true || options['lease'] !== undefined;
+const isIdempotent = ({ traits, options }: CallRoute): boolean =>
+  traits.effect === 'lease' || options['lease'] !== undefined;
 
 /** Whether one store can safely execute the write twice. */
 export const isReplayable = (route: CallRoute): boolean =>

@@ -1,6 +1,5 @@
-import { getRouting } from '../../contract/operations/operation-routing.js';
+import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation-table.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
-import { getItemKey } from '../../model/base/sessions/session-state.js';
 import { isRecord } from '../connection-errors.js';
 
 /** Returns a string option. The options need not be valid, because the peer validates them. */
@@ -13,9 +12,9 @@ export const getBucketOption = (options: unknown): string => getTextOption(optio
 
 /** Lists the distinct keys that a call names, or the prefix of a `clear`, each after its bucket and a space. */
 export function listCallKeys(name: OperationName, argument: unknown, options: unknown): string[] {
-  const { subject } = getRouting(name);
+  const { subject } = OPERATION_TABLE[name];
   const bucket = getBucketOption(options);
-  if (name === 'clear') return [`${bucket} ${getTextOption(options, 'prefix') ?? ''}`];
+  if (subject === 'prefix') return [`${bucket} ${getTextOption(options, 'prefix') ?? ''}`];
   if (subject === 'key') return [`${bucket} ${getItemKey(argument)}`];
   if (subject !== 'keyList' && subject !== 'transaction') return [];
   if (!Array.isArray(argument)) return [];

@@ -1,18 +1,11 @@
 /** Limits the calls in flight, so that a burst waits at its caller instead of overloading the peer. */
-import { waitAtMost } from '../../contract/abort.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
-import { getRouting } from '../../contract/operations/operation-routing.js';
+import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
 import { Fifo } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
-import {
-  CLOSE_GRACE_MS,
-  MAX_IN_FLIGHT,
-  MAX_INPUT_DEPTH,
-  MAX_WAITING_BYTES,
-  WAITING_CALL_BYTES,
-} from '../client-limits.js';
+import { MAX_IN_FLIGHT, MAX_INPUT_DEPTH, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.js';
 import { getBucketOption } from './call-keys.js';
 
 interface WindowSize {
@@ -49,11 +42,25 @@ export function measureArguments(input: unknown, depth = 0): number {
 
 /** Returns `undefined` for a call that never waits. No bucket name starts with `@`. */
 function findQueueName({ name, options }: QueuedCall): string | undefined {
-  const { subject } = getRouting(name);
-  // A burst must delay neither the renewal of a lock nor an operator.
-  if (subject === 'lock' || subject === 'admin' || subject === 'peer') return undefined;
-  if (subject === 'message' || name === 'subscribe') return '@topics';
-  return subject === 'transaction' ? '@transactions' : getBucketOption(options);
+  switch (OPERATION_TABLE[name].subject) {
+    // A burst must delay neither the renewal of a lock nor an operator.
+    case 'lock':
+    case 'connection':
+    case 'admin':
+    case 'peer':
+      return undefined;
+    case 'message':
+    case 'subscription':
+      return '@topics';
+    case 'transaction':
+      return '@transactions';
+    case 'key':
+    case 'keyList':
+    case 'prefix':
+    case 'range':
+    case 'feed':
+      return getBucketOption(options);
+  }
 }
 
 /** Each bucket has its own queue, so that a bucket without a leader or a holder cannot stop the others. */
@@ -71,7 +78,6 @@ export class CallWindow {
     this.#size = size;
   }
 
-  /** Whether any call is in `wait`. */
   get hasWaitingCalls(): boolean {
     return this.#waitingBytes > 0;
   }
@@ -120,6 +126,19 @@ export class CallWindow {
     return result;
   }
 
+  /** Counts a call as waiting, until the returned function is called. @throws `OVERLOADED` */
+  reserveMemory(call: QueuedCall): () => void {
+    // Asking for twice the size leaves room for small calls during a flood of large ones.
+    if (this.#waitingBytes + 2 * call.bytes > this.#maxWaitingBytes && this.hasWaitingCalls) {
+      throw createNotStartedError(call, 'OVERLOADED', 'too many calls are waiting');
+    }
+    const bytes = call.bytes + WAITING_CALL_BYTES;
+    this.#waitingBytes += bytes;
+    return () => {
+      this.#waitingBytes -= bytes;
+    };
+  }
+
   /**
    * Holds a call back, within its deadline and the memory limit of all waiting calls.
    * @param enqueue receives the function that ends the wait. That function runs `start` synchronously, so no
@@ -127,33 +146,24 @@ export class CallWindow {
    * @throws `OVERLOADED` or `TIMEOUT`, after which the call never starts
    */
   wait<T>(call: QueuedCall, enqueue: (resume: () => void) => void, start: () => MaybePromise<T>): Promise<T> {
-    const { name, deadline, signal } = call;
-    const bytes = call.bytes + WAITING_CALL_BYTES;
-    const refuse = (code: 'OVERLOADED' | 'TIMEOUT', reason: string): RumeurError =>
-      new RumeurError(code, `${name} was not started, because ${reason}`, {
-        hint: 'wait for some calls to settle before making more',
-      });
+    const { deadline, signal } = call;
     return new Promise((resolve, reject) => {
-      // Asking for twice the size leaves room for small calls during a flood of large ones.
-      if (this.#waitingBytes + 2 * call.bytes > this.#maxWaitingBytes && this.hasWaitingCalls) {
-        throw refuse('OVERLOADED', 'too many calls are waiting');
-      }
+      const releaseMemory = this.reserveMemory(call);
       let isWaiting = true;
       const stopWaiting = (): void => {
         isWaiting = false;
         clearTimeout(timer);
-        this.#waitingBytes -= bytes;
+        releaseMemory();
       };
       const onTimeout = (): void => {
         stopWaiting();
-        reject(refuse('TIMEOUT', 'earlier calls did not end in time'));
+        reject(createNotStartedError(call, 'TIMEOUT', 'earlier calls did not end in time'));
       };
       const startUnlessAborted = async (): Promise<T> => {
         signal?.throwIfAborted();
         return start();
       };
       const timer = setTimeout(onTimeout, getRemainingMs(deadline));
-      this.#waitingBytes += bytes;
       enqueue(() => {
         // If the deadline has passed, the timer is about to fire.
         if (!isWaiting || getRemainingMs(deadline) === 0) return;
@@ -164,17 +174,13 @@ export class CallWindow {
   }
 }
 
+const createNotStartedError = ({ name }: QueuedCall, code: 'OVERLOADED' | 'TIMEOUT', reason: string) =>
+  new RumeurError(code, `${name} was not started, because ${reason}`, {
+    hint: 'wait for some calls to settle before making more',
+  });
+
 /** The result is a valid delay for a timer. */
 export function getRemainingMs(deadline: number): number {
   const remainingMs = Math.ceil(deadline - performance.now());
   return Math.min(MAX_TIMER_MS, Math.max(0, remainingMs));
-}
-
-/** Waits for the pending calls of a closing client, until none has settled for `CLOSE_GRACE_MS`. */
-export async function drainCalls(whenIdle: Promise<void>, countPending: () => number): Promise<void> {
-  let pending;
-  do {
-    pending = countPending();
-    await waitAtMost(whenIdle, CLOSE_GRACE_MS);
-  } while (countPending() < pending);
 }

@@ -1,9 +1,10 @@
-import { unlessAborted, waitAtMost } from '../../contract/abort.js';
+import { unlessAborted, waitAtMost, whenAborted } from '../../contract/abort.js';
 import { LOCK_TTL_MS, lockLostError, retryWhile } from '../../contract/lock-retry.js';
 import type { Lock, LockMode, LockOptions } from '../../contract/types/locks.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { Lease, type Stopwatch, startStopwatch, RENEWALS_PER_TTL } from './lease.js';
 import type { LockClient } from './lock-client.js';
+import { createClosedError } from '../lifetime.js';
 
 /**
  * How long a single request waits at the leader. The client then sends another request, which keeps the same
@@ -37,6 +38,7 @@ interface AcquisitionOptions extends LockOptions {
 /** One acquisition of a lock, from the request to the release. The library and the CLI both use it. */
 export class LockAcquisition {
   readonly ttlMs: number;
+  hasStartedWork = false;
   readonly #client: LockClient;
   readonly #name: string;
   readonly #options: AcquisitionOptions;
@@ -44,6 +46,8 @@ export class LockAcquisition {
   // Use `getRandomValues`, because browsers provide `randomUUID` only on secure pages.
   readonly #id = crypto.getRandomValues(new Uint32Array(4)).join('-');
   readonly #waited = startStopwatch();
+  /** Aborted by the caller's signal, and by `close`. */
+  readonly #waiting = new AbortController();
   #lease: Lease | undefined;
   #isClosed = false;
 
@@ -66,13 +70,16 @@ export class LockAcquisition {
     const { signal } = this.#options;
     let mayBeHeld = true;
     signal?.throwIfAborted();
+    const removeListener = signal && whenAborted(signal, () => this.#waiting.abort(signal.reason));
     try {
-      const acquiring = signal ? unlessAborted(signal, () => this.#acquire()) : this.#acquire();
-      const grant = await acquiring;
+      const grant = await unlessAborted(this.#waiting.signal, () => this.#acquire());
       mayBeHeld = grant !== null;
+      this.#waiting.signal.throwIfAborted();
       const lock = grant ? this.#keep(grant) : null;
+      this.hasStartedWork = true;
       return await work(lock);
     } finally {
+      removeListener?.();
       // Release the lock even if acquiring it failed, because the leader may have granted a request whose
       // reply never arrived.
       if (mayBeHeld) await this.#release();
@@ -80,23 +87,26 @@ export class LockAcquisition {
   }
 
   /**
-   * Stops renewing the lock, and lets it expire. The lock is not released, because the work that it protects
-   * may still be running.
+   * Withdraws a request that still waits. A held lock is no longer renewed. It is not released, because the work
+   * that it protects may still be running.
    */
-  close(reason = 'the database has been closed'): void {
+  close(): void {
+    const error = createClosedError();
     this.#isClosed = true;
-    this.#lease?.lose(reason);
+    this.#waiting.abort(error);
+    this.#lease?.lose(error.message);
   }
 
   async #acquire(): Promise<Grant | null> {
-    const { ifAvailable, signal } = this.#options;
+    const { ifAvailable } = this.#options;
+    const { signal } = this.#waiting;
     const defaultTimeoutMs = ifAvailable ? 0 : Infinity;
     const timeoutMs = this.#options.timeoutMs ?? defaultTimeoutMs;
     // With a `timeoutMs` of 0, the caller does not wait for the lock, but still waits for a leader to respond.
     const retryMs = timeoutMs || this.#client.retryMs;
     const isWanted = (): boolean => !this.#isClosed && this.#waited() < retryMs;
     const request = async (): Promise<Grant> => {
-      signal?.throwIfAborted();
+      signal.throwIfAborted();
       const age = startStopwatch();
       const waitedMs = Math.floor(this.#waited());
       const waitMs = Math.min(POLL_MS, timeoutMs - waitedMs);
@@ -110,7 +120,7 @@ export class LockAcquisition {
       // The peer retries a request across leader elections, so the leader can grant the lock late. By then,
       // the caller may have aborted and the client may already have sent its release request. In that case,
       // release the lock again.
-      if (signal?.aborted) await this.#release();
+      if (signal.aborted) await this.#release();
       return { fencingToken, age };
     };
     let lateGrants = 0;
@@ -122,7 +132,7 @@ export class LockAcquisition {
         // request, which renews the lock.
         lateGrants++;
       } catch (error) {
-        if (toRumeurError(error).code !== 'LOCKED' || signal?.aborted) throw error;
+        if (toRumeurError(error).code !== 'LOCKED' || signal.aborted) throw error;
         if (this.#waited() < timeoutMs) continue;
         if (ifAvailable) return null;
         throw error;
@@ -135,8 +145,6 @@ export class LockAcquisition {
     const held = { name: this.#name, id: this.#id, ttlMs: this.ttlMs };
     const lease = new Lease(this.#client, held, age, this.#options.graceMs);
     this.#lease = lease;
-    // If `close` was called during the request, repeat it to end the new lease.
-    if (this.#isClosed) this.close();
     return {
       name: this.#name,
       mode: this.#mode,

@@ -2,11 +2,12 @@ import { describeType } from '../../contract/json-validation.js';
 import type { Lock, LockOptions } from '../../contract/types/locks.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { getAbortSignal } from '../../contract/abort.js';
-import { type CallGuard, WRITE } from '../call-guard.js';
+import type { CallGuard } from '../call-guard.js';
 import { isRecord } from '../connection-errors.js';
 import type { LockClient } from './lock-client.js';
 import { LockAcquisition } from './lock-acquisition.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
+import { createClosedError } from '../lifetime.js';
 
 /**
  * How long to keep retrying a request. The limit applies to releasing a lock, and to acquiring a lock when
@@ -23,21 +24,32 @@ export async function requestLock(
   // The call is either `request(name, callback)` or `request(name, options, callback)`.
   const hasOptions = rest.length >= 2;
   const [options = {}, callback] = hasOptions ? rest : [undefined, ...rest];
-  guard.lifetime.check();
+  const { lifetime } = guard;
+  lifetime.check();
   checkRequest(options, callback);
   const { bucket } = options;
   // The `lock` operation validates the remaining options, and rejects unknown ones.
   const peerOptions = { ...options, signal: undefined, ifAvailable: undefined, timeoutMs: undefined };
   const client: LockClient = {
     retryMs: RETRY_MS,
-    lock: (request) =>
-      guard.call(WRITE, 'lock', [name], peerOptions, ({ value }) => value.fencingToken, request),
-    renew: (id) => guard.call(WRITE, 'renewLock', [name], { bucket }, undefined, { id }),
-    unlock: (id) => guard.call(WRITE, 'unlock', [name], { bucket }, undefined, { id }),
+    lock: (request) => guard.call('lock', [name], peerOptions, ({ value }) => value.fencingToken, request),
+    renew: (id) => guard.call('renewLock', [name], { bucket }, undefined, { id }),
+    async unlock(id) {
+      // This call bypasses the guard, because a closing database must still withdraw its requests.
+      if (lifetime.root.hasEnded) throw createClosedError();
+      const unlocked = Promise.resolve(guard.invoker.call('unlock', [name], { bucket, id }));
+      lifetime.track(unlocked);
+      await unlocked;
+    },
   };
   const acquisition = new LockAcquisition(client, name, options);
-  const removeListener = guard.lifetime.onClose(() => acquisition.close());
-  return acquisition.hold(callback as (lock: Lock | null) => unknown).finally(removeListener);
+  const result = acquisition.hold(callback as (lock: Lock | null) => unknown);
+  const removeListener = lifetime.onClose(() => {
+    // `close` waits until a request is withdrawn, but never for the callback.
+    if (!acquisition.hasStartedWork) lifetime.track(result);
+    acquisition.close();
+  });
+  return result.finally(removeListener);
 }
 
 /** Validates the arguments that only the client uses. @throws `ARGUMENT_INVALID` */

@@ -1,5 +1,5 @@
 import type { ErrorBody } from '../../model/base/errors.js';
-import type { FailedAttempt } from './failed-attempt.js';
+import type { FailedAttempt } from './socket-internals.js';
 
 const HTTP_FORBIDDEN = 403;
 const HTTP_TOO_MANY_REQUESTS = 429;

@@ -1,12 +1,11 @@
-/** The `ClientPlatform` of Node.js. */
+/** The `ClientPlatform` of Node.js. It imports only types from Node.js, so that it builds for any target. */
 import type { ClientRequest, RequestOptions } from 'node:http';
-import type { Readable } from 'node:stream';
 import type { Manager } from 'socket.io-client';
-import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
+import { createProgressMeter } from '../../contract/progress-meter.js';
 import type { ErrorBody } from '../../model/base/errors.js';
 import { useSmallTlsRecords } from '../../model/base/tls-records.js';
-import type { ClientPlatform, ConnectFailure } from './client-platform.js';
-import { toFailedAttempt } from './failed-attempt.js';
+import type { ClientPlatform } from './client-platform.js';
+import { type FailedAttempt, injectProgress, setAgent } from './socket-internals.js';
 import { explainHttpFailure } from './http-failure.js';
 
 /** How long the peer has to complete a graceful close, in milliseconds. */
@@ -27,16 +26,6 @@ const NO_TLS_CODES = ['EPROTO', 'ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_
 interface AgentLike {
   readonly protocol: string;
   addRequest(request: ClientRequest, options: RequestOptions): void;
-}
-
-/** While bytes arrive, acts as if the peer had sent a ping. Engine.IO then resets its timeout and sends a pong. */
-function acknowledgeDownloads({ engine }: Manager, socket: Readable): void {
-  const onProgress = (): void => {
-    const transport = engine.transport as unknown as { onPacket(packet: object): void };
-    if (engine.readyState === 'open') transport.onPacket({ type: 'ping', data: PROGRESS_PAYLOAD });
-  };
-  // Unlike `on`, `prependListener` does not start the stream before the WebSocket listens.
-  socket.prependListener('data', createProgressMeter(onProgress));
 }
 
 /**
@@ -66,7 +55,9 @@ function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
     });
     request.once('upgrade', (_response, socket) => {
       useSmallTlsRecords(socket);
-      acknowledgeDownloads(manager, socket);
+      const onData = createProgressMeter(() => injectProgress(manager));
+      // Unlike `on`, `prependListener` does not start the stream before the WebSocket listens.
+      socket.prependListener('data', onData);
     });
     inner.addRequest(request, { ...options, signal });
   };
@@ -78,15 +69,13 @@ function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
   const timers = globalThis.process.getBuiltinModule('timers');
   // This agent has no `keepAlive`, so a socket never passes to another user of the inner agent.
   const agent: AgentLike = { protocol, addRequest };
-  // The typings describe only the browser form of `agent`.
-  manager.opts.agent = agent as never;
+  setAgent(manager, agent);
   manager.once('close', () => timers.setTimeout(destroyAll, LINGER_MS).unref());
 }
 
-function explainFailure(url: string, failure: ConnectFailure, tlsHint?: string): ErrorBody {
-  const attempt = toFailedAttempt(url, failure, tlsHint);
+function explainFailure(attempt: FailedAttempt): ErrorBody {
   if (attempt.agentError) return attempt.agentError;
-  const { status, code = 'the connection failed' } = attempt;
+  const { url, status, code = 'the connection failed' } = attempt;
   if (status > 0) return explainHttpFailure(attempt);
   if (NO_TLS_CODES.includes(code)) {
     return {

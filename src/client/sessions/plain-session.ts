@@ -5,9 +5,9 @@
  * these changes. Before it uses another connection, it sends the rows that the call needs and that this
  * connection lacks. See docs/internals/sessions.md.
  *
- * `attach` each connection before it opens, and send its calls through `call`.
+ * `attach` each connection once it is open, and send its calls through `call`.
  */
-import { SESSION_EVENT, type SessionUpdate } from '../../contract/client-handshake.js';
+import { type CallHeader, SESSION_EVENT, type SessionUpdate } from '../../contract/client-handshake.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import {
   formatWithin,
@@ -16,19 +16,25 @@ import {
   type SessionRow,
   toRowKey,
 } from '../../model/base/session-token.js';
-import {
-  listUnseen,
-  selectRows,
-  type SessionCall,
-  SessionState,
-} from '../../model/base/sessions/session-state.js';
+import { listUnseen, SessionState } from '../../model/base/sessions/session-state.js';
 import type { Connection } from '../connection.js';
 import { isRecord } from '../connection-errors.js';
 import { KnownCluster } from './known-cluster.js';
-import type { ArgsOf, OperationName, OptionsOf, ReplyOf } from '../../contract/operations/operation-map.js';
+import type { ArgsOf, OperationName, ReplyOf } from '../../contract/operations/operation-map.js';
+import { selectRows, type SessionCall } from './select-rows.js';
+import { REPLIES_EVENT, type ReplyPacket } from '../../contract/pipelining.js';
 
 /** A peer returns these errors only after it has executed a call, so it was not behind the session. */
 const EXECUTED_CODES = ['PRECONDITION_FAILED', 'EXISTS'];
+
+/** One attempt of a call. */
+export interface RemoteRequest<N extends OperationName> {
+  readonly name: N;
+  readonly args: ArgsOf<N>;
+  readonly options: unknown;
+  readonly header: CallHeader;
+  readonly timeoutMs: number;
+}
 
 /** A call that failed with `SESSION_BEHIND`, and has not succeeded at any peer since. */
 interface Stall {
@@ -70,44 +76,31 @@ export class PlainSession {
   }
 
   attach(connection: Connection): void {
-    const { socket } = connection;
-    socket.on('connect', () =>
-      this.#peers.set(connection, { remembered: new SessionState(), unchecked: new Set(), version: 0 }),
-    );
-    socket.on('disconnect', () => this.#peers.delete(connection));
+    const peer: PeerSession = { remembered: new SessionState(), unchecked: new Set(), version: 0 };
+    this.#peers.set(connection, peer);
+    connection.onClose(() => this.#peers.delete(connection));
     // The peer reports each change once, so the reply to a call that has timed out counts too.
-    socket.io.on('packet', ({ data }: { data?: { seen?: SessionUpdate }[] }) => {
-      // The last argument is a `ReplyPacket`, or the reply in an acknowledgement.
-      const update = data?.[data.length - 1]?.seen;
-      if (update) this.#receive(connection, update);
+    connection.onEvent(REPLIES_EVENT, ({ seen }: ReplyPacket) => {
+      if (seen) this.#receive(peer, seen);
     });
   }
 
-  #receive(connection: Connection, update: SessionUpdate): void {
-    try {
-      const added = parseSession(update.added);
-      const peer = this.#peers.get(connection);
-      const wasComplete = peer?.version === this.state.version;
-      this.state.add(added);
-      peer?.remembered.add(added);
-      // The peer has the rows that it has reported, so they need no check.
-      if (wasComplete) peer.version = this.state.version;
-    } catch {
-      // An exception in this listener would end the process. The pending calls fail instead.
-      connection.socket.disconnect();
-    }
+  #receive(peer: PeerSession, update: SessionUpdate): void {
+    const added = parseSession(update.added);
+    const wasComplete = peer.version === this.state.version;
+    this.state.add(added);
+    peer.remembered.add(added);
+    // The peer has the rows that it has reported, so they need no check.
+    if (wasComplete) peer.version = this.state.version;
   }
 
-  /** Like `Connection.callWithin`. A call that has the option `session` belongs to an explicit session. */
+  /** Like `Connection.send`. The call of an explicit session passes through unchanged. */
   async call<N extends OperationName>(
     connection: Connection,
-    timeoutMs: number,
-    name: N,
-    args: ArgsOf<N>,
-    options: unknown,
+    { name, args, options, header, timeoutMs }: RemoteRequest<N>,
   ): Promise<ReplyOf<N, 'stored'>> {
-    const send = () => connection.callWithin<N, 'stored'>(timeoutMs, name, ...args, options as OptionsOf<N>);
-    if (!isRecord(options) || 'session' in options) return send();
+    const send = () => connection.send<N, 'stored'>(name, [...args, options], header, timeoutMs);
+    if (!isRecord(options) || header.session !== undefined) return send();
     const call = { name, args, options };
     const startedAt = performance.now();
     if (this.#stall && startedAt >= this.#stall.until) this.#giveUp(this.#stall);
@@ -145,8 +138,7 @@ export class PlainSession {
     const rows = listUnseen(peer.remembered, needed);
     if (rows.length === 0) return;
     peer.remembered.add(state, rows);
-    connection.flush();
-    connection.socket.emit(SESSION_EVENT, { added: formatWithin(state, rows, MAX_WIRE_TOKEN_LENGTH) });
+    connection.notify(SESSION_EVENT, { added: formatWithin(state, rows, MAX_WIRE_TOKEN_LENGTH) });
   }
 
   #recordExecution(call: SessionCall): void {
@@ -175,8 +167,7 @@ export class PlainSession {
     for (const [connection, { remembered }] of this.#peers) {
       const removed = [...remembered.rows.values()].filter((row) => !this.state.rows.has(toRowKey(row)));
       remembered.remove(removed);
-      connection.flush();
-      connection.socket.emit(SESSION_EVENT, {
+      connection.notify(SESSION_EVENT, {
         removed: formatWithin(remembered, removed, MAX_WIRE_TOKEN_LENGTH),
       });
     }

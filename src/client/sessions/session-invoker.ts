@@ -1,8 +1,8 @@
 /**
- * Makes the calls of an `Invoker` an explicit session. Each call carries a token in the option `session`, and
+ * Makes the calls of an `Invoker` an explicit session. Each call carries a token in its context, and
  * the peer returns a new token in the reply if the call has read or written something new.
  */
-import type { CallKind, Invoker, StreamSource } from '../../contract/invoker.js';
+import type { CallContext, Invoker, StreamSource } from '../../contract/invoker.js';
 import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import {
   formatSession,
@@ -11,14 +11,11 @@ import {
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
 } from '../../model/base/session-token.js';
-import {
-  listUnseen,
-  selectRows,
-  type SessionCall,
-  SessionState,
-} from '../../model/base/sessions/session-state.js';
+import { listUnseen, SessionState } from '../../model/base/sessions/session-state.js';
 import { isRecord } from '../connection-errors.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
+import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
+import { selectRows, type SessionCall } from './select-rows.js';
 
 /** More rows than this never fit in `MAX_TOKEN_LENGTH`, so the invoker need not try. */
 const MAX_WHOLE_ROWS = 128;
@@ -48,20 +45,20 @@ export class SessionInvoker implements Invoker {
     name: N,
     args: ArgsOf<N>,
     options: unknown = {},
-    kind: CallKind,
-    signal?: AbortSignal,
+    context?: CallContext,
   ): MaybePromise<ReplyOf<N, 'stored'>> {
     // Messages are not stored, so they need no token. The dispatcher rejects options that are not an object.
-    if (name === 'publish' || !isRecord(options)) return this.#base.call(name, args, options, kind, signal);
+    const isMessage = OPERATION_TABLE[name].subject === 'message';
+    if (isMessage || !isRecord(options)) return this.#base.call(name, args, options, context);
     const { state: stateAtCall } = this;
-    // The token of the latest attempt. The cluster client calls `getToken` again for each one.
+    // The token of the latest attempt. The remote client calls `getToken` again for each one.
     let sent: string;
     const getToken = (): string => {
       sent = this.#formatFor({ name, args, options });
       return sent;
     };
-    const withToken = Object.assign({ session: getToken() }, options);
-    const result = this.#base.call(name, args, withToken, kind, signal, { owner: this, getToken });
+    const session = { owner: this, getToken };
+    const result = this.#base.call(name, args, options, { signal: context?.signal, session });
     return andThen(result, (reply) => {
       if (!reply.session) return reply;
       const received = parseSession(reply.session);
@@ -77,12 +74,12 @@ export class SessionInvoker implements Invoker {
 
   stream(name: StreamName, args: ArgsOf<StreamName>, options: unknown = {}): StreamSource {
     if (name !== 'watch' || !isRecord(options)) return this.#base.stream(name, args, options);
-    return this.#base.stream(name, args, { session: this.#formatFor({ name, args, options }), ...options });
+    return this.#base.stream(name, args, options, this.#formatFor({ name, args, options }));
   }
 
   /** The connections belong to the parent. */
-  close(): Promise<void> {
-    return Promise.resolve();
+  async close(pendingCalls?: Promise<void>): Promise<void> {
+    await pendingCalls;
   }
 
   /** Builds the token for a call. It has all rows if they are few, and otherwise those that the call needs. */

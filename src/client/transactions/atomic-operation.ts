@@ -1,7 +1,7 @@
 import { encodeValue } from '../../contract/key-value-validation.js';
 import type { AtomicOperation } from '../../contract/types/transaction-builders.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type CallGuard, copyItem, WRITE } from '../call-guard.js';
+import { type CallGuard, copyItem } from '../call-guard.js';
 import { discardLoads } from '../get-or-set.js';
 import type { TransactionItem } from '../../contract/types/transactions.js';
 
@@ -28,7 +28,7 @@ export function createAtomicOperation(guard: CallGuard): AtomicOperation {
       for (const item of list) {
         if ('deleted' in item) discardLoads(guard, item, item.key);
       }
-      return guard.call(WRITE, 'txn', [list], options);
+      return guard.call('txn', [list], options);
     },
   };
   return operation;

@@ -5,7 +5,7 @@
 import { describeType } from '../../contract/json-validation.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
-import { type CallGuard, READ, WRITE } from '../call-guard.js';
+import type { CallGuard } from '../call-guard.js';
 import { discardLoads } from '../get-or-set.js';
 import { checkOptionNames, type RunItems, TransactionRun } from './transaction-run.js';
 import { sleep } from '../../contract/abort.js';
@@ -75,7 +75,7 @@ async function commit(
   }
   try {
     const items = [...checks, ...writes];
-    const result = await guard.call(isReadOnly ? READ : WRITE, 'txn', [items], { signal });
+    const result = await guard.call('txn', [items], { signal });
     if (result.ok) return undefined;
     const [first] = result.failed;
     return `the key ${JSON.stringify(first?.key)} in bucket '${first?.bucket}' changed after it was read`;

@@ -5,7 +5,7 @@ import { MAX_LIST } from '../../contract/limits.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { type CallGuard, READ } from '../call-guard.js';
+import type { CallGuard } from '../call-guard.js';
 import { isRecord } from '../connection-errors.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
@@ -105,7 +105,7 @@ export class TransactionRun {
       return row?.value;
     };
     const options = { bucket, consistency: 'linearizable', signal: this.#signal } as const;
-    const text = this.#guard.call(READ, 'entry', [key], options, addCheck);
+    const text = this.#guard.call('entry', [key], options, addCheck);
     this.#reads.set(id, text);
     // The callback receives the error, and may read the key again.
     text.catch(() => this.#reads.delete(id));

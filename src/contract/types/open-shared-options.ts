@@ -9,6 +9,8 @@ export interface OpenSharedOptions {
    * because a blocked owner delays the calls of all processes. Another process must then run the peer.
    */
   readonly canOwn?: boolean | undefined;
+  /** Whether a call rejects at once with `PEER_UNREACHABLE`, instead of waiting for a takeover. Default `false`. */
+  readonly failFast?: boolean | undefined;
   /**
    * Receives the problems that fail no call: a failed takeover, which is retried; a new owner with another
    * config; and the warnings of `connect`. Default: `console.warn`.

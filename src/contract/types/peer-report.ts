@@ -30,14 +30,14 @@ export interface ClusterIdentity {
   readonly isJoining: boolean;
 }
 
-/** A peer's reply to the probe of a cluster client. */
+/** A peer's reply to the probe of a library client. */
 export interface PeerReport {
   readonly id: string;
   /** Present only if the probe asks for the peers. */
   readonly identity?: ClusterIdentity;
   /** The peer's `zone` label, if it has one. */
   readonly zone?: string | undefined;
-  /** The peer's monotonic clock, in milliseconds. The `notAfter` option of a write refers to this clock. */
+  /** The peer's monotonic clock, in milliseconds. `CallHeader.notAfter` refers to this clock. */
   readonly clockMs: number;
   /** False while the peer is catching up or rejects all writes, for example because its disk is full. */
   readonly isServing: boolean;

@@ -6,7 +6,8 @@
  * clients therefore lives on `globalThis`, and a client may come from another copy.
  */
 import process from 'node:process';
-import { CallGuard, Lifetime } from '../../client/call-guard.js';
+import { CallGuard } from '../../client/call-guard.js';
+import { Lifetime } from '../../client/lifetime.js';
 import { checkOptions } from '../../client/connect-options.js';
 import type { Config, ConfigInput } from '../../config/config.js';
 import type { Database } from '../../contract/database.js';
@@ -14,9 +15,9 @@ import type { Invoker } from '../../contract/invoker.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { VERSION } from '../../model/base/package-version.js';
-import { createEmbeddedDatabase } from '../embedded-database.js';
+import { createDatabase } from '../../client/create-database.js';
 import type { OpenSharedOptions } from '../../contract/types/open-shared-options.js';
-import { openSharedClient, type SharedClient } from './shared-client.js';
+import { openSharedClient, type SharedClient, type SharedClientOptions } from './shared-client.js';
 import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from './shared-config.js';
 import { SharedDirectory } from './shared-directory.js';
 
@@ -40,12 +41,12 @@ export async function openHandle(
   options: OpenSharedOptions,
   clients = getProcessClients(),
 ): Promise<Database> {
-  const { timeoutMs, canOwn, onWarning } = parseOptions(options);
+  const { onWarning, ...settings } = parseOptions(options);
   const config = await loadSharedConfig(input);
   const directoryId = await new SharedDirectory(config.dataDir).ensure();
   // These options are properties of the client.
-  const key = `${directoryId} ${timeoutMs} ${canOwn}`;
-  const entry = getOrCreate(clients, key, () => createEntry(config, timeoutMs, canOwn));
+  const key = `${directoryId} ${JSON.stringify(settings)}`;
+  const entry = getOrCreate(clients, key, () => createEntry(config, settings));
   const mismatch = findMismatch(digestConfig(config), entry.config, process.pid);
   if (mismatch) throw mismatch;
 
@@ -55,13 +56,14 @@ export async function openHandle(
     if (entry.handles.size > 0) return;
     clients.delete(key);
     const client = await entry.client.catch(() => undefined);
-    await client?.close();
+    // The calls of other handles may still be pending too.
+    await client?.close(entry.lifetime.close());
   };
   try {
     const { invoker, session } = await entry.client;
     const lifetime = new Lifetime(entry.lifetime, session);
     const handleInvoker = createHandleInvoker(invoker, release);
-    return createEmbeddedDatabase(new CallGuard(handleInvoker, lifetime));
+    return createDatabase(new CallGuard(handleInvoker, lifetime));
   } catch (error) {
     await release();
     return rethrowAsOwn(error);
@@ -75,20 +77,26 @@ function getProcessClients(): Map<string, ClientEntry> {
   return clients;
 }
 
-function parseOptions({ timeoutMs, canOwn = true, onWarning = console.warn, ...unknown }: OpenSharedOptions) {
+function parseOptions({
+  timeoutMs,
+  canOwn = true,
+  failFast = false,
+  onWarning = console.warn,
+  ...unknown
+}: OpenSharedOptions) {
   const [name] = Object.keys(unknown);
   if (name !== undefined) {
-    const hint = 'valid options: timeoutMs, canOwn, onWarning';
+    const hint = 'valid options: timeoutMs, canOwn, failFast, onWarning';
     throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, { hint });
   }
   if (typeof canOwn !== 'boolean') {
     throw new RumeurError('ARGUMENT_INVALID', 'option "canOwn" must be true or false');
   }
-  const effectiveTimeoutMs = checkOptions({ timeoutMs, onWarning });
-  return { timeoutMs: effectiveTimeoutMs, canOwn, onWarning };
+  const effectiveTimeoutMs = checkOptions({ timeoutMs, failFast, onWarning });
+  return { timeoutMs: effectiveTimeoutMs, canOwn, failFast, onWarning };
 }
 
-function createEntry(config: Config, timeoutMs: number, canOwn: boolean): ClientEntry {
+function createEntry(config: Config, settings: Omit<SharedClientOptions, 'onWarning'>): ClientEntry {
   const handles = new Map<WarningListener, number>();
   const warn: WarningListener = (error) => {
     // A listener that throws must not end the election.
@@ -96,7 +104,7 @@ function createEntry(config: Config, timeoutMs: number, canOwn: boolean): Client
   };
   return {
     config: digestConfig(config),
-    client: openSharedClient(config, { timeoutMs, canOwn, onWarning: warn }),
+    client: openSharedClient(config, { ...settings, onWarning: warn }),
     lifetime: new Lifetime(),
     handles,
   };
@@ -109,7 +117,6 @@ function countHandle({ handles }: ClientEntry, listener: WarningListener, change
 }
 
 function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Invoker {
-  let closed: Promise<void> | undefined;
   return {
     get limits() {
       return shared.limits;
@@ -137,9 +144,9 @@ function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Inv
         return rethrowAsOwn(error);
       }
     },
-    close() {
-      closed ??= release().catch(rethrowAsOwn);
-      return closed;
+    async close(pendingCalls) {
+      await release().catch(rethrowAsOwn);
+      await pendingCalls;
     },
   };
 }

@@ -1,15 +1,15 @@
 /**
- * The cluster client of a shared peer. Its only endpoint leads to the current owner. The owner's own calls take
+ * The remote client of a shared peer. Its only endpoint leads to the current owner. The owner's own calls take
  * the same path, so a process behaves the same before and after it takes over.
  */
-import { ClusterInvoker, type OwnCopyHint } from '../../client/cluster/cluster-invoker.js';
-import { EndpointPool } from '../../client/cluster/endpoint-pool.js';
-import type { Connection } from '../../client/connection.js';
+import { io } from 'socket.io-client';
+import type { OwnCopyHint } from '../../client/cluster/cluster-invoker.js';
+import { createRemoteClient, type RemoteClient } from '../../client/cluster/remote-client.js';
+import { Connection } from '../../client/connection.js';
 import { EphemeralKeys } from '../../client/ephemeral-keys.js';
-import { createConnection } from '../../client/remote-database.js';
-import { PlainSession } from '../../client/sessions/plain-session.js';
+import { NODE_PLATFORM } from '../../client/platform/node-platform.js';
+import type { PlainSession } from '../../client/sessions/plain-session.js';
 import type { Config } from '../../config/config.js';
-import { CLUSTER_HANDSHAKE } from '../../contract/cluster-handshake.js';
 import type { Invoker } from '../../contract/invoker.js';
 import { OwnerElection, type OwnerElectionOptions } from './owner-election.js';
 import { OWNER_HOST, SECRET_HEADER } from './shared-peer-owner.js';
@@ -29,28 +29,24 @@ export interface SharedClient {
   readonly invoker: Invoker;
   readonly session: PlainSession;
   /** Finishes the pending calls, and stops the peer if this process owns it. */
-  close(): Promise<void>;
+  close(pendingCalls: Promise<void> | undefined): Promise<void>;
+}
+
+export interface SharedClientOptions extends Omit<OwnerElectionOptions, 'onChange'> {
+  readonly failFast: boolean;
 }
 
 /** @throws the errors of `openShared` */
-export async function openSharedClient(
-  config: Config,
-  options: Omit<OwnerElectionOptions, 'onChange'>,
-): Promise<SharedClient> {
-  const { timeoutMs, onWarning } = options;
-  const session = new PlainSession(timeoutMs, onWarning);
+export async function openSharedClient(config: Config, options: SharedClientOptions): Promise<SharedClient> {
   const election = new OwnerElection(config, { ...options, onChange: () => pool.redial() });
-  const pool: EndpointPool = new EndpointPool({
-    endpoints: [{ url: `the shared peer in ${config.dataDir}`, weight: 1 }],
-    balance: 'latency',
-    discover: false,
-    zone: undefined,
-    needsTls: false,
+  const client: RemoteClient = createRemoteClient({
+    ...options,
+    endpoints: [{ url: `the shared peer in ${config.dataDir}` }],
     outageHint: OUTAGE_HINT,
-    timeoutMs,
-    session,
-    createConnection: () => createOwnerConnection(election.getOwner(), timeoutMs, session),
+    expectsOwnCopy,
+    createConnection: () => createOwnerConnection(election.getOwner(), options.timeoutMs),
   });
+  const { pool, session } = client;
   try {
     await election.join();
     await pool.open();
@@ -58,28 +54,19 @@ export async function openSharedClient(
     await election.leave();
     throw error;
   }
-  const invoker = new EphemeralKeys(new ClusterInvoker(pool, timeoutMs, expectsOwnCopy), onWarning);
-  const close = async (): Promise<void> => {
-    await invoker.close();
+  const invoker = new EphemeralKeys(client.invoker, options.onWarning);
+  const close: SharedClient['close'] = async (pendingCalls) => {
+    await invoker.close(pendingCalls);
     await election.leave();
   };
   return { invoker, session, close };
 }
 
-function createOwnerConnection(
-  { port, secret }: OwnerRecord,
-  timeoutMs: number,
-  session: PlainSession,
-): Connection {
-  const connection = createConnection(
-    `http://${OWNER_HOST}:${port}`,
-    { timeoutMs },
-    CLUSTER_HANDSHAKE,
-    session,
-  );
-  const { opts } = connection.socket.io;
-  opts.path = '/socket.io/';
-  opts.transports = ['websocket'];
-  opts.extraHeaders = { [SECRET_HEADER]: secret };
-  return connection;
+function createOwnerConnection({ port, secret }: OwnerRecord, timeoutMs: number): Connection {
+  return new Connection(io, `http://${OWNER_HOST}:${port}`, {
+    timeoutMs,
+    isLibrary: true,
+    platform: NODE_PLATFORM,
+    socket: { path: '/socket.io/', transports: ['websocket'], extraHeaders: { [SECRET_HEADER]: secret } },
+  });
 }

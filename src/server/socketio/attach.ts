@@ -6,7 +6,7 @@ import { FairShare } from '../../model/base/fair-share.js';
 import { createWebSocketEngine } from '../../net/websocket-engine.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
-import { ClusterClients } from './cluster-clients.js';
+import { checkProtocol, LibraryClients } from './library-clients.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
 import { ClientConnection, type ServerState } from './client-connection.js';
 import { DrainSignal } from '../../contract/drain-signal.js';
@@ -44,7 +44,7 @@ export interface SocketIoOptions {
 
 export interface SocketIoServer {
   /**
-   * Rejects new clients, and lets the cluster clients move to other peers. Then rejects new requests, waits at
+   * Rejects new clients, and lets the library clients move to other peers. Then rejects new requests, waits at
    * most `graceMs` (default 1,000) for pending requests, and disconnects all clients. The HTTP server stays
    * open.
    */
@@ -75,7 +75,7 @@ export function attachSocketIo(
     connectionLimiter,
     outboxes,
     subjectOutboxes: new Outboxes(limits.unreadBytes / 2, reportBacklog),
-    clusterClients: new ClusterClients(),
+    libraryClients: new LibraryClients(),
     heldBytes: new FairShare(limits.pendingWriteBytes),
     waiting: new Set(),
     requests: 0,
@@ -89,7 +89,7 @@ export function attachSocketIo(
     }
   }
   const canAccept = (): boolean => {
-    if (shared.clusterClients.isDraining) return false;
+    if (shared.libraryClients.isDraining) return false;
     // A secure peer has a separate limit for connections that have not authenticated.
     if (socketAuth) return true;
     return connectionLimiter.canAccept(io);
@@ -114,7 +114,7 @@ export function attachSocketIo(
   const connections = new ConnectionTracker(httpServer, io, PATH);
   return {
     close: async (graceMs = 1000) => {
-      const drained = shared.clusterClients.drain();
+      const drained = shared.libraryClients.drain();
       if (drained) await drained;
       shared.stopping = true;
       wakeWaiting(shared);
@@ -142,8 +142,12 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     coalesceWrites(connection);
   });
   const admit = async (socket: Socket): Promise<AuthContext> => {
-    if (socketAuth) return socketAuth.admit(socket, () => connectionLimiter.enter(socket.conn));
-    connectionLimiter.enter(socket.conn);
+    const takeSlot = (): void => {
+      checkProtocol(socket);
+      connectionLimiter.enter(socket.conn);
+    };
+    if (socketAuth) return socketAuth.admit(socket, takeSlot);
+    takeSlot();
     return ALLOW_ALL;
   };
   io.use((socket, next) => {

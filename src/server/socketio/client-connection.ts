@@ -11,34 +11,35 @@ import {
   ConnectionSession,
   ConnectionWatches,
   type Operation,
+  withReplayCondition,
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
-import { SOME_KEY } from '../../model/security/grant.js';
 import { ConnectionFlow, type ServerLoad } from './connection-flow.js';
 import { pingOwner } from './heartbeats.js';
 import { AttachedValue } from '../../contract/attached-value.js';
-import { toValueText } from '../../model/base/stored-value.js';
 import {
   type CallList,
   createCallListError,
   isPipelinedCall,
   parseCall,
   parseCallList,
+  parseHeader,
 } from './parse-call.js';
 import { ReplyQueue } from './reply-queue.js';
-import { CALLS_EVENT, MAX_PACKET_CALLS } from '../../contract/pipelining.js';
+import { CALLS_EVENT } from '../../contract/pipelining.js';
 import {
   LIBRARY_HANDSHAKE,
   type LibraryLimits,
   LIMITS_EVENT,
+  NOT_STARTED,
+  PROBE_EVENT,
   SESSION_EVENT,
   type SessionUpdate,
 } from '../../contract/client-handshake.js';
-import { CLUSTER_HANDSHAKE, NOT_STARTED, PROBE_EVENT } from '../../contract/cluster-handshake.js';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
 import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
-import { type ClusterClients, consumeReplayCondition, RequestExpiry } from './cluster-clients.js';
+import { type LibraryClients, isLibraryClient, RequestExpiry } from './library-clients.js';
 import type { ConnectionLimiter } from './connection-limiter.js';
 import { type EventLimits, maxMessageBytes } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
@@ -52,7 +53,7 @@ export interface ServerState extends ServerLoad {
   readonly connectionLimiter: ConnectionLimiter;
   /** The clients with a JWT. They are also in `outboxes`, and may fill half of it. */
   readonly subjectOutboxes: Outboxes;
-  readonly clusterClients: ClusterClients;
+  readonly libraryClients: LibraryClients;
 }
 
 /** A client that is being rate-limited still sends an update with some of its rejected calls. */
@@ -74,9 +75,9 @@ export class ClientConnection implements FullCaller {
   readonly limits: EventLimits;
   readonly auth: AuthContext;
   readonly watches: ConnectionWatches;
-  /** Whether the client connected with `CLUSTER_HANDSHAKE`. */
-  readonly isClusterClient: boolean;
-  /** Present for a cluster client. */
+  /** Whether the client connected with `LIBRARY_HANDSHAKE`. */
+  readonly isLibrary: boolean;
+  /** Present for a library client. */
   readonly expiry: RequestExpiry | undefined;
   /** Present if the client has asked for it in its handshake. */
   readonly session: ConnectionSession | undefined;
@@ -100,14 +101,10 @@ export class ClientConnection implements FullCaller {
     this.#shared = shared;
     this.#socket = socket;
     this.#refresher = refresher;
-    const isLibrary = socket.handshake.auth['values'] === LIBRARY_HANDSHAKE.values;
+    const isLibrary = isLibraryClient(socket);
     this.codec = isLibrary ? STORED_CODEC : WIRE_CODEC;
     this.attachesValues = isLibrary;
-    this.isClusterClient = socket.handshake.auth['failover'] === CLUSTER_HANDSHAKE.failover;
-    if (this.isClusterClient) {
-      shared.clusterClients.add(socket);
-      this.expiry = new RequestExpiry();
-    }
+    this.isLibrary = isLibrary;
     const groups = auth.subjectGrants ? [shared.subjectOutboxes, shared.outboxes] : [shared.outboxes];
     const outbox = new Outbox(socket.conn, groups);
     this.#outbox = outbox;
@@ -145,20 +142,12 @@ export class ClientConnection implements FullCaller {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
-    const mayRead = (bucket: string): boolean => auth.isAllowed('read', bucket, SOME_KEY);
+    this.expiry = new RequestExpiry();
+    shared.libraryClients.add(socket);
     const { valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
-    socket.emit(
-      LIMITS_EVENT,
-      {
-        valueBytes,
-        valueDepth,
-        messageBytes,
-        packetCalls: MAX_PACKET_CALLS,
-        orderedBuckets: this.services.placement.listOrderedBuckets().filter(mayRead),
-      } satisfies LibraryLimits,
-      this.services.status.reporter.identity,
-    );
+    const { protocol } = LIBRARY_HANDSHAKE;
+    socket.emit(LIMITS_EVENT, { protocol, valueBytes, valueDepth, messageBytes } satisfies LibraryLimits);
   }
 
   getOwner(): LocalOwner {
@@ -196,8 +185,8 @@ export class ClientConnection implements FullCaller {
 
   /** Fails each stream with the error, if the client's token is about to end the connection. */
   failStreams(error: RumeurError): void {
-    // A cluster client resumes its streams at another peer, which may accept its token.
-    if (this.isClusterClient || error.code !== 'UNAUTHENTICATED') return;
+    // A library client resumes its streams on a new connection, which may have a valid token.
+    if (this.isLibrary || error.code !== 'UNAUTHENTICATED') return;
     for (const id of this.watches.listIds()) {
       this.#socket.emit('failed', { event: 'watch', id, error: error.toBody() });
     }
@@ -211,14 +200,7 @@ export class ClientConnection implements FullCaller {
       return;
     }
     const ack = typeof payload.at(-1) === 'function' ? (payload.pop() as Ack) : undefined;
-    if (ack && this.#replies) this.#receive(event, payload, (body) => ack(this.#toLibraryAck(body)));
-    else this.#receive(event, payload, ack);
-  }
-
-  /** A call that is not pipelined gets its value as text, and its own session update. */
-  #toLibraryAck(body: { readonly value?: unknown }): object {
-    const value = body.value instanceof Uint8Array ? toValueText(body.value) : body.value;
-    return { ...body, value, seen: this.#takeUpdate() };
+    this.#receive(event, payload, ack);
   }
 
   #receiveCalls({ calls, values }: CallList, replies: ReplyQueue): void {
@@ -237,19 +219,19 @@ export class ClientConnection implements FullCaller {
   }
 
   #runCall(call: readonly unknown[], value?: Uint8Array): void {
-    const [id, event, ...payload] = call;
+    const [id, event, header, ...payload] = call;
     // Only a `set` has an attached value, which follows its key.
     if (value) payload[1] = new AttachedValue(value);
-    this.#receive(event, payload, (body) => this.#replies?.add(id as number, body));
+    this.#receive(event, payload, (body) => this.#replies?.add(id as number, body), header);
   }
 
-  #receive(event: unknown, payload: readonly unknown[], ack: Ack | undefined): void {
+  #receive(event: unknown, payload: readonly unknown[], ack: Ack | undefined, rawHeader: unknown = {}): void {
     // Ignore packets that arrived in the same chunk as the client's disconnect.
     if (!this.#socket.connected) return;
     const name = describeEvent(event);
     if (this.#refresher?.isSuspended()) {
       this.#refresher.holdRequest((error) =>
-        error ? this.#fail(error, name, ack) : this.#receive(event, payload, ack),
+        error ? this.#fail(error, name, ack) : this.#receive(event, payload, ack, rawHeader),
       );
       return;
     }
@@ -268,14 +250,14 @@ export class ClientConnection implements FullCaller {
         return;
       }
       // `#receivePacket` unpacks every valid list of calls, so this one is malformed, too long or nested.
-      if (this.#replies && event === CALLS_EVENT) throw createCallListError();
+      if (this.isLibrary && event === CALLS_EVENT) throw createCallListError();
       let operation = findOperation(event);
       this.#flow.admit(operation);
-      const { args, options } = parseCall(operation, payload);
-      if (this.expiry) {
-        this.expiry.consume(options);
-        operation = consumeReplayCondition(this.services.placement, operation, options);
-      }
+      const header = parseHeader(rawHeader);
+      const { args, options } = parseCall(operation, payload, header);
+      this.expiry?.check(header);
+      const { requires } = header;
+      if (requires) operation = withReplayCondition(this.services.placement, operation, requires);
       const session = this.session?.covers(operation, options) ? this.session : undefined;
       const respond = (body: Reply): void => {
         if (!ack) return;
@@ -292,7 +274,7 @@ export class ClientConnection implements FullCaller {
 
   /** A library client keeps the rows of a session itself. Any other client stores the token as it is. */
   #shortenToken(reply: Reply): Reply {
-    if (reply.session === undefined || this.#replies) return reply;
+    if (reply.session === undefined || this.isLibrary) return reply;
     return { ...reply, session: this.services.sessions.shorten(reply.session) };
   }
 

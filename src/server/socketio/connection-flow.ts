@@ -5,10 +5,9 @@
  * The connection offers each pipelined call to `tryHold`, calls `admit` before it dispatches a call, and reports a
  * pending call to `onStart` and `onEnd`. Only a library client waits. Any other client gets `OVERLOADED` at once.
  */
-import { NOT_STARTED, PROBE_EVENT } from '../../contract/cluster-handshake.js';
+import { NOT_STARTED, PROBE_EVENT } from '../../contract/client-handshake.js';
 import type { DrainSignal } from '../../contract/drain-signal.js';
-import type { OperationName } from '../../contract/operations/operation-map.js';
-import { getRouting } from '../../contract/operations/operation-routing.js';
+import { findTraits, namesKeys } from '../../contract/operations/operation-table.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { FairShare } from '../../model/base/fair-share.js';
 import { type AuthContext, HeldCalls, type Operation } from '../../services/dispatcher.js';
@@ -217,13 +216,12 @@ export function wakeWaiting({ waiting }: ServerLoad): void {
   waiting.clear();
 }
 
-const isLockCall = (event: unknown): boolean =>
-  typeof event === 'string' && getRouting(event as OperationName).subject === 'lock';
+const isLockCall = (event: unknown): boolean => findTraits(event)?.subject === 'lock';
 
 /** Whether the call names its keys, and has had no effect if it is refused. */
 function isSingleStep(event: string): boolean {
-  const { subject, hasSteps } = getRouting(event as OperationName);
-  return (subject === 'key' || subject === 'keyList') && !hasSteps;
+  const traits = findTraits(event);
+  return traits !== undefined && namesKeys(traits) && traits.effect !== 'delete';
 }
 
 /**

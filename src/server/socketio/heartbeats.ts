@@ -2,7 +2,7 @@
 import type { Readable } from 'node:stream';
 import type { Socket } from 'socket.io';
 import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
-import type { RequestExpiry } from './cluster-clients.js';
+import type { RequestExpiry } from './library-clients.js';
 
 const PING_MS = 1_000;
 /** A client is disconnected if it sends nothing during this many consecutive ping intervals. */
@@ -15,7 +15,7 @@ function sendPing(connection: Socket['conn'], payload?: string): void {
 
 /**
  * While bytes arrive from an admitted client, resets the heartbeat timeouts at both ends.
- * @param expiry present for a cluster client
+ * @param expiry present for a library client
  */
 export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable, expiry?: RequestExpiry): void {
   let isPingQueued = false;

@@ -3,6 +3,7 @@ import { createUsageError, type Signature } from '../../contract/operation.js';
 import { CALLS_EVENT, MAX_PACKET_CALLS, splitValues } from '../../contract/pipelining.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { Attachments } from './codec.js';
+import type { CallHeader } from '../../contract/client-handshake.js';
 
 /** The payload of an event. The dispatcher validates both parts. */
 export interface EventCall {
@@ -14,14 +15,38 @@ export interface EventCall {
  * Splits the payload of an event into arguments and options.
  * @throws `ARGUMENT_INVALID` for a wrong number of arguments; `VALUE_INVALID` for binary data inside a value
  */
-export function parseCall(signature: Signature, payload: readonly unknown[]): EventCall {
+export function parseCall(
+  signature: Signature,
+  payload: readonly unknown[],
+  { session }: CallHeader = {},
+): EventCall {
   rejectAttachments(signature, payload[0]);
   const count = countArguments(signature, payload);
   // Only the options may follow the arguments.
   if (payload.length < count || payload.length > count + 1) {
     throw createUsageError(signature, `got ${formatCount(payload.length, 'argument')}`);
   }
-  return { args: payload.slice(0, count), options: payload[count] };
+  // The dispatcher takes a session token as an option, because plain Socket.IO clients pass it that way.
+  const options =
+    session === undefined ? payload[count] : { session, ...toRecord(payload[count], 'options') };
+  return { args: payload.slice(0, count), options };
+}
+
+/** The dispatcher validates the field `session`. @throws `ARGUMENT_INVALID` */
+export function parseHeader(header: unknown): CallHeader {
+  const { notAfter = 0, deadline = 0, requires } = toRecord(header, 'header');
+  const hasValidTimes = typeof notAfter === 'number' && typeof deadline === 'number';
+  const hasValidCondition = requires === undefined || requires === 'leader' || requires === 'own-copy';
+  if (hasValidTimes && hasValidCondition) return header as CallHeader;
+  throw new RumeurError('ARGUMENT_INVALID', 'the header of a call has an invalid field', {
+    hint: '"notAfter" and "deadline" must be numbers, and "requires" must be "leader" or "own-copy"',
+  });
+}
+
+function toRecord(value: unknown, part: string): Record<string, unknown> {
+  if (typeof value === 'object' && value !== null && !Array.isArray(value))
+    return value as Record<string, unknown>;
+  throw new RumeurError('ARGUMENT_INVALID', `the ${part} of a call must be an object`);
 }
 
 export interface CallList {
@@ -55,7 +80,7 @@ export const isPipelinedCall = (call: unknown): call is [id: number, event: unkn
 export const createCallListError = (): RumeurError =>
   new RumeurError(
     'ARGUMENT_INVALID',
-    `"${CALLS_EVENT}" takes one list of 1 to ${MAX_PACKET_CALLS} calls of the form [id, event, ...arguments]`,
+    `"${CALLS_EVENT}" takes one list of 1 to ${MAX_PACKET_CALLS} calls of the form [id, event, header, ...arguments]`,
     {
       hint: 'use integers as ids, and send no nested list of calls, no ack callback, and no binary data except attached values',
     },

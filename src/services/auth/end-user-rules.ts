@@ -8,6 +8,7 @@ import type { OperationName } from '../../contract/operations/operation-map.js';
 import type { Options } from '../../contract/shared-options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { findCallerGroup } from '../../model/base/fair-share.js';
+import { findTraits } from '../../contract/operations/operation-table.js';
 
 /** The `FairShare` group of all subjects. */
 export const SUBJECT_GROUP = 'jwt';
@@ -72,7 +73,8 @@ export function findEndUserRefusal(
 
 /** Returns the number of keys or set members in the arguments, which are not validated yet. */
 export function countItems(name: string, [first, second]: readonly unknown[]): number {
-  const list = name === 'sadd' || name === 'srem' ? second : first;
+  const effect = findTraits(name)?.effect;
+  const list = effect === 'addMembers' || effect === 'removeMembers' ? second : first;
   if (!Array.isArray(list) || list.length === 0) return 1;
   return Math.min(list.length, MAX_LIST);
 }

@@ -29,6 +29,7 @@ import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import { measureEntries } from '../kv/reads/rows.js';
+import { findTraits } from '../../contract/operations/operation-table.js';
 
 const MAX_AREAS = 16_384;
 /** A deleted or expired key stays in the heap until it is collected. An area has this much extra room for those. */
@@ -300,15 +301,27 @@ function listOps(
   { operation: { name }, args }: SubjectCall,
   { storesSetMembers }: Policy,
 ): readonly RawPutOp[] {
-  if (name === 'setMany' || name === 'batch') return args[0] as RawPutOp[];
   const key = args[0] as string;
-  if (name === 'set') return [{ key, value: args[1] as StoredValue }];
-  if (name === 'incr' || name === 'decr') return [{ key, value: '' }];
-  const isRemoval = name === 'srem';
-  if (name === 'delete' || (isRemoval && !storesSetMembers)) return [{ key, value: null }];
-  if (!storesSetMembers) return [{ key, value: JSON.stringify(args[1]) }];
-  const value = isRemoval ? null : PRESENT;
-  return (args[1] as string[]).map((member) => ({ key: toSetMemberKey(key, member), value }));
+  const listMemberOps = (value: StoredValue | null): RawPutOp[] =>
+    (args[1] as string[]).map((member) => ({ key: toSetMemberKey(key, member), value }));
+  switch (findTraits(name)?.effect) {
+    case 'batch':
+      return args[0] as RawPutOp[];
+    case 'put':
+      return [{ key, value: args[1] as StoredValue }];
+    case 'delete':
+      return [{ key, value: null }];
+    case 'increment':
+      return [{ key, value: '' }];
+    case 'addMembers':
+      return storesSetMembers ? listMemberOps(PRESENT) : [{ key, value: JSON.stringify(args[1]) }];
+    case 'removeMembers':
+      return storesSetMembers ? listMemberOps(null) : [{ key, value: null }];
+    case 'renew':
+    case 'lease':
+    case undefined:
+      throw new RumeurError('INTERNAL', `the storage cap of a JWT cannot count the operation "${name}"`);
+  }
 }
 
 function createCapError(dimension: keyof Usage, cap: number): RumeurError {

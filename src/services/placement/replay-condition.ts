@@ -1,5 +1,5 @@
 /** Enforces a `ReplayCondition`. Only the peer knows where a write runs, because a client's probe may be stale. */
-import { CONDITION_NOT_MET, type ReplayCondition } from '../../contract/cluster-handshake.js';
+import { CONDITION_NOT_MET, type ReplayCondition } from '../../contract/client-handshake.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Operation } from '../define-operation.js';

@@ -1,5 +1,5 @@
 import type { PeerInfo } from '../../contract/schemas/status.js';
-import type { ClusterIdentity, PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
+import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
 import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Engine } from '../../runtime/engine.js';
@@ -38,7 +38,7 @@ function listReachable(rows: readonly PeerInfo[]): PeerInfo[] {
 }
 
 /**
- * Builds the replies to the probes of cluster clients. A report needs no grant. It reveals the ids and
+ * Builds the replies to the probes of library clients. A report needs no grant. It reveals the ids and
  * addresses of the peers, and names only the buckets that the caller may use.
  */
 export class PeerReporter {
@@ -51,10 +51,6 @@ export class PeerReporter {
     this.#engine = engine;
     this.#consensus = consensus;
     this.#readHealth = readHealth;
-  }
-
-  get identity(): ClusterIdentity {
-    return this.#engine.inspector.describeCluster();
   }
 
   report(auth: Permissions, listsPeers: boolean): PeerReport {
@@ -88,7 +84,7 @@ export class PeerReporter {
       ...(lockBucket !== undefined && leaders.has(lockBucket) && { lockBucket }),
       ...(copies.length > 0 && { copies: Object.fromEntries(copies) }),
       ...(forwarded.length > 0 && { forwarded }),
-      ...(listsPeers && { peers, identity: this.identity }),
+      ...(listsPeers && { peers, identity: this.#engine.inspector.describeCluster() }),
     };
   }
 

@@ -14,8 +14,8 @@ import type { Caller } from '../define-operation.js';
 import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
 import { WrittenChanges } from './written-changes.js';
 
-/** Milliseconds between updates of the cursor from which a cluster client resumes a live watch. */
-const MARKER_INTERVAL_MS = 1_000;
+/** How long a live watch waits before it sends a new cursor, so that many changes share one marker. */
+const MARKER_DELAY_MS = 1_000;
 
 interface WatchLimits {
   readonly watchesPerClient: number;
@@ -25,8 +25,8 @@ interface WatchLimits {
 
 type WatchClient = Caller<StreamService | 'pubsub'> & {
   readonly limits: WatchLimits;
-  /** Whether the client expects the markers that `CLUSTER_HANDSHAKE` describes. */
-  readonly isClusterClient?: boolean;
+  /** Whether the client expects the markers that `LIBRARY_HANDSHAKE` describes. */
+  readonly isLibrary?: boolean;
 };
 
 /** Receives the events that the peer sends to one client. */
@@ -49,11 +49,11 @@ export class ConnectionWatches {
   readonly #listener: WatchListener;
   readonly #stops = new Map<string, () => void>();
   /**
-   * The cursors from which the live watches of a single-endpoint client can be resumed. The events of all other
+   * The cursors from which the live watches of a plain Socket.IO client can be resumed. The events of all other
    * watches already include a cursor.
    */
   readonly #cursorCaches = new Map<string, CursorCache>();
-  /** The last cursor that each live watch of a cluster client has sent. */
+  /** The last cursor that each live watch of a library client has sent. */
   readonly #markers = new Map<string, string>();
 
   constructor(client: WatchClient, listener: WatchListener) {
@@ -64,7 +64,7 @@ export class ConnectionWatches {
   /** @throws `BUCKET_UNKNOWN`, `LIMIT_REACHED`, `OVERLOADED` */
   start(bucket: string, prefix: string, raw: boolean, since?: string): string {
     const watch = new RoutedWatch(this.#client, { bucket, prefix }, since);
-    if (this.#client.isClusterClient) return this.#add((id) => this.#startResumable(id, watch, raw));
+    if (this.#client.isLibrary) return this.#add((id) => this.#startResumable(id, watch, raw));
     const cursorCache = new CursorCache(watch.getCursor);
     const id = this.#add((id) =>
       watch.start(
@@ -77,7 +77,8 @@ export class ConnectionWatches {
   }
 
   /**
-   * Starts a live watch of a cluster client. It sends its cursor now, and again whenever that has changed.
+   * Starts a live watch of a library client. It sends its cursor now, after its changes, and before that cursor
+   * would expire. An idle watch has no timer.
    * @returns a function that stops the watch
    */
   #startResumable(id: string, watch: RoutedWatch, raw: boolean): () => void {
@@ -95,28 +96,37 @@ export class ConnectionWatches {
     };
     const events = new WrittenChanges(whenWritten, fail);
     const firstCursor = watch.getCursor();
+    let timer: NodeJS.Timeout | undefined;
+    const scheduleMarker = (): void => {
+      timer ??= setTimeout(updateMarker, MARKER_DELAY_MS).unref();
+    };
     const stopWatch = watch.start(
-      (change) => events.hold(() => this.#deliver(id, change, raw)),
+      (change) => {
+        events.hold(() => this.#deliver(id, change, raw));
+        scheduleMarker();
+      },
       (error) => {
-        clearInterval(timer);
+        clearTimeout(timer);
         events.hold(() => fail(error));
       },
+      scheduleMarker,
     );
     const sendMarker = (cursor: string): void => {
       this.#markers.set(id, cursor);
       this.#listener.change({ id, cursor });
     };
     const updateMarker = (): void => {
+      timer = undefined;
+      if (!this.#stops.has(id)) return;
       const cursor = watch.getCursor();
       if (cursor === this.#markers.get(id) || this.#isOverflowing()) return;
       events.hold(() => {
         if (this.#stops.has(id)) sendMarker(cursor);
       });
     };
-    const timer = setInterval(updateMarker, MARKER_INTERVAL_MS).unref();
     sendMarker(firstCursor);
     return () => {
-      clearInterval(timer);
+      clearTimeout(timer);
       stopWatch();
     };
   }
@@ -128,9 +138,9 @@ export class ConnectionWatches {
   follow(bucket: string, prefix: string, since: string, raw: boolean): string {
     return this.#add((id) => {
       const controller = new AbortController();
-      const waitsForLog = this.#client.isClusterClient ?? false;
+      const waitsForLog = this.#client.isLibrary ?? false;
       const feed = openFeed(this.#client, { bucket, prefix }, since, controller.signal, { waitsForLog });
-      if (this.#client.isClusterClient) {
+      if (this.#client.isLibrary) {
         const isCursor = since !== 'now' && since !== 'start';
         const { watch } = this.#client.services;
         const cursor = isCursor ? since : watch.cursor(bucket, prefix, since);
@@ -173,7 +183,7 @@ export class ConnectionWatches {
         onEnd: (error) => this.#fail(id, error),
       });
     const id = this.#add(startSubscription);
-    if (this.#client.isClusterClient) this.#listener.message({ id });
+    if (this.#client.isLibrary) this.#listener.message({ id });
     return id;
   }
 

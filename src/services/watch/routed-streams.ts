@@ -314,8 +314,15 @@ export class RoutedWatch {
     return watch.cursor(this.#scope.bucket, this.#scope.prefix, 'now', 'watch');
   };
 
-  /** Returns a function that stops the watch. */
-  start(onChange: (change: RowChange) => void, onEnd: (error: RumeurError) => void): () => void {
+  /**
+   * Returns a function that stops the watch.
+   * @param onStaleCursor called when an earlier cursor should be replaced, even if no watched key has changed
+   */
+  start(
+    onChange: (change: RowChange) => void,
+    onEnd: (error: RumeurError) => void,
+    onStaleCursor?: () => void,
+  ): () => void {
     const listener = (change: RowChange): void => {
       if (!change.wasAbsent) onChange(change);
     };
@@ -324,28 +331,37 @@ export class RoutedWatch {
       const ending = new AbortController();
       this.#cursor = since;
       stop = () => ending.abort();
-      this.#follow(since, ending.signal, listener).catch((thrown: unknown) => onEnd(toRumeurError(thrown)));
+      this.#follow(since, ending.signal, listener, onStaleCursor).catch((thrown: unknown) =>
+        onEnd(toRumeurError(thrown)),
+      );
     };
     const { bucket, prefix } = this.#scope;
     if (this.#cursor !== undefined) {
       follow(this.#cursor);
     } else {
       const { engine, watch } = this.#caller.services;
-      stop = watch.watch(bucket, prefix, listener, (error) => {
+      const onLocalEnd = (error: RumeurError): void => {
         // A leaving copy still has its version vector, which covers exactly the reported changes.
         const state = engine.placement.getCopyState(bucket as BucketName);
         if (isUnavailable(error) && state === 'leaving') follow(this.getCursor());
         else onEnd(error);
-      });
+      };
+      stop = watch.watch(bucket, prefix, listener, onLocalEnd, onStaleCursor);
     }
     // `follow` replaces `stop` when the watch moves to a holder, so read it at the time of the call.
     return () => stop();
   }
 
-  async #follow(since: string, signal: AbortSignal, listener: (change: RowChange) => void): Promise<void> {
+  async #follow(
+    since: string,
+    signal: AbortSignal,
+    listener: (change: RowChange) => void,
+    onCursor?: () => void,
+  ): Promise<void> {
     for await (const { rows, cursor } of pullFeed(this.#caller, this.#scope, since, signal)) {
       for (const row of rows) listener(row);
       this.#cursor = cursor;
+      onCursor?.();
     }
   }
 }

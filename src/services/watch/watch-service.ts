@@ -136,9 +136,10 @@ export class WatchService implements EngineListener {
     prefix: string,
     listener: (change: RowChange) => void,
     onEnd: (error: RumeurError) => void,
+    onStaleCursor?: () => void,
   ): () => void {
     const startWatch = this.#prepareWatch(bucket, prefix);
-    return startWatch({ listener, onEnd });
+    return startWatch({ listener, onEnd, onStaleCursor });
   }
 
   #prepareWatch(bucket: string, prefix: string): StartWatch {

@@ -45,7 +45,7 @@ async function sendCalls(socket: Socket, calls: readonly unknown[][]): Promise<M
   });
   socket.emit(
     CALLS_EVENT,
-    calls.map((event, id) => [id, ...event]),
+    calls.map(([event, ...payload], id) => [id, event, {}, ...payload]),
   );
   await eventually('each call has a reply', () => bodies.size === calls.length);
   socket.off(REPLIES_EVENT);
@@ -70,7 +70,7 @@ test('a malformed, nested or forbidden call fails alone, and the audit log has e
     ['ARGUMENT_INVALID', []],
     ['ARGUMENT_INVALID', [{ toString: 0 }]],
     ['ARGUMENT_INVALID', ['seen', {}]],
-    ['ARGUMENT_INVALID', [CALLS_EVENT, [[99, 'set', 'web/nested', '1']]]],
+    ['ARGUMENT_INVALID', [CALLS_EVENT, [[99, 'set', {}, 'web/nested', '1']]]],
     ['OK', ['get', 'web/1']],
     ['OK', ['set', 'web/3', '1']],
   ];
@@ -85,8 +85,8 @@ test('a malformed, nested or forbidden call fails alone, and the audit log has e
 
 test('a malformed or oversized packet is refused, and none of its calls runs', async () => {
   const { peer, socket } = await start();
-  const write = [1, 'set', 'web/1', '1'];
-  const binary = [2, 'set', 'web/2', Buffer.of(1)];
+  const write = [1, 'set', {}, 'web/1', '1'];
+  const binary = [2, 'set', {}, 'web/2', Buffer.of(1)];
   const tooMany = repeat(write, MAX_PACKET_CALLS + 1);
   for (const list of [null, {}, [], [null], [[write]], [write.slice(1)], [write, binary], tooMany]) {
     const failure = nextEvent(socket, 'failed');
@@ -95,7 +95,7 @@ test('a malformed or oversized packet is refused, and none of its calls runs', a
   }
   expect(await call(socket, CALLS_EVENT, [write])).toMatchObject({ error: { code: 'ARGUMENT_INVALID' } });
   const closed = disconnected(socket);
-  socket.emit(CALLS_EVENT, repeat([1, 'set', 'web/1', '1'.repeat(1_000_000)], 6));
+  socket.emit(CALLS_EVENT, repeat([1, 'set', {}, 'web/1', '1'.repeat(1_000_000)], 6));
   await closed;
   expect(await peer.keys().toArray()).toEqual([]);
 });
@@ -140,13 +140,6 @@ test('a call that waits for the disk does not delay the reply to a later one', a
   expect(await firstPacket).toMatchObject({ replies: [[1, { ok: true }]] });
 });
 
-test('a library client that does not pipeline gets its session update in the acknowledgement', async () => {
-  const { socket } = await start();
-  const reply = await call(socket, 'set', 'web/1', '1', {});
-  const [writerId] = (reply.value as { version: string }).version.split('.');
-  expect(reply).toMatchObject({ seen: { added: expect.stringContaining(`!default.${String(writerId)}.`) } });
-});
-
 test('a session update during a transaction cannot keep its keys locked', async () => {
   const { peer } = await start();
   const buckets = ['left', 'right'];
@@ -168,4 +161,17 @@ test('a session update during a transaction cannot keep its keys locked', async 
 
   expect(await codes).toEqual(['OK']);
   for (const name of buckets) expect(await peer.bucket(name).get('n')).toBe(2);
+});
+
+test('a call with an invalid header fails alone', async () => {
+  const { peer, socket } = await start();
+  const headers = [null, 'web/1', { notAfter: '1' }, { requires: 'luck' }];
+  const packet = nextEvent(socket, REPLIES_EVENT);
+  socket.emit(
+    CALLS_EVENT,
+    headers.map((header, id) => [id, 'set', header, 'web/1', '1']),
+  );
+  const replies = headers.map((_, id) => [id, { error: { code: 'ARGUMENT_INVALID' } }]);
+  expect(await packet).toMatchObject({ replies });
+  expect(await peer.has('web/1')).toBe(false);
 });

@@ -124,10 +124,10 @@ test('subscribe drops messages with a warning instead of buffering them for a st
   let err = '';
   child.stderr.on('data', (text) => (err += String(text)));
   await eventually('the subscription has started', () => err.includes('listening to'));
-  for (let i = 0; i < 800; i++) await peer.value('publish', 'flood', 'x'.repeat(50_000));
+  for (let i = 0; i < 160; i++) await peer.value('publish', 'flood', 'x'.repeat(500_000));
   child.stdout.on('data', (chunk: Buffer) => (bytes += chunk.length));
   await eventually('the command has resubscribed', () => /messages were dropped[^]*listening to/.test(err));
-  expect(bytes).toBeLessThan(800 * 50_000);
+  expect(bytes).toBeLessThan(160 * 500_000);
 });
 
 test('supports publish, subscribe, invalidate --tag and set --acks', async () => {

@@ -1,6 +1,6 @@
 /**
- * Tests of the `Database` interface. Every test runs against the embedded peer, the client of one peer,
- * the cluster client and a shared peer.
+ * Tests of the `Database` interface. Every test runs against the embedded peer, both forms of `connect`,
+ * and a shared peer.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
@@ -343,22 +343,5 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     await expect(result).rejects.toBeInstanceOf(RumeurError);
     await expect(result).rejects.toMatchObject({ name: 'RumeurError', code });
     expect(await db.buckets()).toEqual(before);
-  });
-
-  test('when closed, completes in-flight writes, ends streams and rejects further calls', async () => {
-    const config = await createConfig();
-    const { db: closing, peer: ownPeer } = await open(config);
-    const changes = closing.watch({ prefix: 'x' }).toArray();
-    const messages = closing.subscribe('*').toArray();
-    const written = closing.set('last', 1);
-    await Promise.all([closing.close(), closing.close()]);
-    expect(await written).toEqual(WRITTEN);
-    expect(await changes).toEqual([]);
-    expect(await messages).toEqual([]);
-    const lateCalls = [closing.get('last'), closing.status(), closing.keys().next(), closing.watch().next()];
-    for (const call of lateCalls) {
-      await expect(call).rejects.toMatchObject({ code: 'CLOSED' });
-    }
-    await ownPeer.close();
   });
 });

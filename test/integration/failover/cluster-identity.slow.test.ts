@@ -1,7 +1,6 @@
 /** All peers of these tests have the same cluster name, unless a test says otherwise. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { openConnection } from '../../../cli/connection.js';
-import { PooledConnection } from '../../../cli/pooled-connection.js';
+import { CliSession, type GlobalOptions } from '../../../cli/cli-session.js';
 import { connect, type Database } from '../../../src/client/connect.js';
 import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
 import { waitUntilLinked } from '../../tools/wait-until-linked.js';
@@ -83,27 +82,20 @@ test('peers that were started apart refuse the tokens of each other, until addPe
 test('a command fails over within its cluster, and stops if only another cluster answers', async () => {
   const a = await peers.open('a');
   const b = await peers.open('b', { peers: [a.url] });
-  const stranger = await peers.open('stranger');
   await waitUntilLinked(a, b);
-  const connection = await openConnection(a.url, 20_000);
-  const pooled = new PooledConnection(
-    connection,
-    [{ url: a.url }, { url: stranger.url }, { url: b.url }],
-    20_000,
-  );
-  const outcomes: string[] = [];
-  try {
-    await pooled.start({
-      onReconnected: ({ url }) => outcomes.push(url),
-      onRefused: ({ code }) => outcomes.push(code),
-    });
-    await connection.call('whoami', {});
+  const [port = 0] = await findFreePorts(1);
+  const options = { url: `${a.url},127.0.0.1:${port},${b.url}`, timeoutMs: 5_000 };
+  const command = peers.track(new CliSession(undefined, options as GlobalOptions, undefined));
+  const ended = command.withInvoker(async (invoker) => {
+    await peers.open('stranger', { port });
     await a.close();
-    await eventually('it fails over', () => outcomes.length === 1);
+    const { value: status } = await invoker.call('status', []);
+    expect(status.id).toBe(b.id);
     await b.close();
-    await eventually('it stops', () => outcomes.length === 2);
-    expect(outcomes).toEqual([b.url, 'CLUSTER_MISMATCH']);
-  } finally {
-    pooled.close();
-  }
+    await invoker.call('status', []);
+  });
+  await expect(ended).rejects.toMatchObject({
+    code: 'CLUSTER_MISMATCH',
+    hint: expect.stringContaining('--url'),
+  });
 });

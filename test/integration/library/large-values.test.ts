@@ -85,7 +85,7 @@ test('an invalid attached value fails alone', async () => {
     for (const [id, body] of replies) codes[id] = (body as Ack).error?.code ?? 'OK';
   });
   const values = cases.map(([, value]) => value);
-  const calls = values.map((_, id) => [id, 'set', `k${id}`, null]);
+  const calls = values.map((_, id) => [id, 'set', {}, `k${id}`, null]);
   const lengths = values.map(({ length }) => length);
   socket.emit(CALLS_EVENT, calls, lengths, Buffer.concat(values));
   await eventually('each call has a reply', () => Object.keys(codes).length === cases.length);
@@ -100,8 +100,8 @@ test('a packet is refused if its lengths do not describe its attachment', async 
   const peer = await openPeer();
   const socket = await connectSocket(peer.url, { transports: ['websocket'], auth: LIBRARY_HANDSHAKE });
   const calls = [
-    [1, 'set', 'a', null],
-    [2, 'set', 'b', null],
+    [1, 'set', {}, 'a', null],
+    [2, 'set', {}, 'b', null],
   ];
   for (const lengths of [[1, 2], [1, 0], [2], [3, -1], [0.5, 1.5], ['1', '1'], null]) {
     const failure = nextEvent(socket, 'failed');
@@ -109,7 +109,7 @@ test('a packet is refused if its lengths do not describe its attachment', async 
     expect(await failure).toMatchObject({ event: CALLS_EVENT, error: { code: 'ARGUMENT_INVALID' } });
   }
   const failure = nextEvent(socket, 'failed');
-  socket.emit(CALLS_EVENT, [calls[0], [2, 'get', 'a']], [1, 1], Buffer.from('12'));
+  socket.emit(CALLS_EVENT, [calls[0], [2, 'get', {}, 'a']], [1, 1], Buffer.from('12'));
   expect(await failure).toMatchObject({ event: CALLS_EVENT, error: { code: 'ARGUMENT_INVALID' } });
   expect(await peer.keys().toArray()).toEqual([]);
 });

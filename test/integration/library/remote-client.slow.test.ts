@@ -7,7 +7,6 @@ import type * as Esbuild from 'esbuild';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
@@ -17,6 +16,8 @@ import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { io } from 'socket.io-client';
+import { FakePeer } from '../../tools/fake-peer.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const { build } = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
@@ -46,40 +47,60 @@ const getCode = (call: Promise<unknown>): Promise<unknown> =>
   );
 
 describe('when the connection drops', () => {
-  test('in-flight calls and streams reject with an error code, and the next call reconnects', async () => {
+  test('a write in flight has an unknown outcome, other calls wait, and streams resume', async () => {
     const { peer, proxy, db } = await openThroughProxy();
-    const streams = [db.watch({ prefix: 'x' }), db.subscribe('*')].map((stream) => getCode(stream.next()));
-    await db.get('k');
+    const statuses: string[] = [];
+    const changes = db.watch({ prefix: 'x' });
+    const messages = db.subscribe('*', { onStatus: (status) => statuses.push(status) });
+    await db.set('read', 1);
     proxy.hold('back');
-    const calls = [db.get('k'), db.verify(), db.set('k', 1)].map(getCode);
+    const read = db.get('read');
+    const lostWrite = getCode(db.set('k', 1));
     await eventually('the peer has applied the write', () => peer.has('k'));
     proxy.partition();
-    expect(await Promise.all(calls)).toEqual(['PEER_UNREACHABLE', 'PEER_UNREACHABLE', 'OUTCOME_UNKNOWN']);
-    expect(await Promise.all(streams)).toEqual(['PEER_UNREACHABLE', 'PEER_UNREACHABLE']);
-    // This write is never sent, so the error is PEER_UNREACHABLE instead of OUTCOME_UNKNOWN.
-    expect(await getCode(db.set('k', 2))).toBe('PEER_UNREACHABLE');
-    expect(await getCode(db.watch().next())).toBe('PEER_UNREACHABLE');
+    expect(await lostWrite).toBe('OUTCOME_UNKNOWN');
+    const waitingWrites = [db.set('k', 2), db.set('k', 3)];
+    await peer.set('x', 'during the outage');
     proxy.heal();
-    const changes = db.watch();
-    const [valueBefore] = await Promise.all([db.get('k'), db.set('k', 3)]);
-    expect(valueBefore).toBe(1);
-    expect((await changes.next()).value).toMatchObject({ key: 'k', value: 3 });
+    await Promise.all(waitingWrites);
+    expect(await read).toBe(1);
+    expect(await peer.get('k')).toBe(3);
+    expect((await changes.next()).value).toMatchObject({ value: 'during the outage' });
+    const message = messages.next();
+    await eventually('the subscription has resumed', () => statuses.includes('gap'));
+    expect(statuses).toEqual(['disconnected', 'reconnected', 'gap']);
+    await peer.publish('news', 1);
+    expect((await message).value).toMatchObject({ topic: 'news' });
+  });
+
+  test('with failFast, calls reject at once, while the client reconnects and its streams resume', async () => {
+    const { peer, proxy, db } = await openThroughProxy({ failFast: true, timeoutMs: 600_000 });
+    const changes = db.watch({ prefix: 'x' });
+    await db.set('k', 1);
+    proxy.partition();
+    expect(await getCode(db.get('k'))).toBe('PEER_UNREACHABLE');
+    expect(await getCode(db.set('k', 2))).toBe('PEER_UNREACHABLE');
+    await peer.set('x', 1);
+    proxy.heal();
+    expect((await changes.next()).value).toMatchObject({ key: 'x' });
+    expect(await db.get('k')).toBe(1);
   });
 
   test('calls reject after timeoutMs if the drop is silent', async () => {
     const { proxy, db } = await openThroughProxy({ timeoutMs: 2000 });
     proxy.hold('both');
-    const calls = [db.get('k'), db.set('k', 1)].map(getCode);
+    const calls = [db.get('other'), db.set('k', 1)].map(getCode);
     expect(await Promise.all(calls)).toEqual(['TIMEOUT', 'OUTCOME_UNKNOWN']);
   });
 
   test('a lock is kept across a reconnect, and lost if the peer stays unreachable', async () => {
-    const { proxy, db } = await openThroughProxy();
+    const { proxy, db } = await openThroughProxy({ timeoutMs: 500 });
     await db.locks.request('job', { ttlMs: 3000 }, async (lock) => {
       proxy.partition();
       expect(await getCode(db.get('k'))).toBe('PEER_UNREACHABLE');
       proxy.heal();
-      expect((await db.locks.query()).held).toMatchObject([{ fencingToken: lock.fencingToken }]);
+      const { held } = await eventually('the client has reconnected', () => db.locks.query());
+      expect(held).toMatchObject([{ fencingToken: lock.fencingToken }]);
       expect(lock.signal.aborted).toBe(false);
       proxy.partition();
       await eventually('the lock is lost', () => lock.signal.aborted);
@@ -88,7 +109,7 @@ describe('when the connection drops', () => {
   });
 });
 
-test('a slow reader loses no feed items, and a watch that overflows offers no stale cursor', async () => {
+test('a slow reader loses no feed items, and a watch that overflows offers a cursor', async () => {
   const peer = await openPeer();
   const db = fixture.track(await connect(peer.url));
   const feed = db.changes();
@@ -102,7 +123,7 @@ test('a slow reader loses no feed items, and a watch that overflows offers no st
   }
   const error = await watch.toArray().catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ code: 'WATCH_OVERFLOW' });
-  expect(error).not.toHaveProperty('details.cursor');
+  expect(error).toHaveProperty('details.cursor');
 }, 60_000);
 
 test('a batch above the message limit is rejected, and the connection stays open', async () => {
@@ -118,6 +139,7 @@ test('a batch above the message limit is rejected, and the connection stays open
 test('connect rejects bad options, an absent peer, and a token without TLS', async () => {
   const peer = await openPeer();
   const { url } = peer;
+  expect(await getCode(connect(url, { failFast: 'yes' } as never))).toBe('ARGUMENT_INVALID');
   expect(await getCode(connect(url, { tokne: 't' } as never))).toBe('ARGUMENT_INVALID');
   expect(await getCode(connect(url, { tls: { rejectUnauthorized: false } as never }))).toBe(
     'ARGUMENT_INVALID',
@@ -125,6 +147,26 @@ test('connect rejects bad options, an absent peer, and a token without TLS', asy
   expect(await getCode(connect('http://db.invalid:3001', { token: 't' }))).toBe('ARGUMENT_INVALID');
   await peer.close();
   expect(await getCode(connect(url, { waitForReady: false }))).toBe('PEER_UNREACHABLE');
+});
+
+test('a peer refuses a client of the former protocol by name', async () => {
+  const { url } = await openPeer();
+  const socket = fixture.track(io(url, { auth: { values: 'stored', failover: true }, reconnection: false }));
+  const refusal = await new Promise((resolve) => socket.once('connect_error', resolve));
+  expect(refusal).toMatchObject({ data: { code: 'PROTOCOL_MISMATCH' } });
+});
+
+test('a client refuses a peer of the former protocol by name', async () => {
+  const peer = fixture.track(new FakePeer());
+  peer.limits = { messageBytes: 1e6, packetCalls: 32 };
+  expect(await getCode(connect(await peer.listen()))).toBe('PROTOCOL_MISMATCH');
+});
+
+test('a field of the call header is not an option', async () => {
+  const db = fixture.track(await connect((await openPeer()).url));
+  for (const options of [{ notAfter: 1 }, { deadline: 1 }, { requires: 'leader' }]) {
+    expect(await getCode(db.set('k', 1, options as never))).toBe('ARGUMENT_INVALID');
+  }
 });
 
 test('connecting to a secure peer requires a trusted certificate and a token, whose grants are enforced', async () => {
@@ -146,7 +188,7 @@ test('connecting to a secure peer requires a trusted certificate and a token, wh
   expect(await getCode(db.get('web/1'))).toBe('UNAUTHENTICATED');
 });
 
-test('the browser bundle contains no engine code, loads the cluster client on demand, and is at most 34 kB gzipped', async () => {
+test('the browser bundle contains no engine code, and is at most 55 kB gzipped', async () => {
   const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: ['src/client/connect.ts'],
@@ -155,37 +197,16 @@ test('the browser bundle contains no engine code, loads the cluster client on de
     format: 'esm',
     bundle: true,
     minify: true,
-    splitting: true,
     outdir: 'bundle',
     write: false,
     metafile: true,
   });
   const allowedSource = /^src\/(client|contract|model\/base)\//;
-  const allowedPackage = /node_modules\/(@socket\.io|socket\.io|engine\.io|cockatiel)[-/]/;
+  const allowedPackage = /node_modules\/(@socket\.io|socket\.io|engine\.io)[-/]/;
   const isAllowed = (path: string): boolean => allowedSource.test(path) || allowedPackage.test(path);
   expect(Object.keys(metafile.inputs).filter((path) => !isAllowed(path))).toEqual([]);
-  const chunks = Object.entries(metafile.outputs).map(([path, { entryPoint, inputs }]) => {
-    const output = outputFiles.find((file) => file.path.endsWith(basename(path)));
-    return {
-      isLazy: entryPoint === 'src/client/on-demand.ts',
-      isPlatform: entryPoint === 'src/client/platform/on-demand.ts',
-      isTokenSource: entryPoint === 'src/client/token-source.ts',
-      inputs: Object.keys(inputs),
-      bytes: gzipSync(output?.contents ?? '').length,
-    };
-  });
-  const eager = chunks.filter(
-    ({ isLazy, isPlatform, isTokenSource }) => !isLazy && !isPlatform && !isTokenSource,
-  );
-  const eagerInputs = eager.flatMap(({ inputs }) => inputs);
-  expect(eagerInputs.filter((path) => /cockatiel|client\/cluster/.test(path))).toEqual([]);
-  const eagerBytes = eager.reduce((total, { bytes }) => total + bytes, 0);
-  expect(eagerBytes).toBeLessThanOrEqual(34_000);
-  expect(chunks.find(({ isLazy }) => isLazy)?.bytes).toBeLessThanOrEqual(14_000);
-  // A browser loads this chunk only after a failed attempt to connect.
-  expect(chunks.find(({ isPlatform }) => isPlatform)?.bytes).toBeLessThanOrEqual(2_000);
-  // Only a client with a token function loads this chunk.
-  expect(chunks.find(({ isTokenSource }) => isTokenSource)?.bytes).toBeLessThanOrEqual(1_200);
+  const bundle = Buffer.concat(outputFiles.map(({ contents }) => contents));
+  expect(gzipSync(bundle).length).toBeLessThanOrEqual(55_000);
 });
 
 test('the code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {

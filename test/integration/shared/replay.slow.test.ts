@@ -59,8 +59,8 @@ function incrementWithLostReply(db: Database, meanwhile?: () => Promise<unknown>
   const spy = jest.spyOn(ClusterEndpoint.prototype, 'send');
   spy.mockImplementation(async function (this: ClusterEndpoint, ...request) {
     const reply = await send.apply(this, request);
-    const [operation] = request;
-    if (operation !== 'incr') return reply;
+    const [{ name }] = request;
+    if (name !== 'incr') return reply;
     spy.mockRestore();
     await meanwhile?.();
     throw new RumeurError('PEER_UNREACHABLE', 'the reply was lost');

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { MAX_WAITING_BYTES } from '../../../src/client/client-limits.js';
-import { createLatch } from '../../../src/client/cluster/latch.js';
+import { createLatch } from '../../../src/client/latch.js';
 import { CallOrder, type KeyAccess } from '../../../src/client/flow/call-order.js';
 import { CallWindow, type QueuedCall } from '../../../src/client/flow/call-window.js';
 

@@ -1,5 +1,5 @@
 import { expect, jest, test } from '@jest/globals';
-import { Lifetime } from '../../../src/client/call-guard.js';
+import { Lifetime } from '../../../src/client/lifetime.js';
 
 test('a database keeps no listener of a closed session', () => {
   const database = new Lifetime();

@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import type { CliSession } from '../../../cli/cli-session.js';
-import { type CallGuard, READ, WRITE } from '../../../src/client/call-guard.js';
+import type { CallGuard } from '../../../src/client/call-guard.js';
 import type { Bucket, KeyValueStore } from '../../../src/contract/database.js';
 import type { Invoker } from '../../../src/contract/invoker.js';
 import { KEY, SET_MEMBERS } from '../../../src/contract/shared-arguments.js';
@@ -14,16 +14,16 @@ import { type Caller, defineOperation } from '../../../src/services/define-opera
 declare function use(value: unknown): void;
 
 export async function checkFacade(guard: CallGuard): Promise<void> {
-  const result = await guard.call(WRITE, 'sadd', ['key', 'member'], { bucket: 'sets' });
+  const result = await guard.call('sadd', ['key', 'member'], { bucket: 'sets' });
   use(result.added);
   // @ts-expect-error a renamed reply field
   use(result.inserted);
   // @ts-expect-error a misspelt operation
-  await guard.call(WRITE, 'sad', ['key', 'member'], { bucket: 'sets' });
+  await guard.call('sad', ['key', 'member'], { bucket: 'sets' });
   // @ts-expect-error a wrong argument
-  await guard.call(WRITE, 'sadd', ['key', 1], { bucket: 'sets' });
+  await guard.call('sadd', ['key', 1], { bucket: 'sets' });
   // @ts-expect-error an option of another operation
-  await guard.call(WRITE, 'sadd', ['key', 'member'], { ttlMs: 1 });
+  await guard.call('sadd', ['key', 'member'], { ttlMs: 1 });
 
   guard.stream('subscribe', ['*'], {}, (item) => use(item.topic));
   // @ts-expect-error a renamed field of a stream item
@@ -31,14 +31,14 @@ export async function checkFacade(guard: CallGuard): Promise<void> {
 }
 
 export async function checkInvoker(invoker: Invoker): Promise<void> {
-  const { value } = await invoker.call('showBucket', ['sets'], {}, READ);
+  const { value } = await invoker.call('showBucket', ['sets'], {});
   use(value.policy);
   // @ts-expect-error a renamed reply field
   use(value.kind);
   // @ts-expect-error a misspelt operation
-  await invoker.call('showBuckets', ['sets'], {}, READ);
+  await invoker.call('showBuckets', ['sets'], {});
   // @ts-expect-error a wrong argument
-  await invoker.call('showBucket', [1], {}, READ);
+  await invoker.call('showBucket', [1], {});
 }
 
 export function checkHandler(): void {

@@ -1,5 +1,5 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { RequestExpiry } from '../../../src/server/socketio/cluster-clients.js';
+import { RequestExpiry } from '../../../src/server/socketio/library-clients.js';
 
 afterEach(() => {
   jest.restoreAllMocks();
@@ -14,7 +14,7 @@ function readAfter(progressTimes: readonly number[], readAt: number): void {
     expiry.onProgress();
   }
   clock.mockReturnValue(readAt);
-  expiry.consume({ notAfter: 2_000, deadline: 5_000 });
+  expiry.check({ notAfter: 2_000, deadline: 5_000 });
 }
 
 test('a steady upload extends the expiry of a request', () => {

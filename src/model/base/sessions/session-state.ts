@@ -1,5 +1,3 @@
-import { findShard } from '../find-shard.js';
-import { DEFAULT_BUCKET } from '../ids.js';
 import { subtract } from '../intervals.js';
 import {
   findNewestTime,
@@ -13,16 +11,6 @@ import {
 
 /** A session looks for ended rows whenever its rows show that this much time has passed, in milliseconds. */
 const SWEEP_INTERVAL_MS = 60_000;
-
-/** A call whose arguments and options have not been validated yet. */
-export interface SessionCall {
-  readonly name: string;
-  readonly args: readonly unknown[];
-  readonly options: Readonly<Record<string, unknown>>;
-}
-
-/** The operations whose first argument names all keys that they use. */
-const KEYED_CALLS = /^(get|entry|smembers|set|delete|touch|incr|sadd|srem|getMany|setMany|batch)$/;
 
 /**
  * A session that changes in place. Its rows are ordered by their last change, oldest first.
@@ -90,32 +78,3 @@ const isFarAhead = (time: number, recentTime: number): boolean => time - recentT
 /** Lists the rows that would change the session. */
 export const listUnseen = ({ rows: known }: Session, rows: Iterable<SessionRow>): SessionRow[] =>
   [...rows].filter((row) => !includesRow(known.get(toRowKey(row)), row));
-
-/** Returns the rows of the buckets and shards that a call may use. If in doubt, it includes a row. */
-export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: SessionCall): SessionRow[] {
-  // The items of a transaction name their own buckets, none of which is sharded.
-  if (name === 'txn') return [...rows].filter(({ shards }) => !shards);
-  const qualifiedName = typeof options['bucket'] === 'string' ? options['bucket'] : DEFAULT_BUCKET;
-  const bucket = qualifiedName.includes('@') ? qualifiedName.split('@')[0] : qualifiedName;
-  const prefix = `${bucket}@`;
-  const selected = [...rows].filter((row) => row.bucket === bucket || row.bucket.startsWith(prefix));
-  const shards = selected.find((row) => row.shards)?.shards;
-  if (!shards || !KEYED_CALLS.test(name)) return selected;
-  // The first argument is one item or a list of items.
-  const items = [args[0]].flat();
-  const usedShards = new Set(items.map((item) => findShard(getItemKey(item), shards)));
-  return selected.filter((row) => {
-    // Such a row belongs to another definition of the bucket.
-    const hasOtherLayout = row.shards !== shards;
-    // The name of a shard ends with its number, after a dot.
-    return hasOtherLayout || usedShards.has(Number(row.bucket.split('.')[1]));
-  });
-}
-
-/** An item is a key, a pair that starts with a key, or an object that has one. Anything else has the key `''`. */
-export function getItemKey(item: unknown): string {
-  if (typeof item === 'string') return item;
-  // Take the property `key`, or else index 0, which is the key of a pair.
-  const { 0: pairKey, key = pairKey } = Object(item) as Record<string, unknown>;
-  return typeof key === 'string' ? key : '';
-}

@@ -1,6 +1,5 @@
 import { waitAtMost, whenAborted } from '../../../contract/abort.js';
-import type { OperationName } from '../../../contract/operations/operation-map.js';
-import { getRouting } from '../../../contract/operations/operation-routing.js';
+import { findTraits } from '../../../contract/operations/operation-table.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
@@ -128,7 +127,7 @@ export class ChannelTable {
     if (packet.type === 'call') {
       const channel = this.#accept(channels, packet);
       // A lock must not expire, however many calls are held.
-      const isUrgent = getRouting(packet.name as OperationName).subject === 'lock';
+      const isUrgent = findTraits(packet.name)?.subject === 'lock';
       const isHeld = !isUrgent && channel?.held.tryHold(packet);
       if (!isHeld) this.#serve(channels, packet);
     } else if (packet.type === 'close') {

@@ -1,4 +1,5 @@
 /** Bursts of calls and messages, and values of all sizes. */
+import { MAX_IN_FLIGHT } from '../../../../src/client/client-limits.js';
 import type { Database } from '../../../../src/index.js';
 import { type RunContext, waitForNoViolation } from '../checkpoint.js';
 import { describeError } from '../recorder.js';
@@ -9,6 +10,7 @@ import type { OperatorAction } from './operator.js';
 /** The last length makes a value of the maximum size, because JSON adds two quotes. */
 const VALUE_LENGTHS = [1, 1000, 70_000, 300_000, 2 ** 20 - 2];
 const BURST_WRITES = 2000;
+const BURST_CLIENTS = 4;
 const BURST_READS = 600;
 const PAGE = 'x'.repeat(50_000);
 const MESSAGE_BURSTS = [
@@ -55,7 +57,7 @@ async function sendBursts({ deployment, choose }: RunContext, client: PooledClie
   );
 }
 
-/** This burst cannot hide a refusal, because it runs before the fault and its client never retries. */
+/** This burst cannot hide a refusal, because it runs before the fault and its client counts the retries. */
 async function readThroughOneUrl({ deployment, choose }: RunContext): Promise<void> {
   const db = await deployment.clients.connectTo(choose.one(deployment.peers));
   const key = `${UNMODELLED_PREFIX}page`;
@@ -63,12 +65,37 @@ async function readThroughOneUrl({ deployment, choose }: RunContext): Promise<vo
   await deployment.recorder.call(call, async () => {
     await db.set(key, PAGE);
     await repeatAtOnce(BURST_READS, () => db.get(key));
+    const [endpoint] = await db.endpoints();
+    if (endpoint?.requests !== 1 + BURST_READS) throw new Error('the peer has refused a part of the burst');
   });
   await db.close();
 }
 
+/** Several clients with one token fill their windows at one peer. No call may fail, and no stream may notice. */
+async function writeWithOneToken({ deployment, choose }: RunContext): Promise<void> {
+  const { clients, recorder } = deployment;
+  const peer = choose.one(deployment.peers);
+  await using bystander = await clients.connectTo(peer);
+  const topic = 'after-the-burst';
+  const onStatus = (status: string): void => {
+    if (status === 'disconnected') recorder.fail('a burst has disconnected another client');
+  };
+  const messages = bystander.subscribe(topic, { onStatus });
+  const call = { text: 'bursts of clients with one token', features: ['one-url'], mayFailWith: () => false };
+  await recorder.call(call, async () => {
+    await messages.ready;
+    await repeatAtOnce(BURST_CLIENTS, async () => {
+      await using db = await clients.connectTo(peer);
+      await repeatAtOnce(MAX_IN_FLIGHT.calls, (index) => db.set(`${UNMODELLED_PREFIX}burst${index}`, index));
+    });
+    await bystander.publish(topic, null);
+    await messages.next();
+  });
+}
+
 export const burstCalls: OperatorAction = async (context) => {
   await readThroughOneUrl(context);
+  await writeWithOneToken(context);
   return { run: () => sendBursts(context, context.choose.one(context.deployment.clients.library)) };
 };
 

@@ -84,7 +84,7 @@ export async function beginOutage(
   const { deployment, choose } = context;
   const peer = choose.oneIfAny(idlePeers);
   if (!peer) return undefined;
-  const db = await deployment.clients.connectClusterClientTo(peer);
+  const db = await deployment.clients.connectTo(peer);
   const key = `${UNMODELLED_PREFIX}outage`;
   const changes = db.watch({ prefix: key });
   await db.set(key, 'before');

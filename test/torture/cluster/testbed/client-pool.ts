@@ -1,4 +1,4 @@
-import { connect } from '../../../../src/client/connect.js';
+import { type ClusterDatabase, connect } from '../../../../src/client/connect.js';
 import type { Database } from '../../../../src/index.js';
 import type { Choices } from '../choices.js';
 import type { ClusterPlan, InterfaceName } from '../plan.js';
@@ -25,7 +25,9 @@ export class ClientPool {
   #http: PooledClient[] = [];
   /** The peers in the endpoint list of the cluster client that still exist. */
   #listed: readonly OperatedPeer[] = [];
+  /** All clients share this token. */
   #token: string | undefined;
+  #connections = 0;
   readonly #plan: ClusterPlan;
   readonly #onWarning: (warning: Error) => void;
 
@@ -79,19 +81,12 @@ export class ClientPool {
     this.library = this.library.map((client) => (client.kind === 'shared' ? { ...client, db } : client));
   }
 
-  /** Returns a new client, which the caller must close. */
-  connectTo(peer: OperatedPeer): Promise<Database> {
-    return connect(peer.url, { token: this.#token, onWarning: this.#onWarning });
-  }
-
-  /** Returns a new cluster client that uses no other peer. The caller must close it. */
-  connectClusterClientTo(peer: OperatedPeer): Promise<Database> {
-    return connect({
-      endpoints: [peer.url],
-      discover: false,
-      token: this.#token,
-      onWarning: this.#onWarning,
-    });
+  /** Returns a new client that uses no other peer, with each form of `connect` in turn. The caller must close it. */
+  connectTo({ url }: OperatedPeer): Promise<ClusterDatabase> {
+    const options = { token: this.#token, onWarning: this.#onWarning };
+    this.#connections++;
+    if (this.#connections % 2 === 0) return connect({ endpoints: [url], discover: false, ...options });
+    return connect(url, options);
   }
 
   async disconnectFrom(peer: OperatedPeer): Promise<void> {

@@ -57,7 +57,7 @@ class BucketReader {
         this.#onEnd('no error');
       } catch (error) {
         const isOutage = error instanceof RumeurError && error.code === 'PEER_UNREACHABLE';
-        if (isOutage && isOpen && client.kind === 'cluster-client') {
+        if (isOutage && isOpen && client.kind !== 'embedded') {
           this.#deployment.recorder.fail(`stream ended in an outage: ${this.#name}`);
         }
         this.#onEnd(error);

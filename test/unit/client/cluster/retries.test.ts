@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import { LONG_WRITE, READ, WRITE } from '../../../../src/client/call-guard.js';
 import { describeCall } from '../../../../src/client/cluster/call-route.js';
 import {
   canReplay,
@@ -13,7 +12,7 @@ import { ERROR_TABLE } from '../../../../src/model/base/error-table.js';
 
 const createError = (code: ErrorCode, details?: Record<string, unknown>) =>
   new RumeurError(code, 'text', { details });
-const route = (name: OperationName, kind = WRITE, options = {}) => describeCall(name, ['k'], options, kind);
+const route = (name: OperationName, options = {}) => describeCall(name, ['k'], options);
 
 function classify(error: RumeurError, call: ReturnType<typeof route>, { isLeaderBucket = false } = {}) {
   return classifyError(error, call, isLeaderBucket);
@@ -46,7 +45,7 @@ describe('the retry rules', () => {
   });
 
   test('repeat a read after every failure of a peer', () => {
-    expect(classifyAll(route('get', READ))).toEqual({
+    expect(classifyAll(route('get'))).toEqual({
       retry: 'KEY_LOCKED NOT_LEADER OUTCOME_UNKNOWN PEER_UNREACHABLE TIMEOUT TRANSACTION_ABORTED',
       elsewhere:
         'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
@@ -55,20 +54,20 @@ describe('the retry rules', () => {
   });
 
   test('repeat a write of several steps only if it has not started', () => {
-    for (const call of [route('clear', LONG_WRITE), route('delete'), route('addPeer')]) {
+    for (const call of [route('clear'), route('delete'), route('addPeer')]) {
       expect(classify(createError('OVERLOADED'), call)).toBe('fail');
       expect(classify(createError('OVERLOADED', { started: false }), call)).toBe('retry');
     }
-    const waitingWrite = route('set', WRITE, { acks: 3 });
+    const waitingWrite = route('set', { acks: 3 });
     expect(classify(createError('CATCHING_UP'), waitingWrite, { isLeaderBucket: true })).toBe('fail');
   });
 
   test('pass on the error of an admin call about another peer', () => {
-    expect(classify(createError('PEER_UNREACHABLE'), route('verify', READ))).toBe('fail');
+    expect(classify(createError('PEER_UNREACHABLE'), route('verify'))).toBe('fail');
   });
 
   test('replay an unknown write only with an idempotency key, in a leader bucket, while its record exists', () => {
-    const keyed = route('incr', WRITE, { idempotencyKey: 'a' });
+    const keyed = route('incr', { idempotencyKey: 'a' });
     const isReplayed = (call: typeof keyed, { mayMeetCondition = true, ageMs = 0 } = {}): boolean =>
       canReplay(call, mayMeetCondition, ageMs);
     const expiredAgeMs = 600_000;
@@ -92,21 +91,21 @@ describe('the retry rules', () => {
 });
 
 test('a route has the target of its call, and each key once', () => {
-  expect(route('get', READ).target).toBe('balanced');
-  expect(route('get', READ, { consistency: 'linearizable' }).target).toBe('leader');
+  expect(route('get').target).toBe('balanced');
+  expect(route('get', { consistency: 'linearizable' }).target).toBe('leader');
   expect(route('set').target).toBe('leader');
   expect(route('lock').target).toBe('leader');
-  expect(route('set', { ...WRITE, isPinned: true }).target).toBe('pinned');
-  expect(route('status', READ).target).toBe('first-available');
+  expect(route('publish').target).toBe('pinned');
+  expect(route('status').target).toBe('first-available');
   expect(route('recoverQuorum').target).toBe('first');
   const items = [{ key: 'a' }, { key: 'a' }, ['b', 1], 5];
-  const batch = describeCall('batch', [items], { bucket: 'x' }, WRITE);
+  const batch = describeCall('batch', [items], { bucket: 'x' });
   expect(batch.keys).toEqual(['x a', 'x b']);
 });
 
 test('a transaction goes to the leader of its first bucket, and is ordered with the calls of all its keys', () => {
   const items = [{ bucket: 'us', key: 'b' }, { bucket: 'eu', key: 'a' }, { bucket: 'eu', key: 'a' }, 5];
-  expect(describeCall('txn', [items], {}, WRITE)).toMatchObject({
+  expect(describeCall('txn', [items], {})).toMatchObject({
     target: 'leader',
     bucket: 'eu',
     keys: ['eu a', 'us b'],

@@ -1,21 +1,23 @@
 /** Which calls and streams of the cluster client wait for each other. The tests control the replies. */
 import { expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { CallGuard, Lifetime } from '../../../../src/client/call-guard.js';
+import { CallGuard } from '../../../../src/client/call-guard.js';
+import { Lifetime } from '../../../../src/client/lifetime.js';
 import { ClusterInvoker } from '../../../../src/client/cluster/cluster-invoker.js';
 import type { EndpointPool } from '../../../../src/client/cluster/endpoint-pool.js';
 import { createDatabase } from '../../../../src/client/create-database.js';
 import { EphemeralKeys } from '../../../../src/client/ephemeral-keys.js';
-import * as features from '../../../../src/client/on-demand.js';
 import type { StreamItem } from '../../../../src/contract/invoker.js';
-import { StreamBuffer } from '../../../../src/contract/stream-buffer.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
+import type { StreamReceiver } from '../../../../src/client/remote-streams.js';
+import type { RemoteRequest } from '../../../../src/client/sessions/plain-session.js';
 
 const LOST = new RumeurError('PEER_UNREACHABLE', 'lost the connection');
 
 interface OpenedStream {
-  readonly options: unknown;
-  readonly source: StreamBuffer<StreamItem>;
+  /** The options and the header of the request. */
+  readonly fields: object;
+  readonly receiver: StreamReceiver;
   readonly push: (item: StreamItem) => void;
 }
 
@@ -29,24 +31,28 @@ function openClient() {
   });
   const endpoint = {
     reserveExpiry: () => 0,
-    send(name: string, args: unknown[]) {
+    send({ name, args }: RemoteRequest<'set'>) {
       sent.push([name, ...args].join(' '));
       return replied;
     },
-    openStream(_name: string, _args: unknown, options: unknown) {
-      let push: (item: StreamItem, bytes: number) => void;
-      const source = new StreamBuffer<StreamItem>((pushToBuffer) => {
-        push = pushToBuffer;
-        return () => undefined;
-      });
-      streams.push({ options, source, push: (item) => push(item, 0) });
-      return source;
-    },
+    openStream: ({ options, header }: RemoteRequest<'watch'>, receiver: StreamReceiver) =>
+      new Promise<void>((resolve) => {
+        let hasStarted = false;
+        const push = (item: StreamItem): void => {
+          if (hasStarted) receiver.onItem(item);
+          else receiver.onStart('url', item['cursor'] as string);
+          hasStarted = true;
+          resolve();
+        };
+        streams.push({ fields: { ...(options as object), ...header }, receiver, push });
+      }),
   };
   const limits = { valueBytes: 1e3, valueDepth: 8, messageBytes: 1e6 };
   const pool = { limits, pinnedListeners: new Set(), select: () => endpoint, close: () => undefined };
-  const invoker = new EphemeralKeys(new ClusterInvoker(pool as unknown as EndpointPool, 60_000));
-  const db = createDatabase(new CallGuard(invoker, new Lifetime()), features);
+  const invoker = new EphemeralKeys(
+    new ClusterInvoker(pool as unknown as EndpointPool, { timeoutMs: 60_000 }),
+  );
+  const db = createDatabase(new CallGuard(invoker, new Lifetime()));
   const finish = async (calls: Promise<unknown>[] = []): Promise<void> => {
     reply();
     for (const { push } of streams) push({ cursor: 'last' });
@@ -58,7 +64,7 @@ function openClient() {
 
 async function deliver(stream: OpenedStream | undefined, ...items: (StreamItem | RumeurError)[]) {
   for (const item of items) {
-    if (item instanceof RumeurError) stream?.source.fail(item);
+    if (item instanceof RumeurError) stream?.receiver.onError(item);
     else stream?.push(item);
     await nextTurn();
   }
@@ -97,7 +103,7 @@ test('a resuming watch delays no write, and waits for its cursor instead of its 
   const write = db.set('k', 1);
   await nextTurn();
   expect(sent).toEqual(['set k 1']);
-  expect(streams.map(({ options }) => options)).toEqual([{}, { since: 'first', session: 'new' }]);
+  expect(streams.map(({ fields }) => fields)).toEqual([{}, { since: 'first', session: 'new' }]);
   await finish([write]);
 });
 
@@ -106,7 +112,7 @@ test('a resuming feed depends on its session until it has been up to date', asyn
   db.changes({ since: 'old' });
   await deliver(streams[0], { cursor: 'old' }, LOST);
   await deliver(streams[1], { cursor: 'old' }, { upToDate: true, cursor: 'current' }, LOST);
-  expect(streams.slice(1).map(({ options }) => options)).toEqual([
+  expect(streams.slice(1).map(({ fields }) => fields)).toEqual([
     { since: 'old' },
     { since: 'current', session: 'new' },
   ]);

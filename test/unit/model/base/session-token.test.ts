@@ -12,8 +12,10 @@ import {
 } from '../../../../src/model/base/session-token.js';
 import { BUCKET_ID, MAX_SHARDS, toStoredName } from '../../../../src/model/placement/stored-names.js';
 import { findShard } from '../../../../src/model/base/find-shard.js';
-import { selectRows, SessionState } from '../../../../src/model/base/sessions/session-state.js';
+import { SessionState } from '../../../../src/model/base/sessions/session-state.js';
 import fc from '../../../tools/properties.js';
+import { selectRows } from '../../../../src/client/sessions/select-rows.js';
+import type { OperationName } from '../../../../src/contract/operations/operation-map.js';
 
 const EMPTY: Session = { cluster: hashText('rumeur'), hasDroppedWrites: false, rows: new Map() };
 const NOW = 1_700_000_000_000;
@@ -54,11 +56,12 @@ function listShardRows(buckets: number, shards: number, writers: number): Sessio
 
 describe('a call needs the rows', () => {
   const rows = listShardRows(11, 16, 1);
-  const select = (name: string, ...args: unknown[]): string[] =>
+  const select = (name: OperationName, ...args: unknown[]): string[] =>
     selectRows(rows, { name, args, options: { bucket: 'b1' } }).map(({ bucket }) => bucket);
 
-  test.each([
+  test.each<[OperationName, unknown]>([
     ['get', 'key'],
+    ['decr', 'key'],
     ['getMany', ['key']],
     ['setMany', [['key', '1']]],
     ['batch', [{ key: 'key' }]],

@@ -1,9 +1,14 @@
 import type { ErrorBody } from '../../model/base/errors.js';
 import { explainHttpFailure } from './http-failure.js';
+import type { ClientPlatform } from './client-platform.js';
+import type { FailedAttempt } from './socket-internals.js';
+
+export const BROWSER_PLATFORM: ClientPlatform = { explainFailure };
 
 /** Explains a failed attempt in a browser, which hides network and certificate errors from scripts. */
-export async function explainBrowserFailure(url: string, status: number, body: string): Promise<ErrorBody> {
-  if (status > 0) return explainHttpFailure({ url, status, body });
+async function explainFailure(attempt: FailedAttempt): Promise<ErrorBody> {
+  const { url, status } = attempt;
+  if (status > 0) return explainHttpFailure(attempt);
   if (await isTlsRejected(url)) {
     return {
       code: 'PEER_REFUSED',

@@ -1,18 +1,32 @@
-/** The peer's side of `CLUSTER_HANDSHAKE`: the shutdown notice, and the expiry and conditions of requests. */
+/** The peer's side of `LIBRARY_HANDSHAKE`: its version, the shutdown notice, and the expiry of requests. */
 import type { Socket } from 'socket.io';
 import { waitAtMost } from '../../contract/abort.js';
-import { NOT_STARTED, STOPPING_EVENT } from '../../contract/cluster-handshake.js';
+import {
+  type CallHeader,
+  createClientMismatchError,
+  LIBRARY_HANDSHAKE,
+  NOT_STARTED,
+  STOPPING_EVENT,
+} from '../../contract/client-handshake.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { MAX_RTT_MS } from '../../model/base/supported-links.js';
-import { type Operation, type Services, withReplayCondition } from '../../services/dispatcher.js';
 
-/** How long a stopping peer waits for its cluster clients to disconnect, in milliseconds. */
+/** How long a stopping peer waits for its library clients to disconnect, in milliseconds. */
 const MAX_DRAIN_MS = 3_000;
-/** A cluster client does not give up on a peer that reports progress at least this often. */
+/** A library client does not give up on a peer that reports progress at least this often. */
 const MAX_PROGRESS_GAP_MS = 1_000;
 
-/** The connected cluster clients. */
-export class ClusterClients {
+export const isLibraryClient = ({ handshake }: Socket): boolean =>
+  handshake.auth['values'] === LIBRARY_HANDSHAKE.values;
+
+/** @throws `PROTOCOL_MISMATCH` for a library client of another version */
+export function checkProtocol(socket: Socket): void {
+  if (!isLibraryClient(socket)) return;
+  if (socket.handshake.auth['protocol'] !== LIBRARY_HANDSHAKE.protocol) throw createClientMismatchError();
+}
+
+/** The connected library clients. */
+export class LibraryClients {
   /** Whether the clients have been notified of the shutdown. */
   isDraining = false;
   readonly #sockets = new Set<Socket>();
@@ -56,20 +70,11 @@ export class RequestExpiry {
     this.#progressAt = now;
   }
 
-  /**
-   * Checks the options `notAfter` and `deadline`, and unsets them.
-   * @throws `OVERLOADED` if the request has expired
-   */
-  consume(options: unknown): void {
-    const fields = options as { notAfter?: unknown; deadline?: unknown } | null | undefined;
-    if (typeof fields?.notAfter !== 'number') return;
-    const deadline = typeof fields.deadline === 'number' ? fields.deadline : fields.notAfter;
-    if (this.#hasExpired(fields.notAfter, deadline)) {
-      const message = 'the request expired before this peer read it; nothing was written';
-      throw new RumeurError('OVERLOADED', message, { hint: 'try again', details: NOT_STARTED });
-    }
-    fields.notAfter = undefined;
-    fields.deadline = undefined;
+  /** @throws `OVERLOADED` if the request has expired */
+  check({ notAfter, deadline }: CallHeader): void {
+    if (notAfter === undefined || !this.#hasExpired(notAfter, deadline ?? notAfter)) return;
+    const message = 'the request expired before this peer read it; nothing was written';
+    throw new RumeurError('OVERLOADED', message, { hint: 'try again', details: NOT_STARTED });
   }
 
   #hasExpired(notAfter: number, deadline: number): boolean {
@@ -81,19 +86,4 @@ export class RequestExpiry {
     const isMoving = now - this.#progressAt <= MAX_PROGRESS_GAP_MS;
     return !hasStartedInTime || !isMoving;
   }
-}
-
-/** Unsets the `requires` option, and returns the variant of the operation that enforces it. */
-export function consumeReplayCondition(
-  placement: Services['placement'],
-  operation: Operation,
-  options: unknown,
-): Operation {
-  const fields = options as { requires?: unknown } | null | undefined;
-  if (!fields) return operation;
-  const { requires } = fields;
-  if (requires !== 'leader' && requires !== 'own-copy') return operation;
-  const conditional = withReplayCondition(placement, operation, requires);
-  fields.requires = undefined;
-  return conditional;
 }

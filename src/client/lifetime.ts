@@ -1,0 +1,87 @@
+import { RumeurError } from '../model/base/errors.js';
+import type { SessionState } from '../model/base/sessions/session-state.js';
+import { createLatch, type Latch } from './latch.js';
+
+export const createClosedError = (): RumeurError =>
+  new RumeurError('CLOSED', 'the database has been closed', { hint: 'open or connect again' });
+
+/** What a remote client or an explicit session has seen. */
+export interface DatabaseSession {
+  readonly state: SessionState;
+  /** Present in a remote client. */
+  readonly onWarning?: (warning: RumeurError) => void;
+  reset(): void;
+}
+
+/**
+ * Implements the part of `Database.close` that all handles share. Work that `close` aborts registers with
+ * `onClose`, and work that it finishes registers with `track`.
+ */
+export class Lifetime {
+  /** The outermost lifetime: that of the client or peer to which a session belongs. */
+  readonly root: Lifetime;
+  /** The session of the database. An embedded `Peer` has none. */
+  readonly session: DatabaseSession | undefined;
+  /** Receives the problems that fail no call. */
+  readonly onWarning: (warning: RumeurError) => void;
+  /** Each listener, with the function that removes it from the parent. */
+  readonly #listeners = new Map<() => void, (() => void) | undefined>();
+  readonly #parent: Lifetime | undefined;
+  #isOpen = true;
+  #pendingCalls = 0;
+  #idle: Latch | undefined;
+
+  /** @param parent closing it also closes this lifetime. It references only the listeners of its children. */
+  constructor(parent?: Lifetime, session?: DatabaseSession, onWarning = session?.onWarning) {
+    this.onWarning = onWarning ?? parent?.onWarning ?? console.warn;
+    this.session = session;
+    this.#parent = parent;
+    this.root = parent?.root ?? this;
+  }
+
+  /** @throws `CLOSED` */
+  check(): void {
+    if (!this.#isOpen) throw createClosedError();
+    this.#parent?.check();
+  }
+
+  /**
+   * Registers `listener` to be called when the database closes. Returns a function that removes the listener.
+   */
+  onClose(listener: () => void): () => void {
+    const removeFromParent = this.#parent?.onClose(listener);
+    this.#listeners.set(listener, removeFromParent);
+    return () => {
+      this.#listeners.delete(listener);
+      removeFromParent?.();
+    };
+  }
+
+  /** Makes `close` wait for a call. */
+  track(call: Promise<unknown>): void {
+    this.#pendingCalls++;
+    call.then(this.#onSettled, this.#onSettled);
+    this.#parent?.track(call);
+  }
+
+  readonly #onSettled = (): void => {
+    this.#pendingCalls--;
+    if (this.#pendingCalls === 0) this.#idle?.release();
+  };
+
+  /** Whether the database is closed, and its last call has settled. */
+  get hasEnded(): boolean {
+    return !this.#isOpen && this.#pendingCalls === 0;
+  }
+
+  /** Returns a promise that resolves when the pending calls have settled, or `undefined` if there are none. */
+  close(): Promise<void> | undefined {
+    this.#isOpen = false;
+    for (const [listener, removeFromParent] of this.#listeners) {
+      removeFromParent?.();
+      listener();
+    }
+    if (this.#pendingCalls > 0) this.#idle ??= createLatch();
+    return this.#idle?.promise;
+  }
+}

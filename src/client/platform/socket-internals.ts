@@ -1,0 +1,89 @@
+/**
+ * Everything that the client uses of Engine.IO and Socket.IO beyond their documented interfaces.
+ * test/unit/client/socket-internals.test.ts checks each use against the installed versions.
+ */
+import type { Manager } from 'socket.io-client';
+import type { AttachedValues } from '../../contract/pipelining.js';
+import { PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
+import type { ErrorBody } from '../../model/base/errors.js';
+
+/**
+ * Writes an event in the wire format of Socket.IO. `emit` would serialize the argument a second time. It would
+ * also close the connection after a step of the wall clock, which it takes for a missed heartbeat.
+ * @param argument JSON text
+ * @param values become two further arguments
+ */
+export function writeEvent(
+  { engine }: Manager,
+  event: string,
+  argument: string,
+  values?: AttachedValues,
+): void {
+  if (!values) {
+    engine.write(`2["${event}",${argument}]`);
+    return;
+  }
+  engine.write(`51-["${event}",${argument},[${values.lengths.join()}],{"_placeholder":true,"num":0}]`);
+  engine.write(values.bytes);
+}
+
+/** Acts as if the peer had sent a ping that reports progress. Engine.IO resets its timeout and sends a pong. */
+export function injectProgress({ engine }: Manager): void {
+  const transport = engine.transport as unknown as { onPacket(packet: object): void };
+  if (engine.readyState === 'open') transport.onPacket({ type: 'ping', data: PROGRESS_PAYLOAD });
+}
+
+/** Calls `listener` for each message, and for each ping that reports progress. The manager must be open. */
+export function observeProgress({ engine }: Manager, listener: () => void): void {
+  engine.on('packet', ({ type, data }) => {
+    if (type === 'message' || data === PROGRESS_PAYLOAD) listener();
+  });
+}
+
+/** Sets the HTTP agent of a manager that has not connected yet. */
+export function setAgent(manager: Manager, agent: object): void {
+  // The typings describe only the browser form of `agent`.
+  manager.opts.agent = agent as never;
+}
+
+interface TransportError {
+  readonly name?: string;
+  readonly code?: string;
+}
+
+/**
+ * The fields that socket.io-client adds to a `connect_error`. They are untyped and depend on the transport.
+ */
+export interface ConnectFailure extends Error {
+  /** The error body from the peer's middleware. */
+  readonly data?: unknown;
+  readonly description?: { readonly error?: TransportError } | number;
+  readonly context?: {
+    readonly status?: number;
+    readonly responseText?: string;
+    readonly statusText?: TransportError;
+  };
+}
+
+/** What is known about a failed attempt to connect. */
+export interface FailedAttempt {
+  readonly url: string;
+  /** The code of the system error, if the platform reveals it. */
+  readonly code?: string | undefined;
+  /** The error of a custom HTTP agent that failed to verify the peer's identity. */
+  readonly agentError?: ErrorBody | undefined;
+  /** The HTTP status, or 0 if there was no response. */
+  readonly status: number;
+  readonly body: string;
+  /** Replaces the hint for a peer that requires TLS. */
+  readonly tlsHint?: string | undefined;
+}
+
+export function toFailedAttempt(url: string, failure: ConnectFailure, tlsHint?: string): FailedAttempt {
+  const { description, context = {} } = failure;
+  const { status = 0, responseText = '', statusText: pollingError } = context;
+  const webSocketError = typeof description === 'object' ? description.error : undefined;
+  const cause = webSocketError ?? pollingError;
+  const agentError = cause?.name === 'RumeurError' ? (cause as ErrorBody) : undefined;
+  return { url, code: cause?.code, agentError, status, body: responseText, tlsHint };
+}
