@@ -463,7 +463,7 @@ export interface Admin {
  * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument or
  * an unknown option, and `CLOSED` after `close`. An aborted call fails with the reason of its `signal`.
  *
- * Only the cluster client retries calls. A write that was aborted, or that failed with `OUTCOME_UNKNOWN` or
+ * Only a remote client retries calls. A write that was aborted, or that failed with `OUTCOME_UNKNOWN` or
  * `QUORUM_NOT_REACHED`, may still be applied. Pass an `idempotencyKey` if a retry must not apply it twice.
  */
 export interface Database extends KeyValueStore, Admin {

@@ -327,7 +327,7 @@ export interface Message<T = Json> {
 }
 
 /**
- * - `disconnected`: a cluster client or `openShared` has lost the stream's peer, and looks for another.
+ * - `disconnected`: a client or `openShared` has lost the stream's connection, and reconnects.
  * - `reconnected`: the stream continues.
  * - `gap`: a subscription may have missed messages, and continues.
  */

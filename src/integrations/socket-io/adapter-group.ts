@@ -351,7 +351,7 @@ export class AdapterGroup {
     for (const request of [...this.#requests.values()]) request.receive(EMPTY, server);
   }
 
-  /** Notices an outage even if no call fails, as with a frozen peer, or a cluster client that retries. */
+  /** Notices an outage even if no call fails, as with a frozen peer, or a client that retries. */
   #checkSilence(): void {
     if (this.#silentTicks === undefined) return;
     this.#silentTicks++;
