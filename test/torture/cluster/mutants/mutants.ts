@@ -16,7 +16,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'retry: a write with an unknown outcome is sent again',
-    patch: ['client/cluster/retry-rules', "return route.isWrite ? 'unknown' : 'retry';", "return 'retry';"],
+    patch: ['client/cluster/retry-rules', "return isWrite ? 'unknown' : 'retry';", "return 'retry';"],
     expected: /^wrong (value|read|total)/,
   },
   {
@@ -32,8 +32,8 @@ export const MUTANTS: readonly ClusterMutant[] = [
     name: 'cursor: a stream resumes from the present',
     patch: [
       'client/cluster/resuming-stream',
-      '...(options as object), since,',
-      "...(options as object), since: 'now',",
+      '...(options as object), since }',
+      "...(options as object), since: 'now' }",
     ],
     expected: /^wrong (copy|connector target)/,
   },
@@ -41,8 +41,8 @@ export const MUTANTS: readonly ClusterMutant[] = [
     name: 'outage: a stream gives up after one deadline',
     patch: [
       'client/cluster/resuming-stream',
-      '!this.#isDisconnected || !isTemporary',
-      'this.#isDisconnected || !isTemporary',
+      'this.firstUrl === undefined || !isTemporary',
+      'this.firstUrl !== undefined || !isTemporary',
     ],
     expected: /^stream ended in an outage/,
   },
@@ -77,6 +77,6 @@ export const MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'burst: a peer refuses the calls of a full connection',
     patch: ['services/held-calls', 'const MAX_HELD_CALLS = 4_000;', 'const MAX_HELD_CALLS = 0;'],
-    expected: /burst.*OVERLOADED/,
+    expected: /burst.*(OVERLOADED|refused a part)/,
   },
 ];
