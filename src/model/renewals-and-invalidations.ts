@@ -36,7 +36,7 @@ export function getVersion(entry: Entry): Version {
   if (amends === undefined) return entry;
   const version = fromVersionRef(amends);
   // Ignore `amends` if it refers to a version that is newer than the entry itself. Such a reference is
-  // forged, and would let the entry win against later writes.
+  // damaged, and would let the entry win against later writes.
   return compareWrites(version, entry) < 0 ? version : entry;
 }
 

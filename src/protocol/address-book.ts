@@ -207,7 +207,7 @@ export class AddressBook {
   /**
    * Called when a neighbour reports that `url` is its own address. If the address record has a different peer
    * id, that id is cleared, and the next dial determines which peer is at the address. The neighbour's id is
-   * not stored, because a false report could stop the local peer from dialling the real owner of the address.
+   * not stored, because a copied config could stop the local peer from dialling the real owner of the address.
    */
   onClaimed(url: string, id: PeerId, name: string): void {
     const address = this.#addresses.get(url);
@@ -410,7 +410,7 @@ export class AddressBook {
 
   /**
    * Adds an address that a remote peer has announced, and returns whether the address was added. Never
-   * updates a known address, because a false announcement could then stop the local peer from dialling that
+   * updates a known address, because a stale announcement could then stop the local peer from dialling that
    * address.
    */
   learn(url: string, id: PeerId, name: string, limit: SampleLimit = {}): boolean {
@@ -418,7 +418,7 @@ export class AddressBook {
     const capacity = Math.min(this.#options.capacity, limit.capacity ?? Infinity);
     const isFull = this.#addresses.size >= capacity;
     if (isFull) {
-      const hasMadeRoom = this.#evictOne(capacity, limit);
+      const hasMadeRoom = this.#evictOne(limit);
       if (!hasMadeRoom) return false;
     }
     const added = this.#insert({ url, id, name, source: 'gossip' });
@@ -502,21 +502,14 @@ export class AddressBook {
     this.#changed = true;
   }
 
-  /**
-   * Drops a random idle address that was learned by gossip. An address is idle if it is neither connected nor
-   * being dialled. Verified addresses (those that the local peer has dialled successfully) are dropped only
-   * if they fill more than half of the address book. A forged address is never verified, so new forged
-   * addresses mostly displace other forged addresses.
-   */
-  #evictOne(capacity: number, { isLinked = () => false }: SampleLimit): boolean {
+  /** Drops a random address that was learned by gossip, and is neither connected nor being dialled. */
+  #evictOne({ isLinked = () => false }: SampleLimit): boolean {
     const idle = [...this.idle(isLinked)].filter(
       ({ record }) => record.source === 'gossip' && !this.isPinned(record.id),
     );
-    const verified = idle.filter((address) => address.isVerified);
-    const pool = verified.length > capacity / 2 ? verified : idle.filter((address) => !address.isVerified);
-    const victim = this.#random.pick(pool);
-    if (!victim) return false;
-    this.#addresses.delete(victim.record.url);
+    const dropped = this.#random.pick(idle);
+    if (!dropped) return false;
+    this.#addresses.delete(dropped.record.url);
     return true;
   }
 

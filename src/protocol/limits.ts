@@ -93,7 +93,7 @@ export const MAX_EXACT_INTERVALS = 4096;
 export const MAX_WRITER_IDS = 2 ** 16;
 /** The maximum number of unused writer ids that a peer keeps for lending. */
 export const MAX_POOLED_WRITER_IDS = 1024;
-/** The maximum number of intervals that an honest peer's version vector can have. */
+/** The maximum number of intervals that a valid version vector can have. */
 export const MAX_REMOTE_INTERVALS = MAX_WRITER_IDS + 2 * MAX_EXACT_INTERVALS;
 /** The maximum number of intervals in the vectors of all buckets, in one member record or `vectors` message. */
 export const MAX_SENT_INTERVALS = 10 * 2 ** 16;

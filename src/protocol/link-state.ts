@@ -2,7 +2,7 @@ import { TokenBucket, type Rate } from '../model/base/token-bucket.js';
 import type { BucketName, LinkId, PeerId, PeerSessionId } from '../model/base/ids.js';
 import type { CopyState } from '../model/placement/copy-state.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
-import { MAX_ADDRESSES, MAX_BUCKETS, MAX_WRITER_IDS, PUSH_WINDOW_BYTES } from './limits.js';
+import { PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
 import type { PeerIdentity } from './authenticated-peer-identity.js';
 import { LinkPatches } from './vector-patches.js';
@@ -87,13 +87,6 @@ export interface Link {
    * The cluster size that the remote peer last reported, or 0 if the remote peer does not use a partial view.
    */
   partialViewPeers: number;
-  /** The number of probes sent on this link that are still unanswered. */
-  pendingProbes: number;
-  /**
-   * A budget for suspicious behaviour, which a well-behaved peer shows rarely or never. The link is closed
-   * when the budget runs out.
-   */
-  readonly violationBudget: TokenBucket;
   readonly quotas: Quotas;
 }
 
@@ -183,85 +176,17 @@ interface LinkTraffic {
   rounds: number;
 }
 
-/**
- * A link is closed after a burst of 100 violations, and one violation is forgiven per minute. Some tolerance
- * is needed, because links last for months, and messages that cross in transit occasionally look like
- * violations. A sustained higher rate indicates a faulty peer.
- */
-const VIOLATION_RATE: Rate = { burst: 100, perMs: 1 / 60_000 };
-
-/**
- * Per-link rate limits for incoming and outgoing traffic. Depending on the limit, one unit of quota
- * represents a request, an address, an update, a row or a byte.
- */
+/** Limits what this peer sends on one link. See docs/internals/gossip.md#rate-limits. */
 const QUOTAS = {
-  /**
-   * The rate limit for incoming probes. It is high enough for the case where half of the cluster fails at
-   * once. Each peer is then asked repeatedly to probe some of the failed peers.
-   */
-  probes: { burst: 64, perMs: 1 / 200 },
-  /**
-   * The rate limit for outgoing probes. It is well below the limit for incoming probes, so that probing a
-   * flapping peer cannot make this peer exceed its neighbours' limits.
-   */
-  probesSent: { burst: 32, perMs: 1 / 400 },
-  /**
-   * The rate limit for incoming shuffles. A well-behaved neighbour sends or forwards about one every 20 s.
-   */
-  shuffles: { burst: 32, perMs: 1 / 1_000 },
-  /**
-   * The rate limit for outgoing shuffles. It is well below the limit for incoming shuffles, so that this peer
-   * does not forward a flood.
-   */
-  shufflesSent: { burst: 16, perMs: 1 / 2_000 },
-  /**
-   * The rate limit for incoming addresses. The burst is the size of two full address books. The sustained
-   * rate is the highest rate at which peers are expected to join.
-   */
-  addresses: { burst: 2 * MAX_ADDRESSES, perMs: 1 / 50 },
-  /**
-   * The rate limit for incoming member status changes, each of which rewrites a member record. The sustained
-   * rate is the highest expected rate of peer failures.
-   */
-  memberUpdates: { burst: 1024, perMs: 1 / 100 },
-  /**
-   * The rate limit for outgoing addresses. It keeps this peer well below its neighbours' limit for incoming
-   * addresses, even when the address list sent to every new neighbour is included.
-   */
-  addressesSent: { burst: MAX_ADDRESSES / 2, perMs: 1 / 100 },
-  /**
-   * The rate limit for incoming control messages. A well-behaved peer sends at most one ping per 10 ms, and
-   * one `ack` per 256 KiB or 100 ms.
-   */
-  control: { burst: 4_096, perMs: 4 },
-  /**
-   * The rate limit for relayed control messages. It is well below the limit for incoming control messages, so
-   * that this peer does not forward a flood.
-   */
+  /** A partition or a flapping network makes many peers suspects at once, and each needs repeated probes. */
+  probes: { burst: 32, perMs: 1 / 400 },
+  /** Every peer answers a query to the whole cluster, and the answers converge on a few links. */
   relayed: { burst: 2_048, perMs: 2 },
   /**
-   * The rate limit for rows in `have` messages. A well-behaved peer announces each active writer id a few
-   * times per second.
-   */
-  haves: { burst: 2 * MAX_WRITER_IDS, perMs: 50 },
-  /**
-   * The rate limit for duplicate push messages, at one token per KiB. The burst of 64 MiB is far more than
-   * the duplicates sent while the broadcast trees form. It also exceeds the 4 MiB that can be in flight to a
-   * stalled peer. The sustained rate is high enough for a neighbour to push every write of a busy cluster.
-   */
-  duplicates: { burst: 2 ** 16, perMs: 4 },
-  /**
-   * The rate limit for rows in `graft` and `prune` messages. A well-behaved peer requests few writes, and
-   * prunes itself from each broadcast tree only once.
-   */
-  grafts: { burst: 2 ** 16, perMs: 10 },
-  /**
-   * The rate limit for bytes sent in response to grafts. The burst is large enough to resend one second of
-   * lost traffic on a fast link. The sustained rate is 2 MB/s.
+   * After a stall, a neighbour requests all that it has missed, which must not delay new writes. The burst is
+   * large enough to resend one second of lost traffic on a fast link. The sustained rate is 2 MB/s.
    */
   graftBytes: { burst: 4 * 2 ** 20, perMs: 2_000 },
-  /** The rate limit for incoming bucket changes. The burst lets every bucket pass through all its states. */
-  buckets: { burst: 4 * MAX_BUCKETS, perMs: 1 },
 } satisfies Record<string, Rate>;
 
 type Quotas = Readonly<Record<keyof typeof QUOTAS, TokenBucket>>;
@@ -327,8 +252,6 @@ export function openLink(
     shared: new Map(),
     refused: new Map(),
     partialViewPeers: 0,
-    pendingProbes: 0,
-    violationBudget: new TokenBucket(now, VIOLATION_RATE),
     quotas: createQuotas(now),
   };
 }

@@ -66,9 +66,8 @@ export class ConfiguredStoreOpener implements StoreOpener {
   }
 
   /**
-   * Returns whether the peer may switch to a new identity now. Switches are rate-limited, because they are
-   * triggered by unverified reports that a copy of this peer is running. An attacker could send such reports
-   * repeatedly.
+   * Returns whether the peer may switch to a new identity now. Switches are rate-limited, because each one
+   * adds a member, and a fault that repeats must not fill the member table.
    */
   #claimNewIdentity(): boolean {
     const isDue = performance.now() - this.#newIdentityAt >= MIN_NEW_IDENTITY_INTERVAL_MS;

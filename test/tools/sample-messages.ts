@@ -1,4 +1,4 @@
-/** Builders of valid peer messages, which the hostile-peer tests send or corrupt. */
+/** Builders of valid peer messages, which the faulty-peer tests send or corrupt. */
 import { randomBytes } from 'node:crypto';
 import { nanoid } from 'nanoid';
 import type { WriterId, PeerId } from '../../src/model/base/ids.js';
@@ -6,7 +6,7 @@ import { type Stamp } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import { type MemberVersion, NO_STATUS_STAMPS } from '../../src/protocol/member-records.js';
 import type { CompareMessage, PeerMessage } from '../../src/protocol/messages.js';
-import { BUCKET, MAX_SEQ, buildWrite, buildPush, buildVector } from './hostile-peer-fixture.js';
+import { BUCKET, MAX_SEQ, buildWrite, buildPush, buildVector } from './faulty-peer-fixture.js';
 
 export const buildBlock = (writerId: WriterId): CompareMessage['blocks'][number] => ({
   writerId,

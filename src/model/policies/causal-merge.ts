@@ -40,7 +40,7 @@ const EMPTY_CONTEXT = new VersionVector();
  * Whether the context of `later` includes the context of `earlier`.
  *
  * A write may supersede another only if this holds. The condition keeps "supersedes" transitive, even if a
- * context is forged, truncated, or includes a tombstone that only some peers have garbage-collected.
+ * context is damaged, truncated, or includes a tombstone that only some peers have garbage-collected.
  * Transitivity has two benefits. The current writes of a key do not depend on the order of arrival. Also,
  * removing a superseded write never brings back an older write.
  */
@@ -163,7 +163,7 @@ function buildContext(seen: Cell, unseen: Cell, vector: VersionVector): WriteCon
 }
 
 /**
- * Builds a smaller context when the full context is too large, for example because a peer forged a long
+ * Builds a smaller context when the full context is too large, for example because the key has a damaged
  * history.
  *
  * Adds the entries one by one, starting with the entry that has the smallest context. Each entry is added

@@ -47,7 +47,7 @@ function findUnsubtracted(entry: Entry, stored: CounterTotal, deleted: DeletedTo
   return listRunningTotals(entry, stored).flatMap((running) => {
     const earlier = deleted.get(running.writerId);
     if (!earlier || !continuesTotal(running, earlier)) return [];
-    // A real tombstone with this row would have superseded the write. A forged row must not hide it.
+    // A real tombstone with this row would have superseded the write. A damaged row must not hide it.
     if (earlier.writerId === entry.writerId && earlier.seq >= entry.seq) return [];
     const offset = stored.offsets?.find(({ writerId }) => writerId === earlier.writerId);
     return offset && offset.seq >= earlier.seq ? [] : [earlier];

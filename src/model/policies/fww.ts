@@ -26,7 +26,7 @@ export const fww: Policy = {
         },
       );
     }
-    // Reject the write if the key has any entry, even a forged tombstone. The existing entry is older, so it
+    // Reject the write if the key has any entry, even a damaged tombstone. The existing entry is older, so it
     // would win over the new write.
     if (cell.length > 0) {
       throw new RumeurError(

@@ -72,7 +72,7 @@ export const BASIC_CAPABILITIES: PolicyCapabilities = {
  * commit. The version must be added even if the write lost the conflict. The caller is also responsible for
  * preconditions, size limits and garbage collection of tombstones.
  *
- * Only `prepare` may throw. `admit` must handle any entry, even a forged one.
+ * Only `prepare` may throw. `admit` must handle any entry, even a damaged one.
  */
 export interface Policy extends PolicyCapabilities {
   readonly name: PolicyName;

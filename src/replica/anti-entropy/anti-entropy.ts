@@ -36,10 +36,8 @@ export class AntiEntropy implements Component {
       same: (turn, link, message) => digests.onSame(turn, link, message),
       vectors: (turn, link, message) => digests.onVectors(turn, link, message),
       deltaRequest: (turn, link, message) => source.onRequest(turn, link, message),
-      chunk: (turn, link, message, size) =>
-        pull.hasRequested(message.request) ? pull.onChunk(turn, link, message, size) : 'unsolicited',
-      repairRequired: (turn, link, { request }) =>
-        pull.hasRequested(request) ? pull.onRepairRequired(turn, link, request) : 'unsolicited',
+      chunk: (turn, link, message, size) => pull.onChunk(turn, link, message, size),
+      repairRequired: (turn, link, { request }) => pull.onRepairRequired(turn, link, request),
       credit: (_turn, link, { request, chunks }) => source.onCredit(link, request, chunks),
       cancel: (turn, link, { request }) => {
         source.onCancel(link, request);

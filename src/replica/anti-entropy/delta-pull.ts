@@ -74,14 +74,12 @@ export class DeltaPull {
   readonly #pulls = new Map<number, Pull>();
   /** The buckets whose next request repeats one that was answered with `repairRequired`. */
   readonly #retries = new WeakSet<BucketState>();
-  readonly #firstRequest: number;
   #nextRequest: number;
 
   constructor(core: ReplicaCore, rounds: DigestRounds) {
     this.#core = core;
     this.#rounds = rounds;
-    this.#firstRequest = core.random.uint32();
-    this.#nextRequest = this.#firstRequest;
+    this.#nextRequest = core.random.uint32();
   }
 
   start(turn: Turn, link: Link, bucket: BucketState): void {
@@ -117,13 +115,6 @@ export class DeltaPull {
       horizon: this.#core.clock.horizon(turn.wall),
       credit: DELTA_WINDOW_CHUNKS,
     });
-  }
-
-  /**
-   * Returns whether this request number was ever issued. Responses may still arrive after a delta has ended.
-   */
-  hasRequested(request: number): boolean {
-    return request >= this.#firstRequest && request < this.#nextRequest;
   }
 
   /**
@@ -300,7 +291,7 @@ export class DeltaPull {
     } else if (findMissingDots(link, bucket).size > 0) {
       // The last chunk claims the source's whole version vector, so nothing should be missing now. The source
       // has advertised writes that it does not have.
-      penalizeSource(turn, pull);
+      backOffFromSource(turn, pull);
     }
     if (entries === 0) return;
     turn.log('debug', 'delta', `pulled ${entries} entries of bucket '${bucket.name}'`, {
@@ -365,7 +356,7 @@ export class DeltaPull {
     const pull = this.#find(link, request);
     if (!pull) return;
     this.#end(turn, pull);
-    penalizeSource(turn, pull);
+    backOffFromSource(turn, pull);
   }
 
   /**
@@ -399,7 +390,7 @@ export class DeltaPull {
 
   #onStall(turn: Turn, pull: Pull): void {
     this.#cancel(turn, pull, 'no progress');
-    penalizeSource(turn, pull);
+    backOffFromSource(turn, pull);
     turn.log(
       'warn',
       'delta-stalled',
@@ -449,7 +440,7 @@ function markSkipped(pull: Pull, until: number): void {
  * Lowers the priority of a source that failed to deliver. Also discards the local copy of the source's
  * version vector, so that nothing is requested from that source until it sends the vector again.
  */
-function penalizeSource(turn: Turn, { bucket, link }: Pull): void {
+function backOffFromSource(turn: Turn, { bucket, link }: Pull): void {
   bucket.backoff.add(link, turn.now);
   clearRemoteVector(link, bucket);
 }

@@ -29,9 +29,9 @@ const INTERVAL_JITTER = 0.5;
 const RECHECK_PROBABILITY = 0.5;
 
 /**
- * The per-link rate limit on version vector rows compared. It is needed because even a tiny request triggers
- * a walk over both vectors, except for the shards that they share. Two entirely different vectors of the maximum
- * size can be compared once per second, which uses 6% of a CPU core.
+ * The per-link rate limit on version vector rows compared. While a peer of an old cluster catches up, each
+ * digest causes a walk over two large vectors. Two entirely different vectors of the maximum size can be
+ * compared once per second, which uses 6% of a CPU core.
  */
 const COMPARISON_RATE: Rate = { burst: 2 ** 21, perMs: 128 };
 

@@ -147,7 +147,7 @@ export class PullScheduler {
 
   /**
    * Returns the neighbour that can supply the largest number of missing writes. Neighbours that failed
-   * recently come last. Otherwise a faulty peer that advertises many writes would always be chosen.
+   * recently come last. Otherwise a stalled peer that advertises many writes would always be chosen.
    */
   #chooseSource(turn: Turn, bucket: BucketState, links: Iterable<Link>): Link | undefined {
     let best: RankedSource | undefined;

@@ -30,8 +30,8 @@ export class Broadcast implements Component {
     this.handlers = {
       push: (turn, link, message) => pushes.onPush(turn, link, message),
       have: (turn, link, message) => grafts.onHave(turn, link, message),
-      graft: (turn, link, message) => graftHandler.onGraft(turn, link, message),
-      prune: (turn, link, message) => graftHandler.onPrune(turn, link, message),
+      graft: (_turn, link, message) => graftHandler.onGraft(link, message),
+      prune: (_turn, link, message) => graftHandler.onPrune(link, message),
     };
     this.on = {
       wrote: (turn, { bucket, entries }) => pushes.publish(turn, bucket, entries),

@@ -26,7 +26,6 @@ import { carriesWrites, getSharedBucket, type ReplicaCore } from '../core/replic
 import { applyRemoteFrame, applyRemoteWrite } from '../sync/apply-remote.js';
 import { remoteHas, addRemoteDots, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
-import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 import type { LazyPush } from './lazy-push.js';
 import type { GraftRequester } from './graft-requester.js';
@@ -86,8 +85,7 @@ export class EagerPush {
   /**
    * Handles a push message. Writes that this peer already has are skipped, and so are writes with timestamps
    * too far in the future. The remaining writes are applied and forwarded. If all writes are new, the
-   * received bytes are forwarded unchanged. The link is closed if it delivers too many duplicate push
-   * messages.
+   * received bytes are forwarded unchanged.
    */
   onPush(turn: Turn, link: Link, push: Push): void {
     const { frame } = push;
@@ -101,27 +99,18 @@ export class EagerPush {
       this.#onDuplicate(turn, link, bucket, received);
     } else {
       const isAllNew = equal(newDots, seqs);
-      const hadNewWrites = this.#applyNewWrites(turn, link, bucket, received, isAllNew);
-      if (hadNewWrites) return;
-    }
-    // A message without new writes costs one unit of the link's quota, plus one per KiB.
-    const cost = 1 + Math.floor(countBytes(frames) / 1024);
-    if (!trySpend(link.quotas.duplicates, turn.now, cost)) {
-      turn.reportViolation(link, 'too many duplicate pushes');
+      this.#applyNewWrites(turn, link, bucket, received, isAllNew);
     }
   }
 
-  /**
-   * Applies and forwards the new writes of a push message. Returns whether the message contained any new
-   * writes, even if a limit prevented applying them.
-   */
+  /** Applies and forwards the new writes of a push message. */
   #applyNewWrites(
     turn: Turn,
     link: Link,
     bucket: BucketState,
     received: PushedWrites,
     isAllNew: boolean,
-  ): boolean {
+  ): void {
     const { frames, hops } = received;
     const [firstFrame] = frames;
     const { writerId } = firstFrame;
@@ -145,24 +134,24 @@ export class EagerPush {
 
     // The version vector has no room for another writer.
     const overWriterLimit = enforceWriterLimit(turn, link, bucket, newDots);
-    if (overWriterLimit.size > 0) return true;
+    if (overWriterLimit.size > 0) return;
     // Memory is short. Remember that the sender has the writes, so that anti-entropy pulls them later.
     if (isReplicationPaused(this.#core, bucket)) {
       mergeRemoteVector(link, bucket.name, newDots);
-      return true;
+      return;
     }
     // The version vector has no room for another gap.
-    if (seqs.length > 0 && this.#wouldFragment(bucket, firstFrame)) return true;
+    if (seqs.length > 0 && this.#wouldFragment(bucket, firstFrame)) return;
     // Applying the writes could resurrect a deleted key.
-    if (this.#mayBeDeleted(link, bucket, firstFrame, seqs)) return true;
+    if (this.#mayBeDeleted(link, bucket, firstFrame, seqs)) return;
 
     // Add only the accepted writes to the local copy of the sender's version vector. Writes with future
-    // timestamps may be forged.
+    // timestamps come from a wrong clock.
     addRemoteDots(link, bucket, writerId, subset?.acceptedSeqs ?? seqs);
     // The other writes of an incomplete atomic batch have been overwritten on the sender. Schedule a delta,
     // which delivers the batch together with the newer writes.
     if (subset?.hasIncompleteBatch) turn.emit({ kind: 'mayFetch' });
-    if (seqs.length === 0) return false;
+    if (seqs.length === 0) return;
     if (subset) {
       for (const entry of subset.fresh) applyRemoteWrite(this.#core, turn, bucket, entry);
     } else {
@@ -177,7 +166,6 @@ export class EagerPush {
         this.#forward(turn, bucket, { frames: next, seqs: listSeqs(next), hops, from: link });
       }
     }
-    return true;
   }
 
   /** Whether no write is too far in the future, and no write belongs to an incomplete atomic batch. */

@@ -14,17 +14,8 @@ import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protoc
 import type { BucketState } from '../core/bucket-state.js';
 import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
-import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
-
-/** The base cost of a `graft` or `prune` message against the link's quota. Each row in the message adds 1. */
-const GRAFT_BASE_COST = 16;
-/**
- * A message that exceeds the quota is a protocol violation. The violation's weight increases by 1 for every
- * `ROWS_PER_VIOLATION` rows in the message, because large messages take longer to parse.
- */
-const ROWS_PER_VIOLATION = 1_000;
 
 /** Serves `graft` requests from the store, and applies grafts and prunes to the broadcast trees. */
 export class GraftHandler {
@@ -38,27 +29,17 @@ export class GraftHandler {
     this.#broadcast = broadcast;
   }
 
-  onPrune(turn: Turn, link: Link, { writerIds, bucket: name }: Prune): void {
+  onPrune(link: Link, { writerIds, bucket: name }: Prune): void {
     this.#core.counters.prunesReceived++;
-    if (!this.#chargeQuota(turn, link, writerIds.length)) return;
     const { placement } = this.#core;
-    const buckets = [...this.#core.buckets.values()].filter(
-      (bucket) => name === undefined || bucket.name === name,
-    );
     for (const writerId of writerIds) {
-      // Ignore unknown writer ids. Otherwise forged ids could displace the broadcast trees of real writers
-      // from the LRU map.
-      const isReal = buckets.some(({ vector }) => vector.get(writerId).length > 0);
-      if (!isReal) continue;
       const tree = name ? toTreeId(placement, name, writerId) : writerId;
       this.#broadcast.prune(tree, link.id);
     }
   }
 
-  onGraft(turn: Turn, link: Link, { buckets, eager }: Graft): void {
+  onGraft(link: Link, { buckets, eager }: Graft): void {
     this.#core.counters.graftsReceived++;
-    const intervals = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), 0);
-    if (!this.#chargeQuota(turn, link, intervals)) return;
     if (eager && buckets.length === 0) this.#broadcast.graftAll?.(link.id);
     for (const [name, vector] of buckets) {
       const bucket = getSharedBucket(this.#core, link, name);
@@ -70,14 +51,6 @@ export class GraftHandler {
       }
       this.#enqueue(link, bucket, vector.intersect(bucket.vector));
     }
-  }
-
-  /** Charges a graft or prune to the link, and returns whether it is within the quota. */
-  #chargeQuota(turn: Turn, link: Link, rows: number): boolean {
-    if (trySpend(link.quotas.grafts, turn.now, GRAFT_BASE_COST + rows)) return true;
-    const weight = 1 + Math.floor(rows / ROWS_PER_VIOLATION);
-    turn.reportViolation(link, 'too many graft and prune messages', weight);
-    return false;
   }
 
   /** Queues writes to be sent on a link. */

@@ -17,7 +17,6 @@ import {
 import { hasTooManyGaps, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findOverWriterLimit } from '../state/vector-limits.js';
-import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
@@ -45,14 +44,6 @@ const MAX_RANKED_RTT_MS = 100_000;
 const LATE_MS = 1_000;
 /** For each link, missing writes are tracked for at most this many writer ids. */
 const MAX_MISSING_PER_LINK = 1_024;
-
-/** The base cost of a `have` message against the link's quota. Each row in the message adds 1. */
-const HAVE_BASE_COST = 16;
-/**
- * A message that exceeds the quota is a protocol violation. The violation's weight increases by 1 for every
- * `ROWS_PER_VIOLATION` rows in the message, because large messages take longer to parse.
- */
-const ROWS_PER_VIOLATION = 1_000;
 
 /** A set of writes that one writer made in one bucket. */
 interface WriteRange {
@@ -92,7 +83,7 @@ function getGraceMs(link: Link): number {
 /**
  * Requests writes that a neighbour has announced but that have not arrived (a Plumtree graft). It asks one
  * neighbour at a time, and adds that link to the writer's broadcast tree. Announcements are tracked per link,
- * so a false announcement cannot stop this peer from asking other neighbours.
+ * so a stalled neighbour cannot stop this peer from asking other neighbours.
  */
 export class GraftRequester {
   readonly #core: ReplicaCore;
@@ -110,12 +101,8 @@ export class GraftRequester {
 
   onHave(turn: Turn, link: Link, { buckets, onRequest: isLarge }: Have): void {
     this.#core.counters.havesReceived++;
-    const rows = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), HAVE_BASE_COST);
-    const isFragmented = buckets.some(([, vector]) => hasTooManyGaps(vector));
-    if (isFragmented || !trySpend(link.quotas.haves, turn.now, rows)) {
-      turn.reportViolation(link, 'too many have messages', 1 + Math.floor(rows / ROWS_PER_VIOLATION));
-      return;
-    }
+    // Merging such a vector is expensive. Anti-entropy delivers these writes instead.
+    if (buckets.some(([, vector]) => hasTooManyGaps(vector))) return;
     for (const [name, vector] of buckets) {
       const bucket = getSharedBucket(this.#core, link, name);
       if (!bucket) continue;

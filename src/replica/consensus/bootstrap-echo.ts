@@ -10,7 +10,7 @@ import { explainUnknownSeed, listSeedPeers } from './bootstrap-checks.js';
 
 /** A poll visits a peer at most twice, and all buckets may be polled at once. */
 const MIN_KEPT_VISITS = 2 * MAX_BUCKETS;
-/** After this many ids in replies, all visits are dropped. A faulty neighbour could otherwise fill the memory. */
+/** After this many ids in replies, all visits are dropped, which bounds their memory. */
 const MAX_RECEIVED_IDS = 2 ** 20;
 
 type PollQuestion = Omit<BootstrapQuery, 'type' | 'request'>;

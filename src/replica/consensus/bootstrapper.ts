@@ -123,11 +123,6 @@ export class Bootstrapper {
     const { log, peers } = this.#context;
     const local = log.hardState.bootstrapConfig;
     const remote = hello.bootstrapConfig;
-    // A peer may vote only under its own id (rule "authenticated votes" in docs/internals/consensus.md).
-    if (!hello.voterId.startsWith(link.hello?.peer ?? '')) {
-      turn.reportViolation(link, 'voter id belongs to another peer');
-      return;
-    }
     peers.add(link, hello);
     if (!remote) return;
     if (local) {

@@ -201,7 +201,7 @@ export class Leader {
   }
 
   onAppendAck({ now }: Turn, link: Link, { last, round }: AppendAck): void {
-    // A faulty voter must not acknowledge entries or rounds in advance.
+    // A damaged message must not acknowledge entries or rounds in advance.
     const ackedIndex = Math.min(last, this.pending.lastIndex);
     const ackedRound = Math.min(round, this.#round);
     for (const progress of this.#progress.values()) {

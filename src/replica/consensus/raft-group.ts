@@ -35,7 +35,7 @@ import { describeRecord, readLastRecordIndex, readRecords } from './transactions
 
 /**
  * The largest term increase that this peer accepts in one message. No real peer misses this many elections.
- * Without a limit, a faulty peer could use up all term numbers.
+ * Without a limit, a damaged message could use up all term numbers.
  */
 const MAX_TERMS_AHEAD = 2 ** 32;
 

@@ -28,11 +28,6 @@ export type ReplicaEvent =
    * view has missed messages too, and causes the same event.
    */
   | { readonly kind: 'resumed'; readonly link: Link; readonly isOlder: boolean }
-  /**
-   * The remote peer has violated the protocol in a way that can also happen by accident, when messages cross
-   * in transit. The link is closed once the total weight of its violations exceeds a budget.
-   */
-  | { readonly kind: 'violation'; readonly link: Link; readonly what: string; readonly weight: number }
   /** The remote peer has sent a malformed message, so the link must be closed. */
   | { readonly kind: 'malformed'; readonly link: Link; readonly reason: string }
   /**

@@ -9,7 +9,6 @@ import { getOrCreate, incrementCount } from '../../model/base/collections.js';
 /**
  * Handles a received message.
  * @param size the encoded size in bytes
- * @returns `'unsolicited'` if the message is a response that matches no request
  * @throws MalformedMessage to close the link
  */
 type MessageHandler<T extends PeerMessage['type']> = (
@@ -17,7 +16,7 @@ type MessageHandler<T extends PeerMessage['type']> = (
   link: Link,
   message: Extract<PeerMessage, { type: T }>,
   size: number,
-) => unknown;
+) => void;
 
 /** Handlers by message type. Several components may handle the same type. */
 export type MessageHandlers = { readonly [T in PeerMessage['type']]?: MessageHandler<T> };
@@ -49,9 +48,9 @@ export type EventListeners = {
  * - call `turn.requestFlush` and wait for the `flushed` input before it reports anything as durable.
  *
  * If a message handler, event listener, `wake` or `end` throws a `TypeError`, `RangeError` or
- * `ReferenceError`, the replica logs the bug and continues. A `MalformedMessage` from a message handler
- * closes the link. Any other error propagates out of `Replica.handle`, as does every error from `begin`,
- * `inputs` or `nextWakeAt`.
+ * `ReferenceError`, the replica logs the bug and continues. In a message handler, such a bug also closes the
+ * link, and so does a `MalformedMessage`. Any other error propagates out of `Replica.handle`, as does every
+ * error from `begin`, `inputs` or `nextWakeAt`.
  */
 export interface Component {
   /** Identifies the component in log messages. */
@@ -160,14 +159,10 @@ export class ComponentHost {
 
   /**
    * Passes a received message to its handlers.
-   * @returns `false` if a handler reports the message as unsolicited
    * @throws any error that a handler throws. The caller treats the error as a failure of this link.
    */
-  dispatchMessage(turn: Turn, link: Link, message: PeerMessage, size: number): boolean {
-    for (const { handle } of this.#handlers.get(message.type) ?? []) {
-      if (handle(turn, link, message, size) === 'unsolicited') return false;
-    }
-    return true;
+  dispatchMessage(turn: Turn, link: Link, message: PeerMessage, size: number): void {
+    for (const { handle } of this.#handlers.get(message.type) ?? []) handle(turn, link, message, size);
   }
 
   /**

@@ -1,53 +1,5 @@
 import QuickLRU from 'quick-lru';
 import type { TokenBucket } from '../../model/base/token-bucket.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { PeerMessage } from '../../protocol/messages.js';
-
-/** Small messages that are cheap to handle. They share one generous quota. */
-const CONTROL_MESSAGES: ReadonlySet<PeerMessage['type']> = new Set([
-  'ping',
-  'pong',
-  'ack',
-  'cancel',
-  'digest',
-  'same',
-  'vectors',
-  'deltaRequest',
-  'repairRequired',
-  'roster',
-  'joinView',
-  'ackRequest',
-  'ackResponse',
-  'seenSeqs',
-  'topicSeqs',
-  'subscribeSender',
-  'voterHello',
-  'bootstrapQuery',
-  'bootstrapReply',
-  'requestVote',
-  'vote',
-  'statusRequest',
-  'copyQuery',
-  'copyReport',
-  'writerOffer',
-  'writerRequest',
-  'writerTransfer',
-]);
-
-/**
- * Charges a message to its link's quotas, and returns whether the message is allowed. A quota applies if the
- * message can trigger an outgoing query, a new connection or an address book update.
- */
-export function chargeMessageQuota({ quotas }: Link, message: PeerMessage, now: number): boolean {
-  const { type } = message;
-  if (CONTROL_MESSAGES.has(type)) return trySpend(quotas.control, now, 1);
-  if (type === 'probe') return trySpend(quotas.probes, now, 1);
-  // A shuffle is charged twice: here as a message, and below for its addresses.
-  if (type === 'shuffle' && !trySpend(quotas.shuffles, now, 1)) return false;
-  const hasAddresses = type === 'peers' || type === 'shuffle' || type === 'shuffled';
-  if (!hasAddresses) return true;
-  return trySpend(quotas.addresses, now, message.addresses.length);
-}
 
 /** Spends `units` and returns `true`, or returns `false` without spending if the budget is exhausted. */
 export function trySpend(budget: TokenBucket, now: number, units: number): boolean {

@@ -138,14 +138,6 @@ export class Turn {
     this.#emit(this, event);
   }
 
-  /**
-   * Reports a protocol violation by the remote peer.
-   * @param weight the severity. Each link has a budget of 100, which refills by 1 per minute.
-   */
-  reportViolation(link: Link, what: string, weight = 1): void {
-    this.emit({ kind: 'violation', link, what, weight });
-  }
-
   hasWrittenTo(bucket: BucketName): boolean {
     return this.#puts?.has(bucket) ?? false;
   }

@@ -39,9 +39,9 @@ const MEMBERS_PER_INTERVAL = 10;
 /** Writes for which no peer waits are announced this many times less often. */
 const UNAWAITED_INTERVALS = 12;
 /**
- * Limits how often this peer sends an immediate announcement to refute false information, such as a newer
- * record or a report that this peer is down. Further refutations wait for the regular interval, so that false
- * reports cannot make this peer flood the cluster.
+ * Limits how often this peer sends an immediate announcement to refute a newer record, or a report that this
+ * peer is down. Further refutations wait for the regular interval, because a flapping link causes such
+ * reports repeatedly, and each announcement reaches the whole cluster.
  */
 const REFUTATIONS: Rate = { burst: 4, perMs: 1 / 60_000 };
 

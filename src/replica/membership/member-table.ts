@@ -20,7 +20,6 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import { getClockOffset } from '../core/clock-offset.js';
 import { type ReplicaCore, findLink, resolvePeerId } from '../core/replica-core.js';
-import { trySpend } from '../core/rate-limits.js';
 import { MembershipLog } from './membership-log.js';
 import type { Turn } from '../core/turn.js';
 import { RumeurError } from '../../model/base/errors.js';
@@ -30,7 +29,7 @@ import { RowPool } from './row-pool.js';
 export const MAX_KEPT_MEMBERS = 1024;
 /**
  * The maximum number of version vector intervals in all member records together. Rows that records have in
- * common count once. The limit caps the memory that other peers can make this peer use.
+ * common count once.
  */
 const MAX_ALL_INTERVALS = 2 ** 21;
 
@@ -39,23 +38,6 @@ function isTooLarge({ vectors }: MemberRecord): boolean {
   const sizes = vectors.map(([, vector]) => vector.intervalCount());
   const total = sizes.reduce((sum, size) => sum + size, 0);
   return total > MAX_SENT_INTERVALS || sizes.some((size) => size > MAX_REMOTE_INTERVALS);
-}
-
-/** Picks the records with the most unshared intervals, until dropping them frees `excess` intervals. */
-function pickLargest(pool: RowPool, records: readonly MemberRecord[], excess: number): MemberRecord[] {
-  if (excess <= 0) return [];
-  const victims: MemberRecord[] = [];
-  const target = pool.intervalCount - excess;
-  const sizes = records.map((record) => ({ record, size: pool.measureUnshared(record) }));
-  sizes.sort((a, b) => b.size - a.size);
-  for (const { record } of sizes) {
-    if (pool.intervalCount <= target) break;
-    victims.push(record);
-    pool.remove(record);
-  }
-  // The removals were only a trial.
-  for (const record of victims) pool.add(record);
-  return victims;
 }
 
 /** Sorts evicted members first. Within each group, the member with the oldest announcement comes first. */
@@ -300,16 +282,9 @@ export class MemberTable {
     if (hasUnusedNumber || isNewer) this.#observer.contradicted(turn);
   }
 
-  /**
-   * Stores the record `next`. The record is ignored if it is dated too far in the future, is too large, does
-   * not fit in the table, or exceeds the link's rate limit for status changes.
-   */
+  /** Stores the record `next`, unless it is dated too far in the future, is too large or does not fit. */
   #accept(turn: Turn, link: Link, previous: MemberRecord | undefined, next: MemberRecord): void {
     if (next === previous) return;
-    // Dropping a status change because of the rate limit is safe. A later `roster` message delivers the
-    // change again.
-    const isStatusChange = next.number === previous?.number;
-    if (isStatusChange && !trySpend(link.quotas.memberUpdates, turn.now, 1)) return;
     // A record from the future would override the member's real announcements.
     if (this.isBeyondHorizon(next, turn.wall)) {
       this.#log.refused(turn, link, next, 'is from the future');
@@ -319,12 +294,11 @@ export class MemberTable {
       this.#log.refused(turn, link, next, 'is too large');
       return;
     }
-    const victims = this.#pickVictims(turn, previous, next);
-    if (!victims) {
+    const hasRoom = this.#makeRoom(turn, previous, next);
+    if (!hasRoom) {
       this.#log.refused(turn, link, next, 'does not fit into the member table');
       return;
     }
-    for (const victim of victims) this.#displace(turn, victim, next);
     this.#replace(turn, previous, next);
     if (isNews(previous, next)) this.#observer.learnedNews(turn, next.peer);
     if (!isDown(next)) return;
@@ -340,45 +314,31 @@ export class MemberTable {
     if (isBanned(next) && !wasBanned) turn.emit({ kind: 'banned', peer: next.peer });
   }
 
-  /**
-   * Returns the records to drop to make room for `record`, or `undefined` if no room can be made.
-   *
-   * If `record` belongs to a neighbour, the record with the oldest announcement is dropped. Records of
-   * evicted members are dropped before all others. If the table has too many version vector intervals, the
-   * largest records are dropped too. An attacker that sends huge records under new ids therefore only
-   * displaces its own records.
-   *
-   * If `record` does not belong to a neighbour, its announcement must be recent, and it can only displace a
-   * member that was evicted long ago. This keeps forged members from displacing real members.
-   */
-  #pickVictims(
-    { wall }: Turn,
-    previous: MemberRecord | undefined,
-    record: MemberRecord,
-  ): readonly MemberRecord[] | undefined {
-    const growth = this.#pool.measureGrowth(previous, record);
-    const excess = growth > 0 ? this.#pool.intervalCount + growth - MAX_ALL_INTERVALS : 0;
-    const isOneTooMany = !previous && this.size >= MAX_KEPT_MEMBERS;
-    if (!isOneTooMany && excess <= 0) return [];
-    const staleBefore = createStamp(wall - this.#core.options.evictAfterMs);
-    const isNeighbour = this.isSelfOrLinked(record.peer);
-    if (!isNeighbour) {
-      // Only a neighbour may take the memory of other records.
-      if (excess > 0) return undefined;
-      // An inactive member is worth no more than the one that it would displace.
-      if (isEvicted(record) || record.number < staleBefore) return undefined;
-    }
-    const mayDisplace = (candidate: MemberRecord): boolean => {
-      if (this.isSelfOrLinked(candidate.peer)) return false;
-      if (isNeighbour) return true;
-      return isEvicted(candidate) && candidate.number < staleBefore;
+  /** Drops the stalest records until `next` fits, and returns whether the table may store it. */
+  #makeRoom(turn: Turn, previous: MemberRecord | undefined, next: MemberRecord): boolean {
+    const hasSlot = (): boolean => previous !== undefined || this.size < MAX_KEPT_MEMBERS;
+    const hasMemory = (): boolean => {
+      const growth = this.#pool.measureGrowth(previous, next);
+      return growth <= 0 || this.#pool.intervalCount + growth <= MAX_ALL_INTERVALS;
     };
-    const candidates = [...this.#records.values()].filter(mayDisplace).sort(compareByStaleness);
-    if (!isOneTooMany) return pickLargest(this.#pool, candidates, excess);
-    const stalest = candidates.shift();
-    if (!stalest) return undefined;
-    const largest = pickLargest(this.#pool, candidates, excess - this.#pool.measureUnshared(stalest));
-    return [stalest, ...largest];
+    if (hasSlot() && hasMemory()) return true;
+    for (const record of this.#listDisplaceable(turn, next).sort(compareByStaleness)) {
+      // Dropping this record would free no memory, and might end a ban.
+      if (hasSlot() && record.vectors.length === 0) continue;
+      this.#remove(turn, record);
+      this.#log.forgotten(turn, record, next);
+      if (hasSlot() && hasMemory()) return true;
+    }
+    return hasSlot() && this.isSelfOrLinked(next.peer);
+  }
+
+  #listDisplaceable({ wall }: Turn, next: MemberRecord): MemberRecord[] {
+    const others = [...this.all()].filter(({ peer }) => peer !== next.peer && !this.isSelfOrLinked(peer));
+    if (this.isSelfOrLinked(next.peer)) return others;
+    // Gossip delivers a dropped record again, so records of equal worth would displace each other forever.
+    const staleBefore = createStamp(wall - this.#core.options.evictAfterMs);
+    if (isEvicted(next) || next.number < staleBefore) return [];
+    return others.filter((record) => isEvicted(record) && record.number < staleBefore);
   }
 
   /** Returns whether any timestamp of the record is further in the future than the permitted clock drift. */
@@ -392,11 +352,6 @@ export class MemberTable {
    */
   isSelfOrLinked(peer: PeerId): boolean {
     return peer === this.#core.self.peer || findLink(this.#core, peer) !== undefined;
-  }
-
-  #displace(turn: Turn, victim: MemberRecord, winner: MemberRecord): void {
-    this.#remove(turn, victim);
-    this.#log.forgotten(turn, victim, winner);
   }
 
   #remove(turn: Turn, record: MemberRecord): void {

@@ -21,9 +21,9 @@ export class MembershipLog {
     turn.log(level, 'member-refused', message, { peer: record.peer, from });
   }
 
-  forgotten(turn: Turn, victim: MemberRecord, winner: MemberRecord): void {
-    const message = `dropped the record of member ${victim.name} to make room for ${winner.name}`;
-    turn.log('warn', 'member-forgotten', message, { peer: victim.peer });
+  forgotten(turn: Turn, dropped: MemberRecord, winner: MemberRecord): void {
+    const message = `dropped the record of member ${dropped.name} to make room for ${winner.name}`;
+    turn.log('warn', 'member-forgotten', message, { peer: dropped.peer });
   }
 
   /**

@@ -199,8 +199,7 @@ export class MembershipSync {
       this.#members.mergeVersion(turn, link, version);
     }
     if (full) this.#departed.onFullRoster(turn, link, remoteVersions);
-    // A request costs the requester far less than the response costs this peer. To prevent abuse, do not
-    // respond to a peer that has stopped reading from the link or has exceeded its rate limit.
+    // The records of an old cluster are large, and must not crowd out writes. The neighbour asks again later.
     const hasBudget = budget.readyAt(turn.now) <= turn.now;
     if (canPush(link) && hasBudget) {
       const newer = [...this.#members.all()].filter((record) =>

@@ -55,11 +55,6 @@ export class RowPool {
     return growth;
   }
 
-  /** Returns the number of intervals that removing a record would free. */
-  measureUnshared(record: MemberRecord): number {
-    return -this.measureGrowth(record, { ...record, vectors: [] });
-  }
-
   #countVector(by: 1 | -1, vector: VersionVector): VersionVector {
     if (vector.isShort) {
       this.#intervalCount += by * vector.intervalCount();

@@ -1,4 +1,5 @@
 import { isJson } from '../../model/base/is-json.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Topic } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
@@ -64,10 +65,7 @@ export class PubSub implements Component {
   #receive(turn: Turn, link: Link, message: Topic): void {
     if (!this.#transient.accept(turn, link, message)) return;
     link.publishedAt = turn.now;
-    if (!isJson(message.message)) {
-      turn.reportViolation(link, 'topic message is not valid JSON');
-      return;
-    }
+    if (!isJson(message.message)) throw new MalformedMessage('topic message is not valid JSON');
     this.#deliver(turn, message);
     if (this.#queue.refusal) this.#hasDropped = true;
     else this.#queue.add(message, link);

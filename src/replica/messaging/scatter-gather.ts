@@ -13,7 +13,8 @@ import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 
 /**
- * Limits new status requests per link. The rate is sufficient even if every peer of a cluster is monitored.
+ * Limits new status requests per link, because clients cause them and each one makes every peer build a
+ * summary. The rate is sufficient even if every peer of a cluster is monitored.
  */
 const REQUEST_RATE = { burst: 200, perMs: 0.1 };
 

@@ -8,7 +8,6 @@ import type { PeerAddress, Hello } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore, findLink, linkedPeers } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { isReachableFrom } from '../core/remote-host.js';
-import { trySpend } from '../core/rate-limits.js';
 import type { Liveness } from './failure-detector.js';
 import type { PartialView } from './partial-view.js';
 
@@ -46,8 +45,8 @@ export class Discovery {
 
   /**
    * Queues the address of a newly connected peer to be forwarded to the other neighbours. Each address is
-   * forwarded once, and only in a full mesh. Waiting until the peer has connected keeps a forged address from
-   * spreading beyond the forger's neighbours.
+   * forwarded once, and only in a full mesh. Waiting until the peer has connected keeps a dead address from
+   * spreading.
    */
   onConnected(now: number, link: Link, { url, peer }: Hello): void {
     if (!this.#core.options.discovery || this.#core.isPartialView) return;
@@ -56,7 +55,7 @@ export class Discovery {
       const address = this.#core.addresses.get(peerUrl ?? '');
       if (!address?.isUnannounced) continue;
       if (address.record.removed) continue;
-      // A peer must not spread the address of another peer by advertising it.
+      // A copied config can make a peer advertise the address of another peer.
       if (address.record.id !== peer) continue;
       address.isUnannounced = false;
       this.#pending.push(...toPeerAddresses(address));
@@ -71,7 +70,6 @@ export class Discovery {
     for (const link of activeLinks(this.#core)) {
       const addresses = batch.filter(({ id }) => id !== link.hello?.peer);
       if (addresses.length === 0) continue;
-      if (!trySpend(link.quotas.addressesSent, turn.now, addresses.length)) continue;
       turn.send(link, { type: 'peers', addresses });
     }
     return this.#pending.length === 0 ? Infinity : turn.now;

@@ -9,9 +9,7 @@ import type { Heartbeat } from './heartbeat.js';
 
 /**
  * The number of neighbours that are asked whether a suspect is alive (SWIM uses 1 to 3). If all three have a
- * link to the suspect, a single slow or lying neighbour cannot decide the result. In a partial view, often
- * only one of them has such a link. By lying, that neighbour can delay the verdict, cause a redial, or force
- * the suspect to refute a false failure report.
+ * link to the suspect, a single slow link cannot decide the result.
  */
 const INDIRECT_PROBES = 3;
 /** The initial interval between probe rounds. It doubles after each round, up to `pingTimeoutMs`. */
@@ -173,18 +171,15 @@ export class FailureDetector implements Liveness {
   }
 
   /** Handles a probe response. A late response is ignored. */
-  onProbeResponse(turn: Turn, link: Link, { id, peer, heardMsAgo }: Probed): 'unsolicited' | undefined {
-    if (link.pendingProbes === 0) return 'unsolicited';
-    link.pendingProbes--;
+  onProbeResponse(turn: Turn, link: Link, { id, peer, heardMsAgo }: Probed): void {
     const round = this.#suspected.get(peer)?.round;
     // The round has ended.
-    if (round?.id !== id) return undefined;
+    if (round?.id !== id) return;
     // Each probed neighbour counts once.
-    if (!round.waiting.has(link.id)) return undefined;
+    if (!round.waiting.has(link.id)) return;
     round.waiting.delete(link.id);
     round.answers++;
     if (heardMsAgo !== null) round.heardAt.push(this.#core.pauses.toAwakeTime(turn.now) - heardMsAgo);
-    return undefined;
   }
 
   dialFailed(url: string): void {
@@ -256,8 +251,7 @@ export class FailureDetector implements Liveness {
     const waiting = new Set<LinkId>();
     for (const link of witnesses) {
       if (waiting.size === INDIRECT_PROBES) break;
-      if (!trySpend(link.quotas.probesSent, turn.now, 1)) continue;
-      link.pendingProbes++;
+      if (!trySpend(link.quotas.probes, turn.now, 1)) continue;
       waiting.add(link.id);
       turn.send(link, { type: 'probe', id, peer });
     }

@@ -5,7 +5,6 @@ import type { Hello } from '../../protocol/messages.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, gossipLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { BanList } from './ban-list.js';
 import { checkGeneration, findEmptyAt } from './generation-check.js';
 import type { PartialView } from './partial-view.js';
 import { mayShare } from '../sync/bucket-sharing.js';
@@ -42,13 +41,11 @@ const UPGRADE_TO_TLS: LinkRejection = {
 export class HelloValidator {
   readonly #core: ReplicaCore;
   readonly #view: PartialView;
-  readonly #banList: BanList;
   readonly #logThrottle = new LogThrottle();
 
-  constructor(core: ReplicaCore, view: PartialView, banList: BanList) {
+  constructor(core: ReplicaCore, view: PartialView) {
     this.#core = core;
     this.#view = view;
-    this.#banList = banList;
   }
 
   buildHello(link: Link, wall: number): Hello {
@@ -113,11 +110,6 @@ export class HelloValidator {
       return { ...rejectRemoved(this.#core.options.name), code: 'EVICTED' };
     }
     if (addresses.isRemoved(hello.url, hello.peer)) return rejectRemoved(this.#core.options.name);
-    const banMs = this.#banList.getRemainingBanMs(link, hello.peer, addresses, turn.now);
-    if (banMs > 0) {
-      const reason = `this peer or its host is temporarily banned for abuse; try again in ${Math.ceil(banMs / 1000)} s`;
-      return { code: 'PEER_REFUSED', reason };
-    }
     const reason = checkGeneration(this.#core, turn, link, hello);
     return reason === undefined ? undefined : { code: 'GENERATION_MISMATCH', reason };
   }

@@ -10,8 +10,8 @@ import { trySpend } from '../core/rate-limits.js';
  */
 export const NEW_LINK_MS = 5_000;
 /**
- * Limits how often an existing link is closed to make room for a new link: a small burst, then one every two
- * seconds.
+ * Limits how often a link is closed to make room. When many peers start with the same seed, each would
+ * otherwise displace the previous one before that one has synced.
  */
 const EVICTION_RATE: Rate = { burst: 16, perMs: 1 / 2_000 };
 /** A link counts as part of a topic's tree for this long after its last message. */
@@ -28,15 +28,13 @@ export interface ViewLimits {
 /**
  * Chooses which link to drop from a partial view (docs/internals/gossip.md#partial-views).
  *
- * An attacker can open any number of connections and then forward nothing. The policy therefore protects the
- * oldest links, as Bitcoin Core does. It also prefers peers that can be dialled, while reserving a few slots
- * for peers that cannot.
+ * Only a peer that can be dialled helps to reconnect the cluster, so the policy prefers such peers. It
+ * reserves a few slots for the others, such as peers behind NAT.
  */
 export class LinkEvictionPolicy {
   readonly #core: ReplicaCore;
   readonly #limits: ViewLimits;
   readonly #evictions = new TokenBucket(0, EVICTION_RATE);
-  readonly #undialableEvictions = new TokenBucket(0, EVICTION_RATE);
 
   constructor(core: ReplicaCore, limits: ViewLimits) {
     this.#core = core;
@@ -69,15 +67,12 @@ export class LinkEvictionPolicy {
     const isUrgent = isRemoteIsolated || link.direction === 'out' || addresses.isPinned(hello.peer);
     const { dialable, undialable } = this.#listEvictable(active, now);
     const outranksUndialable = isUrgent || canBeDialled(link, hello);
-    if (outranksUndialable && undialable.length > 0) {
-      return trySpend(this.#undialableEvictions, now, 1) ? this.#pickVictim(undialable, now) : 'full';
-    }
+    const displacesUndialable = outranksUndialable && undialable.length > 0;
     // The remote peer has other links, so it can look for a free slot elsewhere.
-    if (!isUrgent) return 'full';
+    if (!isUrgent && !displacesUndialable) return 'full';
     if (!trySpend(this.#evictions, now, 1)) return 'full';
-    // The oldest links lose their protection if there are no others.
-    const candidates = dialable.length > 0 ? dialable : this.#listUnneeded(active, now).dialable;
-    if (candidates.length > 0) return this.#pickVictim(candidates, now);
+    const candidates = displacesUndialable ? undialable : dialable;
+    if (candidates.length > 0) return this.#pickLink(candidates, now);
     // Calls must not keep a new peer out. The view shrinks again when they have ended.
     return active.length < options.links ? 'free' : 'full';
   }
@@ -95,33 +90,24 @@ export class LinkEvictionPolicy {
     const isOverLimit = view.length > maxLinks;
     // Closing a link loses the topic messages in transit, which a smaller view is not worth.
     const candidates = isOverLimit ? dialable : dialable.filter((link) => !carriesTopics(link, now));
-    if (this.countLinks(view) > degree && candidates.length > 0) return this.#pickVictim(candidates, now);
-    return isOverLimit && undialable.length > 0 ? this.#pickVictim(undialable, now) : undefined;
+    if (this.countLinks(view) > degree && candidates.length > 0) return this.#pickLink(candidates, now);
+    return isOverLimit && undialable.length > 0 ? this.#pickLink(undialable, now) : undefined;
   }
 
   /** Picks one of the links, preferably one that is established and carries no topics. */
-  #pickVictim(links: Link[], now: number): Link {
+  #pickLink(links: Link[], now: number): Link {
     const established = preferMatching(links, ({ openedAt }) => now - openedAt > NEW_LINK_MS);
     const unused = preferMatching(established, (link) => !carriesTopics(link, now));
     return this.#core.random.pick(unused) as Link;
   }
 
+  /** Returns the links of the view that no bucket or call needs, and that have no reserved slot. */
   #listEvictable(active: readonly Link[], now: number): LinksByDialability {
-    const { degree } = this.#limits;
-    const { dialable, undialable } = this.#listUnneeded(active, now);
-    // The oldest links of each kind are protected.
-    const protectedDialable = Math.floor(degree / 2);
-    const protectedUndialable = Math.max(1, Math.floor(UNDIALABLE_SHARE * degree));
-    return { dialable: dialable.slice(protectedDialable), undialable: undialable.slice(protectedUndialable) };
-  }
-
-  /** Returns the links of the view that no bucket or call needs, oldest first. */
-  #listUnneeded(active: readonly Link[], now: number): LinksByDialability {
     const links = active.filter((link) => isInView(link) && !this.#isNeeded(link, now));
-    links.sort((a, b) => a.openedAt - b.openedAt);
+    const reservedSlots = Math.max(1, Math.floor(UNDIALABLE_SHARE * this.#limits.degree));
     return {
       dialable: links.filter((link) => canBeDialled(link)),
-      undialable: links.filter((link) => !canBeDialled(link)),
+      undialable: links.filter((link) => !canBeDialled(link)).slice(reservedSlots),
     };
   }
 }

@@ -22,7 +22,6 @@ import { Discovery, toAddresses } from './discovery.js';
 import { expireRefusedPeers, hasData } from './generation-check.js';
 import { HelloValidator, createDuplicateIdError } from './hello-validator.js';
 import { getRemoteHost } from '../core/remote-host.js';
-import { BanList } from './ban-list.js';
 import { Shuffles } from './shuffles.js';
 import { RingLinks } from './ring-links.js';
 import { SuccessorCheck } from './successor-check.js';
@@ -75,7 +74,6 @@ export class Overlay implements Component {
   readonly #ringLinks: RingLinks;
   readonly #successorCheck: SuccessorCheck;
   readonly #logThrottle = new LogThrottle();
-  readonly #banList = new BanList();
   readonly #validator: HelloValidator;
   readonly #connectLogBudget = new TokenBucket(0, CONNECT_LOG_RATE);
   readonly #failureLogBudget = new TokenBucket(0, DIAL_FAILURE_LOG_RATE);
@@ -101,10 +99,9 @@ export class Overlay implements Component {
     this.#dialer = new Dialer(core, view, failureDetector);
     this.#ringLinks = new RingLinks(core);
     this.#successorCheck = new SuccessorCheck(core, view);
-    this.#validator = new HelloValidator(core, view, this.#banList);
+    this.#validator = new HelloValidator(core, view);
     this.handlers = {
-      // Pings and pongs do not clear the cached wake time, because they schedule nothing. If they did clear
-      // it, an attacker could force thousands of recomputations.
+      // Pings and pongs do not clear the cached wake time, because they schedule nothing.
       ping: (turn, link, message) => heartbeat.onPing(turn, link, message),
       pong: (turn, link, message) => heartbeat.onPong(turn, link, message),
       ...this.#withReschedule({
@@ -138,14 +135,9 @@ export class Overlay implements Component {
       },
     } satisfies InputHandlers);
     this.on = this.#withReschedule({
-      // A single violation can be an accident, so the link is closed only when its violation budget is used
-      // up.
-      violation: (turn, { link, what, weight }) => {
-        const isTolerated = link.violationBudget.spend(turn.now, weight);
-        if (!isTolerated && !link.closing) this.#ban(turn, link, `repeated abuse: ${what}`);
-      },
-      malformed: (turn, { link, reason }) => this.#ban(turn, link, `malformed message: ${reason}`),
       linksPinned: (_turn, { bucket, peers }) => pinLinks(core, bucket.name, peers),
+      malformed: (turn, { link, reason }) =>
+        this.#refuse(turn, link, 'PROTOCOL_MISMATCH', `malformed message: ${reason}`),
       bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
       rttWanted: (turn, { link }) => heartbeat.ping(turn, link),
       memberDown: (turn, { peer }) => this.#onMemberDown(turn, peer),
@@ -351,11 +343,6 @@ export class Overlay implements Component {
     return explainLastFailure(this.#core, address);
   }
 
-  #ban(turn: Turn, link: Link, reason: string): void {
-    this.#banList.recordOffence(link, turn.now);
-    this.#refuse(turn, link, 'PROTOCOL_MISMATCH', reason);
-  }
-
   #onClosed(turn: Turn, id: LinkId, reason: string): void {
     const link = this.#core.links.get(id);
     if (!link) return;
@@ -416,7 +403,7 @@ export class Overlay implements Component {
 
   /**
    * Returns the log level `info` until the rate limit `budget` is used up, and `debug` afterwards. This keeps
-   * flapping peers and forged addresses from flooding the log.
+   * flapping peers and stale addresses from flooding the log.
    */
   #pickLogLevel(budget: TokenBucket, { now }: Turn): 'info' | 'debug' {
     return trySpend(budget, now, 1) ? 'info' : 'debug';

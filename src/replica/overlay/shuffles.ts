@@ -65,7 +65,7 @@ export class Shuffles {
     if (turn.now < this.#dueAt) return this.#dueAt;
     this.#rounds++;
     this.#dueAt = turn.now + this.#core.random.jitter(getBackoffMs(SHUFFLE_BACKOFF, this.#rounds));
-    const link = this.#core.random.pick(this.#listLinksWithQuota(turn.now));
+    const link = this.#core.random.pick(gossipLinks(this.#core));
     if (!link) return this.#dueAt;
     const { options, self } = this.#core;
     const addresses = [
@@ -77,14 +77,6 @@ export class Shuffles {
     return this.#dueAt;
   }
 
-  /**
-   * Lists the links that have quota left for sending a shuffle. The quota keeps an abusive peer from making
-   * this peer flood its neighbours with shuffles.
-   */
-  #listLinksWithQuota(now: number): Link[] {
-    return gossipLinks(this.#core).filter(({ quotas }) => quotas.shufflesSent.readyAt(now) <= now);
-  }
-
   #send(
     turn: Turn,
     to: Link,
@@ -92,7 +84,6 @@ export class Shuffles {
     from: Route['from'],
   ): void {
     const id = ++this.#lastId;
-    to.quotas.shufflesSent.spend(turn.now, 1);
     this.#routes.set(id, { to: to.id, from });
     this.#routes.delete(id - MAX_ROUTES);
     turn.send(to, { type: 'shuffle', id, hops, partialViewPeers: this.#view.advertisedPeerCount, addresses });
@@ -100,10 +91,10 @@ export class Shuffles {
 
   onShuffle(turn: Turn, link: Link, { id, hops, partialViewPeers, addresses }: Shuffle): void {
     link.partialViewPeers = partialViewPeers;
-    const onwardLinks = this.#listLinksWithQuota(turn.now).filter((candidate) => candidate !== link);
+    const onwardLinks = gossipLinks(this.#core).filter((candidate) => candidate !== link);
     const next = hops > 0 ? this.#core.random.pick(onwardLinks) : undefined;
     if (next) {
-      const hopsLeft = Math.min(hops, HOPS) - 1;
+      const hopsLeft = hops - 1;
       this.#send(turn, next, { hops: hopsLeft, addresses }, { link: link.id, id });
       return;
     }
@@ -117,19 +108,15 @@ export class Shuffles {
     });
   }
 
-  onShuffleResponse(
-    turn: Turn,
-    link: Link,
-    { id, partialViewPeers, addresses }: Shuffled,
-  ): 'unsolicited' | undefined {
+  onShuffleResponse(turn: Turn, link: Link, { id, partialViewPeers, addresses }: Shuffled): void {
     const route = this.#routes.get(id);
-    if (route?.to !== link.id) return 'unsolicited';
+    if (route?.to !== link.id) return;
     this.#routes.delete(id);
     link.partialViewPeers = partialViewPeers;
     // This peer started the shuffle.
     if (!route.from) {
       this.#discovery.learn(link, addresses);
-      return undefined;
+      return;
     }
     const back = this.#core.links.get(route.from.link);
     if (back) {
@@ -140,6 +127,5 @@ export class Shuffles {
         addresses,
       });
     }
-    return undefined;
   }
 }

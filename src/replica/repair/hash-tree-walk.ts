@@ -46,7 +46,7 @@ const LAST_INDEX = Math.floor(Number.MAX_SAFE_INTEGER / 2 ** RANGE_SHIFTS[COARSE
 const FAN_OUT = 64;
 /**
  * The maximum number of empty top-level blocks that a thorough walk of the hash tree queries. That many
- * blocks hold 2^30 deleted or overwritten writes. Without the limit, a single forged version vector row could
+ * blocks hold 2^30 deleted or overwritten writes. Without the limit, a single damaged version vector row could
  * make the walk take years.
  */
 const MAX_EMPTY_BLOCKS = 2 ** 14;

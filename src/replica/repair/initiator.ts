@@ -163,11 +163,10 @@ export class RepairInitiator {
   /**
    * Handles the response to a comparison of block hashes.
    * @param size the size of the message in bytes
-   * @returns `'unsolicited'` if the message belongs to no running session
    */
-  onDiffer(link: Link, message: DifferMessage, size: number): 'unsolicited' | undefined {
+  onDiffer(link: Link, message: DifferMessage, size: number): void {
     const repair = this.#find(link, message.request);
-    if (!repair) return rejectResponse(link);
+    if (!repair) return;
     const query = takeQuery(repair, message, size);
     const { n, start } = message;
     // The first response of a pass carries `start`, and no other does.
@@ -187,12 +186,11 @@ export class RepairInitiator {
     });
     repair.stats.blocks += blocks.filter(({ level }) => level === 0).length;
     repair.walk.descend(blocks);
-    return undefined;
   }
 
-  onAnswer(turn: Turn, link: Link, message: AnswerMessage, size: number): 'unsolicited' | undefined {
+  onAnswer(turn: Turn, link: Link, message: AnswerMessage, size: number): void {
     const repair = this.#find(link, message.request);
-    if (!repair) return rejectResponse(link);
+    if (!repair) return;
     const query = takeQuery(repair, message, size);
     if (query.kind !== 'listing' || !hasStarted(repair)) {
       throw new MalformedMessage('repair response does not match the query');
@@ -202,7 +200,6 @@ export class RepairInitiator {
         ? recordDifferences(turn, repair, query.items, message)
         : applyAnswer(this.#core, turn, repair, query.items, message);
     repair.walk.listAgain(query, answered);
-    return undefined;
   }
 
   onCancel(turn: Turn, link: Link, request: number, reason: string): void {
@@ -242,10 +239,6 @@ export class RepairInitiator {
     return next;
   }
 }
-
-/** A response without a session is a violation, unless this peer has just closed a bucket on the link. */
-const rejectResponse = ({ withdrawn }: Link): 'unsolicited' | undefined =>
-  withdrawn.size > 0 ? undefined : 'unsolicited';
 
 /** Only `verify` sessions have a deadline, because no caller waits for the other kinds of session. */
 const getDeadline = ({ mode, startedAt }: RepairSession): number =>

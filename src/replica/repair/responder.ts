@@ -30,7 +30,8 @@ import { compressResponse } from '../../protocol/vector-patches.js';
 const BYTES_PER_UNIT = 1024;
 /**
  * The rate limit, in work units, for answering the repair requests of one peer. Looking up a block or an
- * entry costs one unit. Reading or sending one KiB also costs one unit.
+ * entry costs one unit. Reading or sending one KiB also costs one unit. The limit keeps the repair of a large
+ * bucket from delaying the calls of clients.
  */
 const WORK_RATE = { burst: 20_000, perMs: 50 };
 /**

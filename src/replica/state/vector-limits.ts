@@ -24,14 +24,14 @@ const MAX_GAPS = 2 * MAX_EXACT_INTERVALS;
 export const isFragmented = (vector: VersionVector): boolean =>
   vector.intervalCount() > MAX_EXACT_INTERVALS + vector.size;
 
-/** Returns whether a version vector has more gaps than an honest peer's can have. */
+/** Returns whether a version vector has more gaps than a valid one can have. */
 export const hasTooManyGaps = (vector: VersionVector): boolean =>
   vector.intervalCount() - vector.size > MAX_GAPS;
 
 /**
  * Checks that a version vector would still fit in a message after `more` is merged into it.
  *
- * Honest peers never fail this check, for two reasons. First, the ranges of sequence numbers that they report
+ * Correct peers never fail this check, for two reasons. First, the ranges of sequence numbers that they report
  * fill gaps in the vector. Second, the union of two unfragmented vectors (see `isFragmented`) has at most
  * `MAX_GAPS` gaps. The number of writer ids is limited separately, by `enforceWriterLimit`.
  * @throws MalformedMessage
@@ -139,8 +139,7 @@ export function findOverWriterLimit(vector: VersionVector, more: VersionVector):
 
 /**
  * Returns the write ids in `more` that must be skipped because the bucket has too many writer ids, and logs
- * an error if there are any. The sender is not penalised, because honest peers also create new writer ids and
- * cannot be distinguished from an abuser.
+ * an error if there are any.
  */
 export function enforceWriterLimit(
   turn: Turn,

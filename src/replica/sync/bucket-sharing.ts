@@ -5,7 +5,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { BucketHeld, Hello } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
-import { LogThrottle, trySpend } from '../core/rate-limits.js';
+import { LogThrottle } from '../core/rate-limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { clearRemoteVector } from './remote-vectors.js';
@@ -94,7 +94,6 @@ export class BucketSharing implements Component {
   }
 
   #onHeld(turn: Turn, link: Link, { bucket: name, policy, copy }: BucketHeld): void {
-    chargeQuota(turn, link);
     const before = link.remoteBuckets.get(name);
     if (before && before.policy !== policy) throw new MalformedMessage('the policy of a bucket has changed');
     if (!before && link.remoteBuckets.size >= MAX_BUCKETS) throw new MalformedMessage('too many buckets');
@@ -108,28 +107,20 @@ export class BucketSharing implements Component {
     if (bucket) this.#offer(turn, link, bucket);
   }
 
-  #onClosed(turn: Turn, link: Link, name: BucketName): 'unsolicited' | undefined {
-    if (!link.remoteBuckets.delete(name)) return 'unsolicited';
-    chargeQuota(turn, link);
+  #onClosed(turn: Turn, link: Link, name: BucketName): void {
+    if (!link.remoteBuckets.delete(name)) return;
     link.patches.sent.delete(name);
     const bucket = this.#core.buckets.get(name);
     if (bucket) unshare(turn, link, bucket);
     turn.send(link, { type: 'bucketClosed', bucket: name, isAck: true });
-    return undefined;
   }
 
-  #onCloseAck(turn: Turn, link: Link, name: BucketName): 'unsolicited' | undefined {
-    if (!link.withdrawn.delete(name)) return 'unsolicited';
+  #onCloseAck(turn: Turn, link: Link, name: BucketName): void {
+    if (!link.withdrawn.delete(name)) return;
     link.patches.received.delete(name);
     const bucket = this.#core.buckets.get(name);
     if (bucket) this.#offer(turn, link, bucket);
-    return undefined;
   }
-}
-
-/** A message beyond the quota is still handled, because both ends must agree on the shared buckets. */
-function chargeQuota(turn: Turn, link: Link): void {
-  if (!trySpend(link.quotas.buckets, turn.now, 1)) turn.reportViolation(link, 'too many bucket changes');
 }
 
 function withdraw(turn: Turn, link: Link, bucket: BucketState): void {

@@ -9,15 +9,8 @@ import type { PeerMessage } from '../../protocol/messages.js';
 import { expandResponse, isPatchable } from '../../protocol/vector-patches.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import { type ComponentHost, reportFailure } from '../core/component.js';
-import { chargeMessageQuota } from '../core/rate-limits.js';
 import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
-
-/**
- * The penalty for a message whose handler throws, which counts as a protocol violation. Ten such messages in
- * a row use up the link's budget for violations.
- */
-const HANDLER_ERROR_WEIGHT = 10;
 
 /** A smaller message takes too little time to be worth decoding ahead of its turn. */
 const LARGE_MESSAGE_BYTES = 32 * 2 ** 10;
@@ -38,7 +31,7 @@ const DELIVERY_PATHS: Partial<Record<PeerMessage['type'], ChangeSource['via']>> 
   answer: 'repair',
 };
 
-/** Decodes incoming messages, dispatches them to the components, and reports protocol violations. */
+/** Decodes incoming messages, dispatches them to the components, and reports malformed ones. */
 export class MessageReceiver {
   readonly #core: ReplicaCore;
   readonly #components: ComponentHost;
@@ -67,7 +60,8 @@ export class MessageReceiver {
         return turn.emit({ kind: 'malformed', link, reason: error.message });
       }
       reportFailure(turn, what, error);
-      turn.reportViolation(link, `internal error while handling ${what}`, HANDLER_ERROR_WEIGHT);
+      // The two ends may now disagree on the state of the link.
+      turn.emit({ kind: 'malformed', link, reason: `internal error while handling ${what}` });
     } finally {
       turn.source = undefined;
     }
@@ -122,10 +116,6 @@ export class MessageReceiver {
     }
     incrementCount(this.#core.messageCounts, type);
     acknowledge(turn, link, type, size);
-    if (!chargeMessageQuota(link, message, turn.now)) {
-      turn.reportViolation(link, `too many ${type} messages`);
-      return;
-    }
     if (type === 'vectorPart') {
       link.vectorParts.add(message);
       return;
@@ -138,9 +128,7 @@ export class MessageReceiver {
     }
     const via = DELIVERY_PATHS[type];
     if (via && link.hello) turn.source = { peer: link.hello.peer, via };
-    const isExpected = this.#components.dispatchMessage(turn, link, message, size);
-    // A response must match a request (rule "one session" in docs/internals/replication.md).
-    if (!isExpected) turn.reportViolation(link, `unsolicited ${type} message`);
+    this.#components.dispatchMessage(turn, link, message, size);
   }
 }
 

@@ -17,7 +17,7 @@ const MAX_REMOTE_GAPS = 4 * MAX_EXACT_INTERVALS;
 
 const newVector = (): VersionVector => new VersionVector();
 
-/** @throws MalformedMessage if a received vector is larger than that of any honest peer */
+/** @throws MalformedMessage if a received vector is larger than a valid one can be */
 export function checkRemoteVector(vector: VersionVector): void {
   if (vector.intervalCount() > MAX_REMOTE_INTERVALS) {
     throw new MalformedMessage('version vector has too many intervals');
@@ -29,7 +29,7 @@ export const hasTooManyGaps = (vector: VersionVector): boolean =>
 
 /**
  * Merges `more` into the local copy of the remote peer's version vector. If the result exceeds the size
- * limits, the copy is replaced with `more` alone, so that a peer cannot make it grow without limit.
+ * limits, the copy is replaced with `more` alone, so that its size stays bounded.
  */
 export function mergeRemoteVector(link: Link, bucket: BucketName, more: VersionVector): void {
   const remoteVector = getOrCreate(link.vectors, bucket, newVector);

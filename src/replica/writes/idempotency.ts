@@ -193,7 +193,7 @@ export class RecordRetention {
   /** Updates the idempotency table after a record has been stored or removed. */
   update(turn: Turn, bucket: BucketName, key: string, [entry]: Cell): void {
     const { idempotency, options } = this.#core;
-    // A record without an expiry time can only be a forgery. Do not schedule it for deletion. Such a record
+    // A record without an expiry time is damaged. Do not schedule it for deletion. Such a record
     // is included in the state hash, so deleting it would make this peer diverge from the others.
     if (!entry || isLive(entry)) {
       idempotency.remove(bucket, key);

@@ -5,14 +5,8 @@ import type { Link } from '../../protocol/link-state.js';
 import type { Graft } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
 import type { WriterId } from '../../model/base/ids.js';
 
-/**
- * The protocol violation penalty for reporting unknown local writes. These are writes that carry the local
- * writer id but were never made locally. Three such reports in a row from a remote peer close the link.
- */
-const ROLLBACK_CLAIM_WEIGHT = 34;
 const DIFFERENT_WRITES = 'different writes with the versions of this peer';
 const UNKNOWN_WRITES = 'writes that this peer never made under its writer id';
 
@@ -20,9 +14,6 @@ const UNKNOWN_WRITES = 'writes that this peer never made under its writer id';
  * Detects that the local store was rolled back to an older state. After a rollback, remote peers have writes
  * that carry the local writer id but are unknown to the local peer. When a remote peer reports such writes,
  * the local peer switches to a new writer id.
- *
- * A real rollback causes only one such report. To limit false reports, each report also counts as a protocol
- * violation by its sender. That bounds the writer ids that a faulty peer can add to the version vectors.
  */
 export class RollbackDetector {
   readonly #core: ReplicaCore;
@@ -42,8 +33,7 @@ export class RollbackDetector {
     this.#storedWriterId = core.writerId;
     this.#isRestart = core.clock.last > STAMP_ZERO;
     for (const bucket of core.buckets.values()) bucket.withholdsWrites = this.#mayReuseSeqs(bucket);
-    // Check the stored GC watermark for signs of a rollback now. Otherwise the first neighbour to connect
-    // would be penalised for a problem that was already in the store.
+    // Check the stored GC watermark for signs of a rollback, before any local write.
     for (const bucket of core.buckets.values()) {
       if (this.#getLastSeq(bucket.gcWatermark) > bucket.ownSeq) this.#retire(bucket, UNKNOWN_WRITES);
     }
@@ -93,13 +83,10 @@ export class RollbackDetector {
    * contains the ids of those writes anyway, the neighbour must have different writes with the same ids. That
    * means that the local store was rolled back, for example to a disk snapshot.
    */
-  onRemoteVector(turn: Turn, link: Link, bucket: BucketState, covered: VersionVector): void {
+  onRemoteVector(bucket: BucketState, covered: VersionVector): void {
     const reused = intersect(this.#getUnsentSeqs(bucket), covered.get(this.#core.writerId));
     this.releaseWrites(bucket);
-    if (reused.length === 0) return;
-    if (this.#retire(bucket, DIFFERENT_WRITES)) {
-      turn.reportViolation(link, DIFFERENT_WRITES, ROLLBACK_CLAIM_WEIGHT);
-    }
+    if (reused.length > 0) this.#retire(bucket, DIFFERENT_WRITES);
   }
 
   /**
@@ -121,20 +108,16 @@ export class RollbackDetector {
 
   /**
    * Checks the known version vectors for writes that carry the local writer id but were never made locally.
-   * Call this method after each message that can extend a vector, so that the protocol violation is
-   * attributed to the right link.
+   * Call this method after each message that can extend a vector.
    */
-  check(turn: Turn, link: Link): void {
+  check(link: Link): void {
     for (const bucket of this.#core.buckets.values()) {
       const claimedSeq = Math.max(
         this.#getLastSeq(bucket.vector),
         this.#getLastSeq(bucket.gcWatermark),
         this.#getLastSeq(link.vectors.get(bucket.name)),
       );
-      if (claimedSeq <= bucket.ownSeq) continue;
-      if (this.#retire(bucket, UNKNOWN_WRITES)) {
-        turn.reportViolation(link, UNKNOWN_WRITES, ROLLBACK_CLAIM_WEIGHT);
-      }
+      if (claimedSeq > bucket.ownSeq) this.#retire(bucket, UNKNOWN_WRITES);
     }
   }
 
@@ -146,12 +129,9 @@ export class RollbackDetector {
   /**
    * Marks this peer's writer id for replacement. The store is an older copy, or has lost writes that were
    * already sent to other peers.
-   * @returns whether this call marked the writer id
    */
-  #retire(bucket: BucketState, evidence: string): boolean {
+  #retire(bucket: BucketState, evidence: string): void {
     this.#suspected.add(bucket);
-    if (this.#core.writerRetiredReason !== undefined) return false;
-    this.#core.writerRetiredReason = `another peer has ${evidence}`;
-    return true;
+    this.#core.writerRetiredReason ??= `another peer has ${evidence}`;
   }
 }

@@ -28,7 +28,7 @@ export class WritePath implements Component {
     const writer = new LocalWriter(core);
     const rollbackDetector = new RollbackDetector(core);
     const salvage = new SalvageReplay(core);
-    const check = (turn: Turn, link: Link): void => rollbackDetector.check(turn, link);
+    const check = (_turn: Turn, link: Link): void => rollbackDetector.check(link);
     this.#core = core;
     this.#writer = writer;
     this.#rollbackDetector = rollbackDetector;
@@ -46,12 +46,12 @@ export class WritePath implements Component {
       differ: check,
       answer: check,
       graft: (_turn, link, message) => rollbackDetector.onGraft(link, message),
-      deltaRequest: (turn, link, { bucket: name, vector }) => {
+      deltaRequest: (_turn, link, { bucket: name, vector }) => {
         const bucket = getSharedBucket(core, link, name);
         // Check the requester's version vector for signs that the local store was rolled back. The check must
         // run before the delta is sent. Afterwards, that vector will legitimately include the writes that the
         // local peer made offline.
-        if (bucket) rollbackDetector.onRemoteVector(turn, link, bucket, vector);
+        if (bucket) rollbackDetector.onRemoteVector(bucket, vector);
       },
     };
     this.inputs = {
@@ -88,8 +88,7 @@ export class WritePath implements Component {
         const isRemote = rule.writerId !== core.writerId || turn.source !== undefined;
         if (isRemote) turn.deliver({ bucket: bucket.name, rule });
       },
-      remoteVector: (turn, { link, bucket, covered }) =>
-        rollbackDetector.onRemoteVector(turn, link, bucket, covered),
+      remoteVector: (_turn, { bucket, covered }) => rollbackDetector.onRemoteVector(bucket, covered),
       same: (_turn, { bucket }) => rollbackDetector.releaseWrites(bucket),
       repairEnded: (turn, { link, report }) => {
         // The local peer has just adopted the remote peer's GC watermark. Check that watermark for signs that

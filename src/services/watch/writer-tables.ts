@@ -122,7 +122,7 @@ export class WriterTables {
       if (ancestor) break;
       const stored = this.#read(key);
       if (!stored) return undefined;
-      // A parent's name must sort before its child's name. This check prevents forged tables from forming a
+      // A parent's name must sort before its child's name. This check prevents damaged tables from forming a
       // cycle.
       if (stored.parent !== undefined && stored.parent >= next) return undefined;
       chain.push(stored);

@@ -42,7 +42,7 @@ import { applyRaftLogChange, type StoredRaftLog } from '../../replica/core/raft-
 const MAX_STORED_WRITERS = 128;
 
 /**
- * The maximum number of announced rows in a checkpoint. Only forged records differ from each other that much.
+ * The maximum number of announced rows in a checkpoint. Only damaged records differ from each other that much.
  * Further records are stored without vectors, and are fetched again after a restart.
  */
 const MAX_CHECKPOINT_MEMBER_ROWS = 2 ** 21;

@@ -6,7 +6,7 @@ import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
 import { eventually } from '../../tools/eventually.js';
-import { buildWrite, buildPush } from '../../tools/hostile-peer-fixture.js';
+import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.js';
 import { measureRetainedMemory, WITH_INSPECTOR } from '../../tools/retained-memory.js';
 import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { RawPeer } from '../../tools/raw-peer.js';

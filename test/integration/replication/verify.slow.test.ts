@@ -4,7 +4,7 @@ import type { WriterId } from '../../../src/model/base/ids.js';
 import type { BucketComparison } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { flipBit } from '../../tools/flip-bit.js';
-import { buildWrite, buildPush } from '../../tools/hostile-peer-fixture.js';
+import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.js';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';

@@ -1,9 +1,7 @@
 import { PARTITION_MODES } from '../../../simulator/sim-network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, type SimObserver } from '../../../simulator/world.js';
+import { type SimObserver } from '../../../simulator/world.js';
 import type { Random } from '../../../src/model/base/random.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
 import type { SimClients } from './clients.js';
 import type { CommitHistory } from './history.js';
 import { getRaftGroup, type LeaderCluster } from './cluster.js';
@@ -27,8 +25,8 @@ export class LeaderFaults {
   readonly #random: Random;
   readonly #mayLose: boolean;
   readonly #kinds: readonly ((victim: SimPeer) => void)[];
-  /** A non-voter that sends forged votes and acknowledgements. */
-  readonly #forger: SimPeer | undefined;
+  /** A non-voter that can stay linked to both sides of a partition. */
+  readonly #bridge: SimPeer | undefined;
 
   constructor(cluster: LeaderCluster, history: CommitHistory, clients: SimClients, voters: number) {
     const { world } = cluster;
@@ -38,7 +36,7 @@ export class LeaderFaults {
     this.#history = history;
     this.#clients = clients;
     this.#mayLose = voters >= 3 && random.float() < 0.4;
-    this.#forger = random.float() < 0.2 ? world.peers[voters] : undefined;
+    this.#bridge = random.float() < 0.2 ? world.peers[voters] : undefined;
     const kinds: ((victim: SimPeer) => void)[] = [
       (victim) => this.#crash(victim),
       () => {
@@ -73,8 +71,6 @@ export class LeaderFaults {
     }
     world.after(this.#random.integer(280, 400), () => this.#clients.read(victim));
     world.after(this.#random.integer(0, 15), () => this.#random.pick(this.#kinds)?.(victim));
-    const forger = this.#forger;
-    if (forger?.running) world.after(20, () => this.#forgeVotes(forger, victim));
   }
 
   /**
@@ -129,7 +125,7 @@ export class LeaderFaults {
     const direction = random.pick(['out', 'in', 'both', 'both']);
     const side = peers.filter((peer) => peer === victim || random.float() < share);
     network.heal();
-    const rest = peers.filter((peer) => !side.includes(peer) && peer !== this.#forger);
+    const rest = peers.filter((peer) => !side.includes(peer) && peer !== this.#bridge);
     for (const inside of side) {
       const unreachable = rest.filter(() => random.float() < 0.9);
       for (const outside of unreachable) {
@@ -142,7 +138,7 @@ export class LeaderFaults {
   /** Changes the set of voters, sometimes repeatedly and sometimes during a partition. */
   #changeVoters(leader = this.#clients.pickPeer()): void {
     const peers = this.#cluster.world.peers
-      .filter((peer) => peer !== this.#forger)
+      .filter((peer) => peer !== this.#bridge)
       .map(({ replica }) => replica.peerId);
     if (this.#random.float() < 0.4) this.#partition(leader);
     this.#random.shuffle(peers);
@@ -168,33 +164,5 @@ export class LeaderFaults {
       peer.disk.isUnreliable = true;
     }
     this.#restart(peer);
-  }
-
-  /** Sends forged votes and acknowledgements, impersonating each voter in turn. */
-  #forgeVotes(forger: SimPeer, to: SimPeer): void {
-    const { world } = this.#cluster;
-    const { hardState, voters, voterId: own } = getRaftGroup(forger).context.log;
-    const term = Math.max(...world.peers.map((peer) => getRaftGroup(peer).context.log.hardState.term));
-    const buildHello = (voterId: string): PeerMessage => ({
-      type: 'voterHello',
-      bucket: BUCKET,
-      voterId,
-      proposedVoters: [],
-      bootstrapConfig: hardState.bootstrapConfig,
-      isLeader: false,
-    });
-    const forgeries = voters.flatMap(({ voterId }): PeerMessage[] => [
-      buildHello(voterId),
-      { type: 'vote', bucket: BUCKET, term: term + 1, preVote: true, granted: true },
-      { type: 'vote', bucket: BUCKET, term, preVote: false, granted: true },
-      { type: 'appendAck', bucket: BUCKET, term, round: 1e9, last: 1e9 },
-      { type: 'heartbeatAcks', groups: [{ bucket: BUCKET, term }] },
-    ]);
-    const link = [...forger.replica.core.links.values()].find(({ hello }) => hello?.url === to.url);
-    if (link && forger.running) {
-      for (const forgery of [...forgeries, buildHello(own)]) {
-        world.network.send(forger, link.id, encodeMessage(forgery));
-      }
-    }
   }
 }

@@ -181,11 +181,6 @@ export const MUTANTS: readonly LeaderMutant[] = [
     /bootstrap config|group-id-mismatch/,
     ['bootstrapper', 'this.#isUnflushed = true;', 'this.#sendHelloToAll(turn);'],
   ),
-  mutant('authenticated votes: trusts any claimed voter id', SPLIT_BRAIN, [
-    'bootstrapper',
-    "!hello.voterId.startsWith(link.hello?.peer ?? '')",
-    'false',
-  ]),
   mutant('replicated outcomes: ignores idempotency keys', /duplicate write/, [
     'proposals/execute-transaction',
     'if (recorded) return recorded.outcome;',

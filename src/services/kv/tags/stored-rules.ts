@@ -30,7 +30,7 @@ function readValue(entry: Entry): unknown {
   try {
     return JSON.parse(entry.value ?? 'null');
   } catch {
-    // The entry is forged or gone, or the store has failed. A reopened store loads its rules again.
+    // The entry is damaged or gone, or the store has failed. A reopened store loads its rules again.
     return undefined;
   }
 }

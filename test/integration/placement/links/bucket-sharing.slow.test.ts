@@ -126,7 +126,7 @@ const PAST = new VersionVector(
   }),
 );
 
-test('messages that cross a close and a reopening cause no violation, and corrupt no vector', () => {
+test('messages that cross a close and a reopening close no link, and corrupt no vector', () => {
   for (let seed = 1; seed <= 150; seed++) {
     const random = new Random([seed, 2, 3, 4]);
     const past = seed % 3 === 0 ? PAST : new VersionVector();

@@ -58,10 +58,6 @@ export class PairedPeer {
 
   connect(direction: 'in' | 'out'): void {
     this.handle({ kind: 'linkOpened', link: LINK, direction, remote: 'remote' });
-    this.link.violationBudget.spend = () => {
-      this.problems.push('violation');
-      return true;
-    };
   }
 
   /** Runs `act` in a turn, as the placement component does. */

@@ -307,7 +307,7 @@ describe('writes whose timestamps are too far in the future for the requester (r
   });
 });
 
-describe('flow control and hostile requests', () => {
+describe('flow control and invalid requests', () => {
   const writes = Array.from({ length: 12 }, (_, i) => op('a', i + 1, i, `k${i}`));
 
   test('sends no more chunks than the credit allows', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, WriterId } from '../../../../src/model/base/ids.js';
+import type { LinkId } from '../../../../src/model/base/ids.js';
 import { encodeMessage } from '../../../../src/protocol/codec.js';
 import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
 import type { Graft } from '../../../../src/protocol/messages.js';
@@ -111,25 +111,4 @@ describe('handling a graft', () => {
     }
     expect(subject.replica.core.counters.bytesSent - before).toBeLessThan(5 * 2 ** 20);
   });
-
-  test('stops responding to a flood of grafts and closes the link', () => {
-    const { subject, b } = createWithFiveWrites();
-    const before = subject.replica.core.counters.bytesSent;
-    const scattered = Array.from({ length: 128 }, (_, i) => `${2 * i + 1}-${2 * i + 1}`).join(',');
-    const rows = Array.from('abcdefgh', (letter) => `${letter}:${scattered}`);
-    const expensive = graft(rows.join(' '), { eager: false });
-    for (let i = 0; i < 500 && subject.closes.length === 0; i++) subject.receive(b, expensive);
-    expect(subject.closes).toEqual([b]);
-    expect(subject.replica.core.counters.bytesSent - before).toBeLessThan(100_000);
-  });
-});
-
-test('ignores a prune message for unknown writer ids', () => {
-  const { subject, a, b } = createWithFiveWrites();
-  subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
-  const madeUp = Array.from({ length: 9000 }, (_, i) => `${i}`.padStart(21, 'x') as WriterId);
-  subject.receive(b, { type: 'prune', writerIds: madeUp });
-  subject.clear();
-  subject.receiveWrites(a, op('a', 5, 5, 'w'));
-  expect(subject.sent('push', b)).toEqual([]);
 });

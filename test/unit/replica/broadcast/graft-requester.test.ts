@@ -172,8 +172,8 @@ describe('requesting announced writes', () => {
     }
     expect(subject.sent('graft')).toEqual([]);
     expect(subject.closes).toEqual([]);
-    for (let i = 0; i < 5; i++) subject.receive(a, buildSparseHave(1, 20_000));
-    expect(subject.sent('goodbye')).toMatchObject([{ reason: 'repeated abuse: too many have messages' }]);
+    subject.receive(a, buildSparseHave(1, 20_000));
+    expect(subject.getRemoteVector(a).intervalCount()).toBeLessThan(20_000);
   });
 
   test.each([false, true])(
@@ -217,16 +217,5 @@ describe('requesting announced writes', () => {
     subject.advance(300);
     expect(subject.sent('graft')).toEqual([]);
     expect(subject.sent('deltaRequest', b)).toHaveLength(1);
-  });
-
-  test('closes the link on a flood of announcements', () => {
-    const { subject, a } = createHub();
-    const rows = Array.from({ length: 2000 }, (_, i) => 2 * i + 1);
-    const intervals = rows.flatMap((n) => [n, n]);
-    const sparse = new VersionVector([[writerId('z'), intervals]]);
-    const endless: Have = { ...have(''), buckets: [[BUCKET, sparse]] };
-    for (let i = 0; i < 200; i++) subject.receive(a, endless);
-    expect(subject.closes).toEqual([a]);
-    expect(subject.logEvents).toContain('link-refused');
   });
 });

@@ -46,24 +46,19 @@ describe('an exception in a component', () => {
     ['repair', RepairResponder.prototype, 'enqueue', compare],
     ['membership', MembershipSync.prototype, 'onRoster', roster],
     ['writes', RollbackDetector.prototype, 'check', vectors],
-  ])(
-    'in %s drops the message, and closes the link after ten more exceptions',
-    (_name, prototype, method, message) => {
-      const subject = new TestReplica();
-      const link = subject.connect('A');
-      subject.logEvents.length = 0;
-      const spy = jest
-        .spyOn(prototype as unknown as Record<string, () => unknown>, method)
-        .mockImplementation(broken);
-      subject.receive(link, message);
-      expect(subject.logEvents).toEqual(['component-error']);
-      expect(subject.closes).toEqual([]);
-      for (let i = 0; i < 10; i++) subject.receive(link, message);
-      expect(subject.closes).toEqual([link]);
-      spy.mockRestore();
-      expectReplicating(subject);
-    },
-  );
+  ])('in %s closes only the link of the message', (_name, prototype, method, message) => {
+    const subject = new TestReplica();
+    const link = subject.connect('A');
+    subject.logEvents.length = 0;
+    const spy = jest
+      .spyOn(prototype as unknown as Record<string, () => unknown>, method)
+      .mockImplementation(broken);
+    subject.receive(link, message);
+    expect(subject.logEvents).toEqual(['component-error', 'link-refused']);
+    expect(subject.closes).toEqual([link]);
+    spy.mockRestore();
+    expectReplicating(subject);
+  });
 
   test.each([Overlay, AntiEntropy, Broadcast, Repair, Membership, WritePath])(
     'in a timer pauses that timer for a second: %p',

@@ -122,17 +122,12 @@ describe('a peer that is marked down', () => {
   });
 });
 
-describe('floods of down and eviction marks', () => {
+describe('repeated down and eviction marks', () => {
   /** Alternates between the two messages that can carry a mark. */
   const buildNthMessage = (n: number, record: MemberRecord): PeerMessage =>
     n % 2 === 0 ? buildRoster([record], { full: false }) : { type: 'members', records: [record] };
   const countStored = (subject: TestReplica, link: LinkId, message: PeerMessage): number =>
     subject.receive(link, message).persist?.members.length ?? 0;
-  /** Builds a record of member C whose eviction timestamp is `at` ms after `EPOCH`. */
-  const evictedUpTo = (at: number): MemberRecord => ({
-    ...member('C', 0),
-    evictedUpTo: createStamp(EPOCH + at),
-  });
 
   test('stores nothing when a member that is already down is marked down again', () => {
     const subject = new TestReplica(SLOW_TIMERS);
@@ -146,28 +141,6 @@ describe('floods of down and eviction marks', () => {
     // number of the member's latest record.
     expect(rows).toEqual([1, ...Array.from({ length: 19 }, () => 0)]);
     expect(subject.replica.members.get(peerId('C'))?.downUpTo).toBe(createStamp(EPOCH + 5000));
-  });
-
-  test('stores a burst of 1,024 marks from one link, and then rate-limits that link', () => {
-    const subject = new TestReplica(SLOW_TIMERS);
-    const link = subject.connect('A');
-    receiveMembers(subject, link, member('C', 10));
-    let rows = 0;
-    for (let i = 0; i < 1100; i++) {
-      const received = evictedUpTo(i + 1);
-      rows += countStored(subject, link, buildNthMessage(i, received));
-    }
-    expect(rows).toBe(1024);
-    subject.advance(1000);
-    const laterRoster = buildRoster([evictedUpTo(2000)], { full: false });
-    expect(countStored(subject, link, laterRoster)).toBe(1);
-    // The rate limit does not affect other neighbours.
-    const secondLink = subject.connect('B');
-    const latestRoster = buildRoster([evictedUpTo(2001)], { full: false });
-    expect(countStored(subject, secondLink, latestRoster)).toBe(1);
-    // The rate limit does not affect member C's own announcements either.
-    receiveMembers(subject, subject.connect('C'), member('C', 9000));
-    expect(formatMembers(subject)).toBe('C@9');
   });
 
   test('applies a down mark only after receiving the announcement that it refers to, and both peers converge', () => {

@@ -118,7 +118,7 @@ describe('MemberTable', () => {
     expect(formatMembers(subject)).toBe('C@6');
   });
 
-  test("limits the total size, and drops the largest other record to make room for a neighbour's record", () => {
+  test("limits the total size, and drops the stalest record with vectors to make room for a neighbour's record", () => {
     const { replica, storage } = new TestReplica({ links: 32 });
     const link = openLink(1 as LinkId, 'in', 'remote', undefined, 0);
     link.hello = buildHello('A');
@@ -126,18 +126,19 @@ describe('MemberTable', () => {
     // Merge the records directly, because encoding them as messages would take seconds.
     const turn = new Turn({ mono: 0, wall: EPOCH }, storage, replica.core.counters);
     const merge = (record: MemberRecord): void => replica.members.mergeRecord(turn, link, record);
-    merge(member('Z', 1, 'a:1-3'));
+    merge(member('Z', 9, 'a:1-3'));
+    merge(evicted(member('Y', 1, '', { vectors: [] })));
     for (const letter of 'bcdefghijklmnopqrstu') merge(largest(letter));
-    expect(replica.members.size).toBe(16);
+    expect(replica.members.size).toBe(17);
     merge(largest('A'));
     expect(replica.members.get(peerId('A'))).toBeDefined();
     expect(replica.members.get(peerId('Z'))).toBeDefined();
-    expect(replica.members.size).toBe(16);
+    expect(replica.members.size).toBe(17);
     expect(turn.finish(0, undefined).persist?.removedMembers).toEqual([peerId('b')]);
   });
 });
 
-describe('a flood of fake members', () => {
+describe('a full member table', () => {
   test('is limited, keeps existing members, and always leaves room for neighbours and this peer', () => {
     const subject = new TestReplica({ durable: true, links: 8 });
     const friend = subject.connect('F');

@@ -144,23 +144,16 @@ describe('responding to a probe', () => {
     expect(probeFor(fixture, 'X')).toMatchObject([{ heardMsAgo: 700 }]);
   });
 
-  test('tolerates one late probe response, and counts a second as a violation', () => {
+  test('ignores a late probe response', () => {
     const fixture = new Neighbourhood('A');
     const [link] = fixture.others as [LinkId];
     const { subject } = fixture;
-    const hasFullViolationBudget = (): boolean => {
-      const budget = subject.replica.core.links.get(link)?.violationBudget;
-      return budget?.isFull(subject.now) ?? false;
-    };
     fixture.disconnectX();
     subject.advance(0);
     const [probe] = subject.sent('probe', link);
     subject.advance(2_100);
     const late = { type: 'probed', id: probe?.id ?? 0, peer: X, heardMsAgo: 0 } as const;
     subject.receive(link, late);
-    expect(hasFullViolationBudget()).toBe(true);
-    subject.receive(link, late);
-    expect(hasFullViolationBudget()).toBe(false);
     expect(fixture.isSuspect).toBe(true);
   });
 });

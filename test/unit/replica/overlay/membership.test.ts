@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, PeerId, PeerSessionId } from '../../../../src/model/base/ids.js';
+import type { LinkId, PeerSessionId } from '../../../../src/model/base/ids.js';
 import {
   BUCKET,
   buildDigest,
@@ -330,22 +330,6 @@ describe('address gossip', () => {
     expect(subject.sent('peers', a)).toEqual([
       { type: 'peers', addresses: [{ url: 'http://d:1', id: peerId('E'), name: 'E' }] },
     ]);
-  });
-
-  test('rate-limits the addresses sent to a neighbour when many peers join', () => {
-    const subject = new TestReplica({ addresses: 4_096, links: 64 });
-    const b = subject.connect('B');
-    for (let i = 0; i < 520; i++) {
-      const hello = { url: `http://h${i}:1`, peer: `x${i}`.padStart(21, 'x') as PeerId };
-      const link = subject.connect('Z', { hello });
-      subject.handle({ kind: 'linkClosed', link, reason: 'broken' });
-    }
-    subject.advance(1_000);
-    const sent = subject.sent('peers', b).map(({ addresses }) => addresses.length);
-    expect(sent).toEqual([256, 256]);
-    subject.connect('C', { hello: { url: 'http://c:1' } });
-    subject.advance(50);
-    expect(subject.sent('peers', b)).toEqual([buildPeers('C')]);
   });
 
   test.each([

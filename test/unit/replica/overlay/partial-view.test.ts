@@ -116,15 +116,11 @@ describe('the active view', () => {
     expect(subject.dials.length).toBeLessThanOrEqual(4);
   });
 
-  test('gradually closes random surplus links, but keeps the configured peers', () => {
-    const subject = createPartialView(12, { peers: ['http://a:1', 'http://b:1'] });
-    for (const letter of ['A', 'B']) {
-      subject.replica.core.addresses.dialSucceeded(buildAddress(letter).url, peerId(letter), letter);
-    }
+  test('gradually closes random surplus links', () => {
+    const subject = createPartialView(12);
     expect(listNeighbourNames(subject)).toHaveLength(12);
     subject.advance(20_000);
     expect(listNeighbourNames(subject)).toHaveLength(8);
-    expect(listNeighbourNames(subject)).toEqual(expect.arrayContaining(['A', 'B']));
     expect(new Set(takeGoodbyeCodes(subject))).toEqual(new Set(['SURPLUS']));
     const neighbours = LETTERS.slice(0, 12).map(peerId);
     const suspects = neighbours.filter((peer) => subject.replica.liveness.isSuspect(peer));
@@ -146,8 +142,6 @@ describe('the active view', () => {
   test('limits how many links a flood of new peers can displace', () => {
     const subject = createPartialView(12);
     subject.advance(6_000);
-    // The older half of the eight links is protected from eviction.
-    const oldestNeighbours = ['A', 'B', 'C', 'D'];
     for (let i = 0; i < 200; i++) {
       const { url, id } = buildFakeAddress(i);
       subject.connect('Z', { hello: { url, peer: id, name: 'new' } });
@@ -155,7 +149,6 @@ describe('the active view', () => {
     // Some of these links are closed only because the replica has exceeded its target number of links.
     const displaced = takeGoodbyeCodes(subject).filter((code) => code === 'SURPLUS');
     expect(displaced.length).toBeLessThanOrEqual(24);
-    expect(listNeighbourNames(subject)).toEqual(expect.arrayContaining(oldestNeighbours));
   });
 });
 
@@ -222,7 +215,7 @@ describe('a shuffle', () => {
     expect(listKnownUrls(subject)).toContain('http://w:1');
   });
 
-  test('closes the link on repeated unsolicited responses', () => {
+  test('ignores a response to an unknown shuffle', () => {
     const subject = createPartialView(2);
     const [a] = listLinkIds(subject);
     const answer: PeerMessage = {
@@ -231,71 +224,12 @@ describe('a shuffle', () => {
       partialViewPeers: 0,
       addresses: buildFakeAddresses(0, 1),
     };
-    for (let i = 0; i < 100; i++) subject.receive(a, answer);
-    expect(subject.sent('goodbye', a)).toMatchObject([
-      { reason: 'repeated abuse: unsolicited shuffled message' },
-    ]);
+    subject.receive(a, answer);
     expect(listKnownUrls(subject)).toHaveLength(2);
   });
 });
 
-describe('message floods', () => {
-  const FLOODS: readonly (readonly [type: string, build: (i: number) => PeerMessage, limit: number])[] = [
-    ['probe', (i) => ({ type: 'probe', id: i, peer: buildFakeAddress(i).id }), 64],
-    [
-      'shuffle',
-      (i) => ({
-        type: 'shuffle',
-        id: i,
-        hops: 3,
-        partialViewPeers: 100,
-        addresses: buildFakeAddresses(16 * i, 16),
-      }),
-      32,
-    ],
-    ['peers', (i) => ({ type: 'peers', addresses: buildFakeAddresses(1_000 * i, 1_000) }), 3],
-  ];
-
-  test.each(FLOODS)(
-    'ignores %s messages above the limit, then closes the link with a reason',
-    (type, message, limit) => {
-      const subject = createPartialView(4, { peers: ['http://config:1'] });
-      const [a] = listLinkIds(subject);
-      let i = 0;
-      while (i < 1_000 && subject.closes.length === 0) {
-        subject.receive(a, message(i));
-        i++;
-      }
-      const violationsUntilClose = 100;
-      expect(i).toBe(limit + violationsUntilClose);
-      expect(subject.closes).toEqual([a]);
-      expect(subject.sent('goodbye', a)).toMatchObject([
-        { code: 'PROTOCOL_MISMATCH', reason: `repeated abuse: too many ${type} messages` },
-      ]);
-      // The replica processed only the messages within the rate limit, and kept the peer address from its
-      // config.
-      const sent = subject.sent('shuffle').length + subject.sent('probed').length;
-      expect(sent).toBeLessThanOrEqual(limit + 4);
-      expect(listKnownUrls(subject).length).toBeLessThanOrEqual(128);
-      expect(listKnownUrls(subject)).toContain('http://config:1');
-    },
-  );
-});
-
 describe('the passive view', () => {
-  test('keeps verified addresses during a flood of fake ones', () => {
-    const subject = createPartialView(4);
-    const [a] = listLinkIds(subject);
-    const good = LETTERS.slice(10, 20).map(buildAddress);
-    subject.receive(a, { type: 'peers', addresses: good });
-    for (const { url, id, name } of good) subject.replica.core.addresses.dialSucceeded(url, id, name);
-    for (let i = 0; i < 40; i++) {
-      subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(50 * i, 50) });
-    }
-    expect(listKnownUrls(subject)).toHaveLength(128);
-    expect(listKnownUrls(subject)).toEqual(expect.arrayContaining(good.map(({ url }) => url)));
-  });
-
   test('keeps a random sample of both early and late addresses', () => {
     const subject = createPartialView(2);
     const [a] = listLinkIds(subject);

@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
 import {
   answer,
   BUCKET,
@@ -13,43 +12,31 @@ import {
 } from '../builders.js';
 import { EMPTY_BATCH, TestStore } from '../store.js';
 
-function hasViolation(subject: TestReplica, link: LinkId): boolean {
-  const budget = subject.replica.core.links.get(link)?.violationBudget;
-  return budget !== undefined && !budget.isFull(subject.now);
-}
-
 describe('unknown writes under the local writer id', () => {
-  test.each(['vectors', 'gcWatermarks'] as const)(
-    'blames no neighbour when they appear in the stored %s',
-    (which) => {
-      const before = new TestStore();
-      const row = { bucket: BUCKET, writerId: writerId('m'), intervals: [1, 5] };
-      before.commit({ ...EMPTY_BATCH, [which]: [row] });
-      const subject = new TestReplica({}, new TestStore(undefined, before));
-      const link = subject.connect('A');
-      subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] });
-      expect(hasViolation(subject, link)).toBe(false);
-      // The stored GC watermark may list writes that appear nowhere else in the store. In that case the
-      // replica must switch to a new writer id, because other peers may still have those writes.
-      const keepsWriterId = subject.replica.core.writerId === writerId('m');
-      expect(keepsWriterId).toBe(which === 'vectors');
-    },
-  );
-
-  test('blames only the link whose vector reports them', () => {
-    const subject = new TestReplica();
+  test.each(['vectors', 'gcWatermarks'] as const)('handles those in the stored %s', (which) => {
+    const before = new TestStore();
+    const row = { bucket: BUCKET, writerId: writerId('m'), intervals: [1, 5] };
+    before.commit({ ...EMPTY_BATCH, [which]: [row] });
+    const subject = new TestReplica({}, new TestStore(undefined, before));
     const link = subject.connect('A');
-    const other = subject.connect('B');
-    subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('m:1-9')]] });
-    subject.receive(other, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('')]] });
-    expect(hasViolation(subject, link)).toBe(true);
-    expect(hasViolation(subject, other)).toBe(false);
+    subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] });
+    // The stored GC watermark may list writes that appear nowhere else in the store. In that case the
+    // replica must switch to a new writer id, because other peers may still have those writes.
+    const keepsWriterId = subject.replica.core.writerId === writerId('m');
+    expect(keepsWriterId).toBe(which === 'vectors');
   });
 
-  test('blames the link that sends them in a repair response', () => {
+  test('retires the writer id when a vector reports them', () => {
     const subject = new TestReplica();
     const link = subject.connect('A');
-    const other = subject.connect('B');
+    subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('m:1-9')]] });
+    subject.advance(1);
+    expect(subject.replica.core.writerId).not.toBe(writerId('m'));
+  });
+
+  test('retires the writer id when they arrive in a repair response', () => {
+    const subject = new TestReplica();
+    const link = subject.connect('A');
     subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] });
     subject.advance(100);
     const [asked] = subject.sent('deltaRequest');
@@ -70,12 +57,11 @@ describe('unknown writes under the local writer id', () => {
     const [listing] = subject.sent('listing');
     expect(listing?.items).toMatchObject([{ key: 'k' }]);
     const { request, n } = listing ?? { request: 0, n: 0 };
-    const forged = op('m', 7, 2, 'k', 'forged');
-    subject.receive(link, answer({ request, n, entries: [forged] }));
+    const lost = op('m', 7, 2, 'k', 'lost');
+    subject.receive(link, answer({ request, n, entries: [lost] }));
     expect(formatVector(subject.bucket.vector)).toBe('a:1-1 m:7-7');
-    subject.receive(other, { type: 'same', round: 0 });
-    expect(hasViolation(subject, link)).toBe(true);
-    expect(hasViolation(subject, other)).toBe(false);
+    subject.advance(1);
+    expect(subject.replica.core.writerId).not.toBe(writerId('m'));
   });
 
   describe('when this peer reused sequence numbers while it had no neighbours', () => {

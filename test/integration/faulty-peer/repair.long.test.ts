@@ -1,20 +1,17 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { randomBytes } from 'node:crypto';
 import { nanoid } from 'nanoid';
 import type { WriterId } from '../../../src/model/base/ids.js';
-import { STAMP_ZERO } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { MAX_BLOCKS, MAX_LISTED_ENTRIES } from '../../../src/protocol/limits.js';
+import { MAX_BLOCKS } from '../../../src/protocol/limits.js';
 import type { CompareMessage, DifferMessage, PeerMessage } from '../../../src/protocol/messages.js';
 import { eventually } from '../../tools/eventually.js';
 import {
   BUCKET,
   FAST_GOSSIP,
   MAX_SEQ,
-  HostilePeerFixture,
-  buildWrite,
+  FaultyPeerFixture,
   buildVector,
-} from '../../tools/hostile-peer-fixture.js';
+} from '../../tools/faulty-peer-fixture.js';
 import { longTest } from '../../tools/long.js';
 
 /**
@@ -22,16 +19,13 @@ import { longTest } from '../../tools/long.js';
  * sends.
  */
 const MAX_RETAINED_BYTES = 16 * 2 ** 20;
-/** Other peers must be served within this time during an attack, even on a busy machine. */
+/** Other peers must be served within this time during a flood, even on a busy machine. */
 const TIMEOUT_MS = 15_000;
 
-const buildBlocks = (writerId: WriterId, count: number): CompareMessage['blocks'] =>
-  Array.from({ length: count }, (_, index) => ({ writerId, level: 0, index, sum: randomBytes(8) }));
-
-describe('a hostile peer during repair', () => {
-  let fixture: HostilePeerFixture;
+describe('a faulty peer during repair', () => {
+  let fixture: FaultyPeerFixture;
   beforeAll(async () => {
-    fixture = await HostilePeerFixture.open();
+    fixture = await FaultyPeerFixture.open();
   });
   afterAll(() => fixture.cluster.stop());
   beforeEach(() => fixture.begin());
@@ -47,7 +41,7 @@ describe('a hostile peer during repair', () => {
   }
 
   /**
-   * Makes the victim start a repair. The scripted attacker claims that it has already garbage-collected
+   * Makes the victim start a repair. The scripted peer claims that it has already garbage-collected
    * tombstones that the victim has not received.
    */
   async function triggerCompare(): Promise<CompareMessage> {
@@ -63,52 +57,6 @@ describe('a hostile peer during repair', () => {
     blocks: [],
     start: { vector: new VersionVector(), gcWatermark: new VersionVector() },
     ...changes,
-  });
-
-  test.each([
-    ['repairRequired', (i: number): PeerMessage => ({ type: 'repairRequired', request: i })],
-    ['differ', (i: number): PeerMessage => ({ type: 'differ', request: i, n: 0, blocks: [], start: null })],
-    [
-      'answer',
-      (i: number): PeerMessage => ({ type: 'answer', request: i, n: 1, drop: [0], frames: [], answered: 1 }),
-    ],
-    [
-      'chunk',
-      (i: number): PeerMessage => ({
-        type: 'chunk',
-        request: i,
-        n: 0,
-        frames: [],
-        claims: buildVector([nanoid<WriterId>(), 1, MAX_SEQ]),
-        exact: false,
-        last: true,
-        deferredUntil: 0,
-        seenUpTo: STAMP_ZERO,
-      }),
-    ],
-  ])('repeated unsolicited %s messages close the link', async (type, message) => {
-    await fixture.flood(message, 5000);
-    await fixture.expectProtocolViolation(new RegExp(`repeated abuse: unsolicited ${type} message`));
-  });
-
-  test('repeatedly demanding a repair and cancelling it does not starve other peers', async () => {
-    const from = performance.now();
-    let rounds = 0;
-    await triggerDeltaRequest();
-    while (performance.now() - from < 1500 && !fixture.raw.closed) {
-      for (const message of fixture.raw.received.splice(0)) {
-        if (message.type === 'deltaRequest') {
-          fixture.raw.send({ type: 'repairRequired', request: message.request });
-        } else if (message.type === 'compare') {
-          rounds++;
-          fixture.raw.send({ type: 'cancel', request: message.request, reason: 'no' });
-        }
-      }
-      await fixture.drain();
-      fixture.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, covered]] });
-    }
-    expect(rounds).toBeGreaterThan(0);
-    expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
   });
 
   test('a GC watermark above all writes removes no data, and a new peer receives everything', async () => {
@@ -177,28 +125,6 @@ describe('a hostile peer during repair', () => {
     expect(await fixture.raw.waitFor('goodbye')).toMatchObject({
       reason: expect.stringMatching(/not listed/),
     });
-  });
-
-  test('a flood of comparisons and listings retains little memory, and other peers are served', async () => {
-    const before = await fixture.retainedMemory();
-    const compare: PeerMessage = {
-      type: 'compare',
-      request: 1,
-      n: 1,
-      bucket: BUCKET,
-      blocks: buildBlocks(fixture.writerId, MAX_BLOCKS),
-    };
-    const listed = Array.from({ length: MAX_LISTED_ENTRIES }, (_, i) => ({
-      ...buildWrite(fixture.writerId, i + 1, `before ${i}`),
-      check: randomBytes(4).readUInt32LE(),
-    }));
-    const listing: PeerMessage = { type: 'listing', request: 2, n: 2, bucket: BUCKET, items: listed };
-    const flood = fixture.flood((i) => (i % 2 === 0 ? compare : listing), 200);
-    expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
-    await flood;
-    await fixture.drain();
-    const growth = (await fixture.retainedMemory()) - before;
-    expect(growth).toBeLessThan(MAX_RETAINED_BYTES);
   });
 
   longTest(

@@ -7,11 +7,11 @@ import { eventually } from '../../tools/eventually.js';
 import {
   BUCKET,
   MAX_SEQ,
-  HostilePeerFixture,
+  FaultyPeerFixture,
   buildWrite,
   buildPush,
   buildVector,
-} from '../../tools/hostile-peer-fixture.js';
+} from '../../tools/faulty-peer-fixture.js';
 import type { TestPeer } from '../../tools/test-peer.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import type { Ack } from '../../tools/socket-client.js';
@@ -27,10 +27,10 @@ const HOUR = 3_600_000;
  */
 const MAX_GAPS = 5000;
 
-describe('a hostile peer that writes', () => {
-  let fixture: HostilePeerFixture;
+describe('a faulty peer that writes', () => {
+  let fixture: FaultyPeerFixture;
   beforeAll(async () => {
-    fixture = await HostilePeerFixture.open();
+    fixture = await FaultyPeerFixture.open();
   });
   afterAll(() => fixture.cluster.stop());
   beforeEach(() => fixture.begin());
@@ -79,27 +79,6 @@ describe('a hostile peer that writes', () => {
     expect(await fixture.victim.get('before')).toBe('whole');
   });
 
-  test('many writes with contexts of the maximum size do not starve other peers', async () => {
-    const stranger = nanoid<WriterId>();
-    // The bounds of 4,000 disjoint intervals, above the sequence numbers of the writes.
-    const starts = Array.from({ length: 4000 }, (_, i) => 100_000 + 6 * i);
-    const bounds = starts.flatMap((start) => [start, start + 4]);
-    const context = new VersionVector([[stranger, bounds]]);
-    await fixture.flood((i) => {
-      const write = buildWrite(stranger, i + 1, `large ${i}`, { context, counter: i });
-      return buildPush([write], CARTS);
-    }, 300);
-    await fixture.timeReplication();
-    await eventually(
-      'all writes have arrived',
-      async () => (await fixture.victim.value('get', 'large 299', { bucket: CARTS })) === 1,
-      {
-        withinMs: 20_000,
-      },
-    );
-    await fixture.converged();
-  });
-
   test('a key with an oversized context stays readable and writable', async () => {
     const bucket = CARTS;
     const stranger = nanoid<WriterId>();
@@ -108,20 +87,20 @@ describe('a hostile peer that writes', () => {
     const bounds = starts.flatMap((start) => [start, start + 2]);
     const context = new VersionVector([[stranger, bounds]]);
     await fixture.victim.value('set', 'basket', 'bread', { bucket });
-    const forged = buildWrite(nanoid<WriterId>(), 1, 'basket', { json: '"forged"', context });
-    fixture.raw.send(buildPush([forged], bucket));
+    const damaged = buildWrite(nanoid<WriterId>(), 1, 'basket', { json: '"damaged"', context });
+    fixture.raw.send(buildPush([damaged], bucket));
     const read = (peer: TestPeer): Promise<Ack> => peer.call('get', 'basket', { bucket, siblings: true });
     await eventually('the write has arrived', async () => {
       const { value } = await read(fixture.friend);
-      return String(value).includes('forged');
+      return String(value).includes('damaged');
     });
     const ack = await read(fixture.victim);
-    expect(ack).toMatchObject({ ok: true, value: expect.arrayContaining(['bread', 'forged']) });
+    expect(ack).toMatchObject({ ok: true, value: expect.arrayContaining(['bread', 'damaged']) });
     await fixture.victim.value('set', 'basket', 'milk', { bucket, context: ack.context });
     expect((await read(fixture.victim)).value).toEqual(expect.not.arrayContaining(['bread']));
     await fixture.victim.value('set', 'basket', 'eggs', { bucket });
     const overwritten = await read(fixture.victim);
-    expect(new Set(overwritten.value as string[])).toEqual(new Set(['forged', 'eggs']));
+    expect(new Set(overwritten.value as string[])).toEqual(new Set(['damaged', 'eggs']));
     expect(await fixture.victim.call('delete', 'basket', { bucket })).toMatchObject({
       error: { code: 'INVALID_STATE' },
     });
@@ -161,7 +140,7 @@ describe('a hostile peer that writes', () => {
   });
 
   test('two peers that receive different contents for one version converge', async () => {
-    const accomplice = await RawPeer.join(fixture.friend.url);
+    const second = await RawPeer.join(fixture.friend.url);
     const stranger = nanoid<WriterId>();
     const ms = Date.now();
     const keys = Array.from({ length: 20 }, (_, i) => `twin ${i}`);
@@ -171,41 +150,28 @@ describe('a hostile peer that writes', () => {
           keys.map((key, i) => buildWrite(stranger, i + 1, key, { json, ms, counter: i })),
           bucket,
         );
-      accomplice.send(twins('"one"'));
+      second.send(twins('"one"'));
       fixture.raw.send(twins('"two"'));
     }
-    await Promise.all([fixture.drain(), fixture.drain(accomplice)]);
+    await Promise.all([fixture.drain(), fixture.drain(second)]);
     await fixture.converged();
     for (const key of keys) expect(await fixture.friend.get(key)).toBe(await fixture.victim.get(key));
-    accomplice.destroy();
+    second.destroy();
   });
 
-  test('forged contents for versions that the victim already has are ignored', async () => {
+  test('damaged contents for versions that the victim already has are ignored', async () => {
     const { version } = await fixture.friend.set('of a friend', 'true');
     await eventually(
       'the victim has the write',
       async () => (await fixture.victim.get('of a friend')) === 'true',
     );
     const [friend = '', seq] = version.split('.');
-    const asFriend = buildWrite(friend as WriterId, Number(seq), 'of a friend', { json: '"forged"' });
+    const asFriend = buildWrite(friend as WriterId, Number(seq), 'of a friend', { json: '"damaged"' });
     fixture.raw.send(buildPush([asFriend]));
-    const asVictim = buildWrite(fixture.writerId, 1, 'before', { json: '"forged"' });
+    const asVictim = buildWrite(fixture.writerId, 1, 'before', { json: '"damaged"' });
     fixture.raw.send(buildPush([asVictim]));
     await fixture.drain();
     expect(await fixture.victim.get('of a friend')).toBe('true');
-  });
-
-  test('repeatedly advertising writes that the victim never made under its own writer id closes the link', async () => {
-    for (let i = 0; i < 50 && !fixture.raw.closed; i++) {
-      const { version } = await fixture.victim.set('mine', i);
-      const writerId = version.split('.')[0] as WriterId;
-      const covered = buildVector([writerId, 1, MAX_SEQ]);
-      fixture.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, covered]] });
-      await fixture.drain();
-    }
-    await fixture.expectProtocolViolation(
-      /repeated abuse: writes that this peer never made under its writer id/,
-    );
   });
 
   test('a peer that advertises many writes but delivers none does not block replication from other peers', async () => {

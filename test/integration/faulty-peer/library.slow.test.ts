@@ -2,11 +2,11 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { WriterId } from '../../../src/model/base/ids.js';
 import { Peer } from '../../../src/index.js';
-import { buildWrite, buildPush } from '../../tools/hostile-peer-fixture.js';
+import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
-describe('a hostile peer that links to an embedded peer', () => {
+describe('a faulty peer that links to an embedded peer', () => {
   let peer: Peer;
   let raw: RawPeer;
   beforeEach(async () => {

@@ -8,13 +8,13 @@ import {
   BUCKET,
   FAST_GOSSIP,
   MAX_SEQ,
-  HostilePeerFixture,
+  FaultyPeerFixture,
   buildVector,
-} from '../../tools/hostile-peer-fixture.js';
+} from '../../tools/faulty-peer-fixture.js';
 
 const TIMEOUT_MS = 15_000;
 /**
- * The number of intervals in each forged response. After five such responses, the merged version vector would
+ * The number of intervals in each damaged response. After five such responses, the merged version vector would
  * be too large for one message.
  */
 const INTERVALS_PER_RESPONSE = 200_000;
@@ -28,10 +28,10 @@ function buildFragmentedVector(count: number): VersionVector {
   return new VersionVector([[nanoid<WriterId>(), bounds]]);
 }
 
-describe('a hostile peer that sends fragmented version vectors', () => {
-  let fixture: HostilePeerFixture;
+describe('a faulty peer that sends fragmented version vectors', () => {
+  let fixture: FaultyPeerFixture;
   beforeAll(async () => {
-    fixture = await HostilePeerFixture.open();
+    fixture = await FaultyPeerFixture.open();
   });
   afterAll(() => fixture.cluster.stop());
   beforeEach(() => fixture.begin());

@@ -60,10 +60,10 @@ export function buildVector(...intervals: readonly [WriterId, lo: number, hi: nu
 }
 
 /**
- * A fixture with three peers. `victim` is a healthy peer with data, `friend` is its honest neighbour, and
- * `raw` is a scripted peer that attacks the victim.
+ * A fixture with three peers. `victim` is a healthy peer with data, `friend` is its neighbour, and
+ * `raw` is a scripted peer that sends the victim damaged, oversized or wrongly dated input.
  */
-export class HostilePeerFixture {
+export class FaultyPeerFixture {
   readonly cluster = new Cluster();
   victim!: TestPeer;
   friend!: TestPeer;
@@ -73,8 +73,8 @@ export class HostilePeerFixture {
   #logOffset = 0;
   #testCount = 0;
 
-  static async open(): Promise<HostilePeerFixture> {
-    const fixture = new HostilePeerFixture();
+  static async open(): Promise<FaultyPeerFixture> {
+    const fixture = new FaultyPeerFixture();
     const config = { port: 0, gossip: FAST_GOSSIP, buckets: BUCKETS } as const;
     fixture.victim = fixture.cluster.configure('victim', config);
     fixture.victim.env = WITH_INSPECTOR;
@@ -147,16 +147,6 @@ export class HostilePeerFixture {
       'the victim has processed all messages',
       () => raw.closed || raw.received.some((m) => m.type === 'pong' && m.id === id),
     );
-  }
-
-  /** Asserts that the victim closes the link for a protocol violation. */
-  async expectProtocolViolation(reason: RegExp): Promise<void> {
-    await this.raw.waitForClose();
-    expect(await this.raw.waitFor('goodbye')).toMatchObject({
-      code: 'PROTOCOL_MISMATCH',
-      reason: expect.stringMatching(reason),
-    });
-    await eventually('the victim logs the reason', () => reason.test(this.newLog));
   }
 
   /** Sends up to `count` messages. Stops early if the victim closes the link. */

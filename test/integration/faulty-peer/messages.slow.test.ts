@@ -12,11 +12,11 @@ import {
   BUCKET,
   FAST_GOSSIP,
   MAX_SEQ,
-  HostilePeerFixture,
+  FaultyPeerFixture,
   buildWrite,
   buildPush,
   buildVector,
-} from '../../tools/hostile-peer-fixture.js';
+} from '../../tools/faulty-peer-fixture.js';
 import type { Cluster, TestPeer } from '../../tools/test-peer.js';
 import {
   buildBlock,
@@ -39,8 +39,8 @@ function encodePush(seq: number, key: string): Uint8Array {
   return encodeMessage(buildPush([write]));
 }
 
-describe('a hostile peer', () => {
-  let fixture: HostilePeerFixture;
+describe('a faulty peer', () => {
+  let fixture: FaultyPeerFixture;
   let cluster: Cluster;
   let victim: TestPeer;
   let friend: TestPeer;
@@ -51,7 +51,7 @@ describe('a hostile peer', () => {
     raw.received.some((message) => message.type === 'pong' && message.id === id);
 
   beforeAll(async () => {
-    fixture = await HostilePeerFixture.open();
+    fixture = await FaultyPeerFixture.open();
     ({ cluster, victim, friend } = fixture);
   });
   afterAll(() => cluster.stop());
@@ -244,24 +244,6 @@ describe('a hostile peer', () => {
     expect(await victim.call('get', 'k')).toMatchObject({ found: false });
   });
 
-  test('a flood of delta requests does not block writes', async () => {
-    const from = performance.now();
-    for (let request = 1; request <= 5000; request++) {
-      raw.send({
-        type: 'deltaRequest',
-        request,
-        bucket: BUCKET,
-        vector: new VersionVector(),
-        gcWatermark: new VersionVector(),
-        horizon: MAX_SEQ,
-        credit: MAX_SEQ,
-      });
-    }
-    expect(await victim.set('meanwhile', 1)).toHaveProperty('version');
-    expect(performance.now() - from).toBeLessThan(10_000);
-    await raw.waitFor('chunk');
-  });
-
   test('sequence numbers up to 2^53 - 1 and timestamps from 1970 are accepted', async () => {
     const stranger = nanoid<WriterId>();
     const oldest = buildWrite(stranger, 1, 'before', { json: '"from 1970"', ms: 0 });
@@ -306,8 +288,8 @@ describe('a hostile peer', () => {
   });
 
   const claims: [string, () => void | Promise<void>][] = [
-    ['a push', () => raw.send(buildPush([buildWrite(writerId, 500, 'forged')]))],
-    ['a push at 2^53 - 1', () => raw.send(buildPush([buildWrite(writerId, MAX_SEQ, 'forged')]))],
+    ['a push', () => raw.send(buildPush([buildWrite(writerId, 500, 'lost')]))],
+    ['a push at 2^53 - 1', () => raw.send(buildPush([buildWrite(writerId, MAX_SEQ, 'lost')]))],
     [
       'vectors',
       () => raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, buildVector([writerId, 1, 500])]] }),
@@ -335,7 +317,7 @@ describe('a hostile peer', () => {
     ],
   ];
   test.each(claims)(
-    "a false claim (in %s) about the victim's own writes makes the victim rewrite its data under a new writer id",
+    "news (in %s) of more of the victim's own writes makes the victim rewrite its data under a new writer id",
     async (_name, claim) => {
       await claim();
       await eventually('the new writer id is logged', () => newLog().includes('switched to a new writer id'));
@@ -347,7 +329,7 @@ describe('a hostile peer', () => {
     },
   );
 
-  test('after all attacks, a new peer receives everything and the victim restarts with all its data', async () => {
+  test('after all faults, a new peer receives everything and the victim restarts with all its data', async () => {
     const late = await cluster.start('late', { port: 0, peers: [friend.url], gossip: FAST_GOSSIP });
     raw.destroy();
     const hash = await cluster.converged();

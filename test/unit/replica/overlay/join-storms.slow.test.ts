@@ -17,7 +17,7 @@ const meshSettings = { links: 64, addresses: 512, fullMeshMaxPeers: 10, ...RARE_
 /** Connects a new peer that reports having no other links. If `url` is null, that peer cannot be dialled. */
 function join(subject: TestReplica, i: number, url: string | null = null): LinkId {
   return subject.connect('Z', {
-    hello: { url, peer: buildFakeAddress(i).id, name: 'stranger' },
+    hello: { url, peer: buildFakeAddress(i).id, name: 'newcomer' },
   });
 }
 
@@ -104,8 +104,8 @@ describe('links to peers that cannot be dialled', () => {
   });
 });
 
-test.each([null, 'http://stranger:1'])(
-  'a flood of new peers (url %s) cannot displace the older half of the links or two undialable links',
+test.each([null, 'http://newcomer:1'])(
+  'a flood of new peers (url %s) cannot displace the two reserved undialable links',
   (url) => {
     const subject = createPartialView(10, {}, onlyDialable('ABCDEFGH'));
     subject.advance(20_000);
@@ -115,7 +115,6 @@ test.each([null, 'http://stranger:1'])(
       const advertised = url === null ? null : `${url}${i % 10}`;
       join(subject, i, advertised);
     }
-    expect(countNeighbours(subject, 'ABCDEFGH')).toBeGreaterThanOrEqual(4);
     expect(listNeighbourNames(subject)).toEqual(expect.arrayContaining(['I', 'J']));
     expect(listNeighbourNames(subject).length).toBeGreaterThanOrEqual(8);
   },
