@@ -28,10 +28,11 @@ export function printStream<N extends StreamName>(
     });
     let stream = printed.open(invoker);
     const printAll = async (): Promise<void> => {
-      for (;;) {
+      for (let isFirst = true; ; isFirst = false) {
         const failure = await printItems(stream, printed).catch(toRumeurError);
         if (!failure) return;
-        printed.recover(failure);
+        // A replacement must outlast an outage, as the stream before it would have.
+        if (isFirst || failure.code !== 'PEER_UNREACHABLE') printed.recover(failure);
         stream = printed.open(invoker);
       }
     };

@@ -131,7 +131,9 @@ export class CallGuard {
     signal?: AbortSignal,
   ): MaybePromise<Reply> {
     const reply = this.invoker.call(name, args, options, signal && { signal });
-    if (reply instanceof Promise && !OPERATION_TABLE[name].isBlocking) this.lifetime.track(reply);
+    if (!(reply instanceof Promise) || OPERATION_TABLE[name].isBlocking) return reply;
+    // `close` does not wait for a call that its caller has aborted.
+    this.lifetime.track(signal ? unlessAborted(signal, () => reply) : reply);
     return reply;
   }
 

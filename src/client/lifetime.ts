@@ -1,6 +1,10 @@
+import { waitAtMost } from '../contract/abort.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
 import { createLatch, type Latch } from './latch.js';
+
+/** A call without a time limit, or one that waits for a hung disk, must not keep a process from stopping. */
+const MAX_CLOSE_STALL_MS = 30_000;
 
 export const createClosedError = (): RumeurError =>
   new RumeurError('CLOSED', 'the database has been closed', { hint: 'open or connect again' });
@@ -74,14 +78,22 @@ export class Lifetime {
     return !this.#isOpen && this.#pendingCalls === 0;
   }
 
-  /** Returns a promise that resolves when the pending calls have settled, or `undefined` if there are none. */
+  /** Returns a promise that resolves when the pending calls have settled or stalled, if there are any. */
   close(): Promise<void> | undefined {
     this.#isOpen = false;
     for (const [listener, removeFromParent] of this.#listeners) {
       removeFromParent?.();
       listener();
     }
-    if (this.#pendingCalls > 0) this.#idle ??= createLatch();
-    return this.#idle?.promise;
+    return this.#pendingCalls > 0 ? this.#waitForCalls() : undefined;
+  }
+
+  async #waitForCalls(): Promise<void> {
+    this.#idle ??= createLatch();
+    let before;
+    do {
+      before = this.#pendingCalls;
+      await waitAtMost(this.#idle.promise, MAX_CLOSE_STALL_MS);
+    } while (this.#pendingCalls > 0 && this.#pendingCalls < before);
   }
 }

@@ -18,7 +18,7 @@ export interface StreamReceiver {
   /** @param cursor the position at which a watch starts */
   onStart(url: string, cursor: string | undefined): void;
   onItem(item: StreamItem): void;
-  /** Called only after `onStart`. The stream has ended. */
+  /** The stream has ended at this connection. */
   onError(error: RumeurError): void;
 }
 

@@ -543,16 +543,17 @@ export interface Database extends KeyValueStore, Admin {
    * Closes this handle and the sessions that it has started. It means the same for a `Peer`, a client, a handle of
    * `openShared` and a session. Calling it twice is safe.
    *
-   * - It **finishes** the calls that were made before it, awaited or not, each within its own time limit. A client
-   *   gives up once no peer has responded for 2 seconds, and a `Peer` after 30 seconds. The remaining calls reject.
+   * - It **finishes** the calls that were made before it, awaited or not, each within its own time limit. It stops
+   *   waiting if none ends for 30 seconds.
    * - It **aborts** whatever could wait for ever. Streams end without an error. A request for a lock is withdrawn,
    *   and rejects with `CLOSED`. So does every later call, including the next step of a scan, a `transaction`, a
    *   `getOrSet` or a write with an asynchronous schema.
    * - It **leaves to expire** the locks that it holds, because the work under them may still be running. It aborts
    *   their signals and stops renewing them. Release a lock first if a successor must not wait for its `ttlMs`.
    *
-   * The handle that owns the connections or the peer then closes them, which removes its ephemeral keys. A session
-   * owns neither, and of the handles of `openShared` in one process, only the last one does.
+   * A client then disconnects, and a `Peer` stops. That removes the ephemeral keys, and rejects any remaining call.
+   * A client disconnects early if no peer responds for 2 seconds. A session leaves the connection of its parent
+   * open. The handles of `openShared` in a process share one connection, which the last of them closes.
    * @throws `QUORUM_NOT_REACHED` if a temporary `Peer` could not hand over its writes within
    *   `handoverTimeoutMs`. The peer is closed anyway, and `details.atRisk` is the number of those writes.
    */

@@ -23,7 +23,7 @@ import { MAX_WAITING_BYTES } from '../client/client-limits.js';
 import { processHeap } from '../runtime/js-heap.js';
 import { CallWindow, measureArguments } from '../client/flow/call-window.js';
 import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
-import { waitAtMost } from '../contract/abort.js';
+import { createLatch } from '../client/latch.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 
 /**
@@ -82,8 +82,6 @@ const WAITING_HEAP_SHARE = 1 / 8;
 const MAX_EMBEDDED_CALLS = 5_000;
 /** An embedded peer has no option `timeoutMs`, but a call must not start long after its caller has given up. */
 const MAX_QUEUE_WAIT_MS = 60_000;
-/** A call without a time limit, or one that waits for a hung disk, must not keep the peer from stopping. */
-const MAX_CLOSE_WAIT_MS = 30_000;
 
 /**
  * Keeps the calls of a key in order, and makes a burst wait. `close` first lets the pending calls finish.
@@ -117,7 +115,7 @@ export function scheduleCalls(
       return scheduler.run(call, () => invoker.call(name, args, options, context));
     },
     async close(pendingCalls) {
-      if (pendingCalls) await waitAtMost(pendingCalls, MAX_CLOSE_WAIT_MS);
+      if (pendingCalls) await pendingCalls;
       await invoker.close();
     },
   };
@@ -163,19 +161,25 @@ class LocalSubscription implements Subscriptions {
 
 /** Returns a stream that reads from `opening` once it has started. */
 function deferSource(opening: Promise<StreamSource>): StreamSource {
+  const ended = createLatch();
+  const openedOrEnded = Promise.race([opening, ended.promise.then(() => undefined)]);
   // Only `next` reports a failed start. `return` and `end` then have nothing to stop.
-  const opened = opening.catch(() => undefined);
+  const settled = openedOrEnded.catch(() => undefined);
+  const end = (): void => {
+    ended.release();
+    opening.then((source) => source.end()).catch(() => undefined);
+  };
   return {
     async next() {
-      const source = await opening;
-      return source.next();
+      const source = await openedOrEnded;
+      return source ? source.next() : { done: true, value: undefined };
     },
     async return() {
-      const source = await opened;
-      if (source?.return) return source.return();
-      return { done: true, value: undefined };
+      end();
+      const source = await settled;
+      return source?.return?.() ?? { done: true, value: undefined };
     },
-    end: () => void opened.then((source) => source?.end()),
+    end,
   };
 }
 

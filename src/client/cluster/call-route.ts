@@ -68,9 +68,17 @@ function findTarget(
   return needsLeader ? 'leader' : 'balanced';
 }
 
-/** Whether a watch or a subscription can report the effect of the call. */
-export const isVisibleToStreams = (route: CallRoute): boolean =>
-  route.traits.isWrite && !isAdminCall(route) && route.traits.subject !== 'lock';
+/** Whether a call must wait until an earlier stream has started, so that the stream misses none of its effects. */
+export function mustFollowStream(call: CallRoute, stream: CallRoute): boolean {
+  const { isWrite, subject } = call.traits;
+  if (!isWrite || isAdminCall(call) || subject === 'lock') return false;
+  if (stream.traits.subject === 'subscription' || subject === 'transaction') return true;
+  // A watch can wait long for its bucket, and must not delay the others meanwhile.
+  return subject !== 'message' && getBucketName(call) === getBucketName(stream);
+}
+
+/** A qualified name has the form `<name>@<id>`. */
+const getBucketName = ({ bucket }: CallRoute): string | undefined => bucket?.split('@')[0];
 
 /** Whether the call administers or describes a peer, as opposed to accessing data. */
 export const isAdminCall = ({ target }: CallRoute): boolean =>

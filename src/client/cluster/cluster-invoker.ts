@@ -9,7 +9,7 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { checkInput } from '../request-checks.js';
 import { CallOrder, type OrderTicket } from '../flow/call-order.js';
 import { CallWindow, getRemainingMs, measureArguments, type QueuedCall } from '../flow/call-window.js';
-import { type CallRoute, describeCall, isAdminCall, isVisibleToStreams } from './call-route.js';
+import { type CallRoute, describeCall, isAdminCall, mustFollowStream } from './call-route.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
 import type { EndpointPool } from './endpoint-pool.js';
 import { ResumingStream, type StreamStart } from './resuming-stream.js';
@@ -43,7 +43,7 @@ interface NewCall<T> extends Pick<QueuedCall, 'bytes' | 'signal'> {
   readonly route: CallRoute;
   readonly attempt: (endpoint: ClusterEndpoint, call: PendingCall<T>) => Promise<T>;
   /** Whether the call resumes a stream. No caller waits for it. */
-  readonly isBackground: boolean;
+  readonly isResuming: boolean;
 }
 
 /** The state of one call, across its attempts. */
@@ -81,7 +81,7 @@ export class ClusterInvoker implements Invoker {
   readonly #order = new CallOrder();
   readonly #window = new CallWindow(MAX_IN_FLIGHT);
   /** The streams that are starting. Later writes wait for them, so that the streams see their effects. */
-  readonly #starting = new Set<Promise<unknown>>();
+  readonly #starting = new Map<CallRoute, Promise<unknown>>();
   /** By `CallSession.owner`. This invoker is the owner of the plain client's calls. */
   readonly #sessions = new WeakMap<object, SessionRouting>();
   #lastSessionId = 0;
@@ -123,14 +123,18 @@ export class ClusterInvoker implements Invoker {
       const timeoutMs = isLong ? Infinity : getRemainingMs(call.deadline);
       return endpoint.send({ name, args, options, header, timeoutMs });
     };
-    const waitsForStreams = this.#starting.size > 0 && isVisibleToStreams(route);
-    const streams = waitsForStreams ? Promise.all(this.#starting) : undefined;
+    const streams = this.#starting.size > 0 ? this.#whenStreamsStarted(route) : undefined;
     const routing = this.#getRouting(session?.owner ?? this);
     return this.#run(
-      { route, bytes: measureArguments(args), signal, attempt, isBackground: false },
+      { route, bytes: measureArguments(args), signal, attempt, isResuming: false },
       streams,
       routing,
     );
+  }
+
+  #whenStreamsStarted(route: CallRoute): Promise<unknown> | undefined {
+    const earlier = [...this.#starting].filter(([stream]) => mustFollowStream(route, stream));
+    return earlier.length > 0 ? Promise.all(earlier.map(([, started]) => started)) : undefined;
   }
 
   #chooseCondition<T>(endpoint: ClusterEndpoint, call: PendingCall<T>): ReplayCondition | undefined {
@@ -152,7 +156,7 @@ export class ClusterInvoker implements Invoker {
   }
 
   async #run<T>(
-    { route, bytes, signal, attempt, isBackground }: NewCall<T>,
+    { route, bytes, signal, attempt, isResuming }: NewCall<T>,
     streams?: Promise<unknown>,
     session?: SessionRouting,
   ): Promise<T> {
@@ -177,7 +181,7 @@ export class ClusterInvoker implements Invoker {
       startedAt,
       deadline,
       attempt,
-      isBackground,
+      isResuming,
       ticket,
       ageAtExpiryMs: 0,
     };
@@ -241,8 +245,9 @@ export class ClusterInvoker implements Invoker {
   async #waitForEndpoint<T>(call: PendingCall<T>): Promise<void> {
     const pool = this.#pool;
     this.#throwIfEnded(call);
-    if (pool.isRefusedSince(call.isBackground ? -Infinity : call.startedAt)) throw pool.explainOutage();
-    if (!call.isBackground) {
+    const isRefused = call.isResuming ? pool.isRefusedForGood : pool.isRefusedSince(call.startedAt);
+    if (isRefused) throw pool.explainOutage();
+    if (!call.isResuming) {
       pool.probeDuringOutage();
       if (this.#failFast && !pool.isConnected) throw pool.explainOutage();
     }
@@ -304,26 +309,31 @@ export class ClusterInvoker implements Invoker {
     const { options, isResuming, receiver } = start;
     const route = describeCall(name, args, options);
     const header = { session: start.sessionToken };
-    const attempt: NewCall<void>['attempt'] = (endpoint, { deadline }) =>
-      endpoint.openStream(
-        { name, args, options, header, timeoutMs: isResuming ? Infinity : getRemainingMs(deadline) },
-        receiver,
-      );
+    const attempt: NewCall<void>['attempt'] = async (endpoint, { deadline }) => {
+      // Even a late reply must arrive, because the client needs its id to stop the stream at the peer.
+      const opened = endpoint.openStream({ name, args, options, header, timeoutMs: Infinity }, receiver);
+      if (isResuming) return opened;
+      const outcome = await waitAtMost(Promise.allSettled([opened]), getRemainingMs(deadline));
+      if (outcome) return opened;
+      const error = new RumeurError('TIMEOUT', `${endpoint.url} did not start the stream in time`, {
+        hint: 'try again',
+      });
+      // A second attempt must not share the receiver with this one.
+      receiver.onError(error);
+    };
     const started = this.#run({
       route,
       bytes: 0,
       signal: receiver.signal,
       attempt,
-      isBackground: isResuming,
+      isResuming,
     });
     // A stream that starts from a cursor misses no write, however late it starts. One that resumes without
     // a cursor reports a gap.
     const since = route.options['since'] ?? 'now';
     if (since !== 'now' || isResuming) return started;
-    const settled: Promise<unknown> = Promise.allSettled([started]).then(() =>
-      this.#starting.delete(settled),
-    );
-    this.#starting.add(settled);
+    const settled = Promise.allSettled([started]).then(() => this.#starting.delete(route));
+    this.#starting.set(route, settled);
     return started;
   }
 

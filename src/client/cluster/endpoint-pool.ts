@@ -20,7 +20,7 @@ import type {
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
-import { isPeerNotReady } from '../connection-errors.js';
+import { isPeerNotReady, isTokenFunctionError } from '../connection-errors.js';
 import { Balancer } from './balancer.js';
 import { createLatch, type Latch } from '../latch.js';
 import type { CallRoute } from './call-route.js';
@@ -283,7 +283,7 @@ export class EndpointPool {
     const probeIntervalMs = this.#getProbeIntervalMs();
     this.#hasCallsSinceTick = false;
     // A peer blocks an address that keeps sending a bad token. The next call of a refused client dials again.
-    const mayDial = !this.isRefusedSince(-Infinity);
+    const mayDial = !this.isRefusedForGood;
     for (const endpoint of all) {
       if (endpoint.connection || mayDial) endpoint.tick(probeIntervalMs);
     }
@@ -397,6 +397,12 @@ export class EndpointPool {
     return this.#listed.every(
       ({ error, failedAt }) => error && REFUSALS.includes(error.code) && failedAt >= time,
     );
+  }
+
+  /** Whether even a later attempt is pointless, unless the application or an operator changes something. */
+  get isRefusedForGood(): boolean {
+    if (!this.isRefusedSince(-Infinity)) return false;
+    return !this.#listed.some(({ error }) => error && isTokenFunctionError(error));
   }
 
   /** Returns the error for a call that found no endpoint. */

@@ -13,12 +13,14 @@ import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/bas
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import type { StreamStatus } from '../../contract/types/options.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
-import { isRecord } from '../connection-errors.js';
+import { isRecord, isTokenFunctionError } from '../connection-errors.js';
 import type { StreamReceiver } from '../remote-streams.js';
 import { createLatch, type Latch } from '../latch.js';
 
 /** The errors that end a stream at one peer only. */
 const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED', 'READ_ONLY'];
+/** The errors after which a stream tries to resume again. Its former connection may still count towards a limit. */
+const TEMPORARY: readonly ErrorCode[] = [...RESUMABLE, 'TIMEOUT', 'LIMIT_REACHED'];
 /** How many bytes of changes the stream remembers since its cursor, so that it can skip their repetition. */
 const MAX_RECENT_BYTES = 2 ** 20;
 /** A feed pauses when its buffer holds more than this many unread bytes. */
@@ -130,7 +132,7 @@ export class ResumingStream implements StreamSource {
 
   /** @throws the error of a failed start, unless the stream is resuming and a retry may succeed */
   async #waitToRetry(error: RumeurError, failures: number): Promise<void> {
-    const isTemporary = error.retryable || error.code === 'TIMEOUT' || RESUMABLE.includes(error.code);
+    const isTemporary = error.retryable || TEMPORARY.includes(error.code) || isTokenFunctionError(error);
     if (this.firstUrl === undefined || !isTemporary) throw error;
     // A paused feed learns only now that its connection has closed.
     this.#reportDisconnect();
@@ -192,8 +194,8 @@ export class ResumingStream implements StreamSource {
     const isMarker = !('key' in item || 'upToDate' in item);
     if (this.#isFeed) {
       // The reader of a feed needs each cursor, even if its change is a repetition. Markers stay internal.
-      const hasPublicCursor = cursor !== undefined && !isMarker;
-      if (isNew || hasPublicCursor) this.#buffer.push(item, bytes);
+      const endsPage = cursor !== undefined && !isMarker;
+      if (isNew || endsPage) this.#buffer.push(item, bytes);
     } else if (isNew) {
       this.#buffer.push(change, bytes);
     }

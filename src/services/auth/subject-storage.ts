@@ -294,7 +294,7 @@ function predictUsage(before: Usage, op: RawPutOp, keepsValue: boolean): Usage {
 
 /** A leader bucket stores a set as one array. */
 const isLeaderSetAdd = ({ operation }: SubjectCall, { usesConsensus }: Policy): boolean =>
-  usesConsensus && operation.name === 'sadd';
+  usesConsensus && findTraits(operation.name)?.effect === 'addMembers';
 
 /** Describes a write as puts and deletes. The value of a counter is too small to matter. */
 function listOps(

@@ -10,6 +10,7 @@ import { eventually } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import { Proxy } from '../../tools/proxy.js';
 import { getOutcomeCode } from '../../tools/voters.js';
+import { ConnectionWatches } from '../../../src/services/watch/connection-watches.js';
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture();
@@ -95,4 +96,20 @@ test('close gives up on a silent peer, and each call reports its outcome', async
   await db.close();
   expect(await sent).toBe('OUTCOME_UNKNOWN');
   expect(await waiting).toBe('CLOSED');
+});
+
+test('close does not wait for a call that its caller has aborted', async () => {
+  const { db } = await openThroughProxy();
+  const options = { acks: 2, timeoutMs: 60_000, signal: AbortSignal.timeout(100) };
+  await expect(db.set('k', 1, options)).rejects.toMatchObject({ name: 'TimeoutError' });
+  await db.close();
+}, 20_000);
+
+test('a stream that starts after its deadline is stopped at the peer', async () => {
+  const { proxy, db } = await openThroughProxy({ timeoutMs: 2_000 });
+  const stop = jest.spyOn(ConnectionWatches.prototype, 'stop');
+  proxy.hold('both');
+  expect(await getOutcomeCode(db.watch().next())).toBe('TIMEOUT');
+  proxy.heal();
+  await eventually('the watch has stopped', () => stop.mock.calls.length > 0);
 });

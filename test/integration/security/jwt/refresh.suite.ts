@@ -99,9 +99,14 @@ describe('the token function of a client', () => {
     const db = await open(kind, { token, timeoutMs: 4000, onWarning: () => undefined });
     const online = `users/${subject}/online`;
     await db.set(online, true, { ephemeral: true });
-    const change = db.watch({ prefix: `users/${subject}/n/` }).next();
+    const onStatus = jest.fn();
+    const change = db.watch({ prefix: `users/${subject}/n/`, onStatus }).next();
     token.mockImplementation(() => broken(subject));
-    await expect(change).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
+    // A function that fails may recover, so its streams wait. A token that is refused ends them.
+    const mayRecover = reason === 'token-function';
+    if (mayRecover)
+      await eventually('the token has expired', () => onStatus.mock.calls.length > 0, { withinMs: 30_000 });
+    else await expect(change).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
     await expect(db.get('motd')).rejects.toMatchObject(refusal(reason));
     await eventually('the key is released', async () => !(await peer.has(online)));
     const seconds = (Date.now() - startedAt) / 1000;
@@ -110,6 +115,9 @@ describe('the token function of a client', () => {
     token.mockImplementation(() => signer.sign(subject));
     await eventuallyPasses('the client has recovered', () => db.get('motd'));
     await eventually('the key is back', () => peer.has(online));
+    if (!mayRecover) return;
+    await peer.set(`users/${subject}/n/after`, 1);
+    expect((await change).value).toMatchObject({ value: 1 });
   }
 
   test('causes a named error and no hot loop while it is broken', async () => {

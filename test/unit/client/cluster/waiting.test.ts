@@ -87,12 +87,21 @@ test('the writes of an ephemeral key keep their order across sessions', async ()
   await finish(calls);
 });
 
-test('a starting stream delays writes and messages, but neither reads nor locks', async () => {
+test('a starting subscription delays writes and messages, but neither reads nor locks', async () => {
   const { db, sent, finish } = openClient();
-  db.watch();
+  db.subscribe('*');
   const calls = [db.set('a', 1), db.publish('topic', 1), db.get('b'), db.locks.forceUnlock('job')];
   await nextTurn();
   expect(sent).toEqual(['get b', 'forceUnlock job']);
+  await finish(calls);
+});
+
+test('a starting watch delays only the writes to its own bucket', async () => {
+  const { db, sent, finish } = openClient();
+  db.watch();
+  const calls = [db.set('a', 1), db.bucket('other').set('b', 1), db.publish('topic', 1)];
+  await nextTurn();
+  expect(sent).toEqual(['set b 1', 'publish topic 1']);
   await finish(calls);
 });
 
