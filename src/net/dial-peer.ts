@@ -4,7 +4,6 @@ import { assert, toRumeurError } from '../model/base/errors.js';
 import {
   formatRemoteAddress,
   reportEnd,
-  type RawSocket,
   type PeerConnection,
   type ConnectionListener,
   wrapConnection,
@@ -12,14 +11,10 @@ import {
 import { peerParser, MESSAGE } from './peer-parser.js';
 import { PEERS_PATH } from './url-paths.js';
 import { createDialFailure, type DialFailure } from '../model/links/dial-failures.js';
-import {
-  BAD_PACKET_CODE,
-  describeDisconnect,
-  describeDialFailure,
-  describeRefusedUpgrade,
-} from './disconnect-reasons.js';
-import { Manager, NodeWebSocket } from './socket-io-client.cjs';
+import { describeDisconnect, describeDialFailure, describeRefusedUpgrade } from './disconnect-reasons.js';
+import { Manager, type NodeWebSocket } from './socket-io-client.cjs';
 import type { SecureChannelProvider } from './secure-channel-provider.js';
+import { createBoundedWebSocket, type RawSocket } from './engine-internals.js';
 
 export interface DialOptions {
   /** The time limit for the whole dial, up to Socket.IO's `connect` event. */
@@ -132,45 +127,4 @@ function describeError(thrown: unknown): DialFailure {
   const error = toRumeurError(thrown);
   const failure = describeDialFailure(error);
   return error.hint === undefined ? failure : { ...failure, reason: `${failure.reason} (${error.hint})` };
-}
-
-type Base = InstanceType<typeof NodeWebSocket>;
-
-/**
- * Extends Engine.IO's WebSocket with a size limit. Also catches packet errors, because a malformed handshake
- * would otherwise throw an uncaught exception.
- */
-function createBoundedWebSocket(
-  maxMessageBytes: number,
-  getSecureSocket: () => Socket | undefined,
-  onCreated: (ws: RawSocket) => void,
-): typeof NodeWebSocket {
-  return class extends NodeWebSocket {
-    override createSocket(
-      uri: string,
-      protocols: string | string[] | undefined,
-      opts: Record<string, unknown>,
-    ): unknown {
-      // Make `ws` use the authenticated connection, instead of opening its own.
-      const connectionOptions = getSecureSocket()
-        ? { agent: undefined, createConnection: getSecureSocket }
-        : {};
-      const ws = super.createSocket(uri, protocols, {
-        ...opts,
-        ...connectionOptions,
-        maxPayload: maxMessageBytes,
-        perMessageDeflate: false,
-      }) as RawSocket;
-      onCreated(ws);
-      return ws;
-    }
-
-    protected override onPacket(packet: Parameters<Base['onPacket']>[0]): void {
-      try {
-        super.onPacket(packet);
-      } catch (error) {
-        this.onError(`invalid packet: ${String(error)}`, { code: BAD_PACKET_CODE });
-      }
-    }
-  };
 }

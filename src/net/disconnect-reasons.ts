@@ -6,6 +6,7 @@ import {
   type DialCode,
   type DialFailure,
 } from '../model/links/dial-failures.js';
+import { BAD_PACKET_CODE, findRootCause } from './engine-internals.js';
 
 /** Why the transport closed a link. Keep the texts stable, because operators search logs for them. */
 export const CLOSE_REASONS = {
@@ -40,19 +41,13 @@ const BY_REFUSAL: ReadonlyMap<unknown, DialCode> = new Map([
   ['cluster', 'otherClusterName'],
   ['full', 'clusterFull'],
 ]);
-/** The code that the Engine.IO client gives to an unreadable packet. */
-export const BAD_PACKET_CODE = 'parser error';
 const CERTIFICATE_ERROR_CODE = /^(CERT_|DEPTH_ZERO|SELF_SIGNED|UNABLE_TO_|ERR_TLS_)/;
 
 // WebSocket close codes (RFC 6455, section 7.4.1).
 const ABNORMAL_CLOSURE = 1006;
 const MESSAGE_TOO_BIG = 1009;
 
-/**
- * Classifies the error of a dial. In an error of socket.io-client, the root cause is nested in
- * `description.error`, because the transport error wraps an event from the `ws` package, which in turn wraps
- * the system error.
- */
+/** Classifies the error of a dial. */
 export function describeDialFailure(reported: unknown): DialFailure {
   if (reported instanceof RumeurError) return describeSecureDialFailure(reported);
   const code = getStringField(findRootCause(reported), 'code');
@@ -95,14 +90,6 @@ export function describeDisconnect(reason: string, details: unknown): string {
 export function describeCloseCode(code: number): string {
   if (code === ABNORMAL_CLOSURE) return CLOSE_REASONS.lost;
   return code === MESSAGE_TOO_BIG ? CLOSE_REASONS.tooLarge : CLOSE_REASONS.byPeer;
-}
-
-function findRootCause(error: unknown): unknown {
-  for (const key of ['description', 'error']) {
-    const inner = getField(error, key);
-    if (typeof inner === 'object' && inner !== null) return findRootCause(inner);
-  }
-  return error;
 }
 
 function getStringField(value: unknown, key: string): string {

@@ -1,39 +1,16 @@
-import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { LinkDirection } from './transport.js';
 import type { LinkId } from '../model/base/ids.js';
 import { CLOSE_REASONS, describeCloseCode, describeWebSocketError } from './disconnect-reasons.js';
-
-/** The subset of the `ws` WebSocket API that this module uses. Engine.IO is built on `ws` on both sides. */
-export interface RawSocket {
-  once(event: 'upgrade', listener: (response: IncomingMessage) => void): unknown;
-  once(
-    event: 'unexpected-response',
-    listener: (request: unknown, response: IncomingMessage) => void,
-  ): unknown;
-  prependOnceListener(event: 'close', listener: (code: number) => void): unknown;
-  prependOnceListener(event: 'error', listener: (error: Error) => void): unknown;
-  terminate(): void;
-  pause(): void;
-  resume(): void;
-  /** The number of bytes that have not been handed to the operating system yet. */
-  readonly bufferedAmount: number;
-}
-
-/** The methods and properties that Engine.IO's client and server sockets have in common. */
-interface EngineSocket {
-  close(): unknown;
-  on(event: 'packetCreate', listener: (packet: { data?: { length: number } }) => void): unknown;
-  on(event: 'flush', listener: () => void): unknown;
-}
+import { type EngineSocket, onFlush, onPacketQueued, type RawSocket } from './engine-internals.js';
 
 /** Returns a function that counts the unsent bytes in the buffers of Engine.IO and of the WebSocket. */
 function trackBacklog(engine: EngineSocket, raw: RawSocket): () => number {
   let buffered = 0;
-  engine.on('packetCreate', ({ data }) => {
-    buffered += data?.length ?? 0;
+  onPacketQueued(engine, (bytes) => {
+    buffered += bytes;
   });
-  engine.on('flush', () => {
+  onFlush(engine, () => {
     buffered = 0;
   });
   return () => buffered + raw.bufferedAmount;

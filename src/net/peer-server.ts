@@ -4,7 +4,6 @@ import { assert } from '../model/base/errors.js';
 import {
   formatRemoteAddress,
   reportEnd,
-  type RawSocket,
   type PeerConnection,
   type ConnectionListener,
   wrapConnection,
@@ -13,7 +12,7 @@ import { peerParser, MESSAGE } from './peer-parser.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { CLOSE_REASONS, describeDisconnect } from './disconnect-reasons.js';
 import { PEERS_PATH } from './url-paths.js';
-import { createWebSocketEngine } from './websocket-engine.js';
+import { createWebSocketEngine, type RawSocket } from './engine-internals.js';
 import type { Duplex } from 'node:stream';
 
 /** How long a new connection may take to complete the Socket.IO handshake. */

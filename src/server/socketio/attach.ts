@@ -1,9 +1,8 @@
 import type { Server as HttpServer } from 'node:http';
-import type { Duplex } from 'node:stream';
 import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
-import { createWebSocketEngine } from '../../net/websocket-engine.js';
+import { coalesceWrites, createWebSocketEngine, whenWebSocket } from '../../net/engine-internals.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { checkProtocol, LibraryClients } from './library-clients.js';
@@ -21,8 +20,6 @@ import type { SocketAuthMiddleware } from './auth-middleware.js';
 import { waitAtMost } from '../../contract/abort.js';
 
 const PATH = '/socket.io';
-/** The TCP socket of each WebSocket, for which `ws` has no public accessor. */
-const TCP_SOCKETS = new WeakMap<object, Duplex>();
 
 export interface SocketIoOptions {
   /** The limits that `DEFAULT_EVENT_LIMITS` contains are optional, and the others are required. */
@@ -102,10 +99,7 @@ export function attachSocketIo(
     perMessageDeflate: false,
     httpCompression: false,
     allowRequest: (_request, callback) => callback(null, canAccept()),
-    wsEngine: createWebSocketEngine((websocket, request) => {
-      TCP_SOCKETS.set(websocket, request.socket);
-      socketAuth?.onWebSocket(websocket, request);
-    }),
+    wsEngine: createWebSocketEngine((websocket, request) => socketAuth?.onWebSocket(websocket, request)),
     ...corsOptions,
   });
   acceptClients(io, shared, socketAuth);
@@ -167,31 +161,5 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     // Also close the underlying connection. There is only one namespace, so after the client leaves that
     // namespace, its connection would only waste a client slot.
     socket.on('disconnect', () => socket.conn.close());
-  });
-}
-
-/** Returns `undefined` during long polling. */
-function findTcpSocket(connection: Socket['conn']): Duplex | undefined {
-  const { socket: websocket } = connection.transport as { socket?: object };
-  return websocket && TCP_SOCKETS.get(websocket);
-}
-
-function whenWebSocket(connection: Socket['conn'], listener: (tcp: Duplex) => void): void {
-  const tcp = findTcpSocket(connection);
-  if (tcp) listener(tcp);
-  else connection.once('upgrade', () => whenWebSocket(connection, listener));
-}
-
-/**
- * Writes each batch of packets to a WebSocket with one system call, instead of one for each packet. Engine.IO
- * emits `flush` before it passes a batch to the transport, and `drain` synchronously afterwards.
- */
-function coalesceWrites(connection: Socket['conn']): void {
-  connection.on('flush', (packets: readonly unknown[]) => {
-    if (packets.length === 1) return;
-    const tcp = findTcpSocket(connection);
-    if (!tcp) return;
-    tcp.cork();
-    connection.once('drain', () => tcp.uncork());
   });
 }

@@ -9,6 +9,7 @@ import { runAfter, getBodyBytes, charge } from '../http/auth/bandwidth-throttle.
 import { ThrottledSocketSession } from './throttled-socket-session.js';
 import type { TokenRefresher, TokenRefreshers } from './token-refresher.js';
 import type { AuthResult, Authenticator } from '../../services/auth/authenticator.js';
+import { getSessionId, isAmbiguousQuery } from '../../net/engine-internals.js';
 
 /**
  * The maximum number of Engine.IO sessions that have not authenticated yet. They do not use client slots.
@@ -19,17 +20,6 @@ const MAX_UNAUTHENTICATED = 4096;
 const UPGRADE_TIMEOUT_MS = 500;
 /** A caller whose quota demands a longer pause may not open another connection. */
 const MAX_PAUSE_TO_CONNECT_MS = 1000;
-
-/**
- * Whether a URL query must be rejected because it could let the client bypass the throttling:
- * - With a repeated `sid` parameter, Engine.IO could pick a different session.
- * - With the `j` parameter, Engine.IO would decode JSONP, whose packets are not counted.
- * - With the wrong `transport` parameter, Engine.IO would never respond.
- */
-const isAmbiguous = (query: URLSearchParams, transport: string): boolean =>
-  query.getAll('sid').length > 1 ||
-  query.has('j') ||
-  query.getAll('transport').some((value) => value !== transport);
 
 interface AdmissionLimits {
   readonly clients: number;
@@ -117,7 +107,7 @@ export class SocketAuthMiddleware {
     const waitMs = quota ? quota.queue() : 0;
     const isOverQuota = waitMs === undefined;
     const isTooLarge = existing !== undefined && !existing.canReceive(getBodyBytes(request));
-    if (isOverQuota || isTooLarge || isAmbiguous(query, transport)) {
+    if (isOverQuota || isTooLarge || isAmbiguousQuery(query, transport)) {
       this.#authenticator.secureListener.rateLimiter.recordFailure(auth.address);
       if (isTooLarge && existing.isWaiting) existing.refuseOversized(request.socket);
       else request.socket.destroy();
@@ -135,7 +125,7 @@ export class SocketAuthMiddleware {
   /** Called for each new Engine.IO connection, before authentication. */
   onConnection(connection: Socket['conn']): void {
     const socketSession = this.#getSocketSession(connection);
-    const { sid } = connection.transport;
+    const sid = getSessionId(connection);
     this.#bySid.set(sid, socketSession);
     this.#unauthenticated.add(socketSession);
     connection.once('close', () => {

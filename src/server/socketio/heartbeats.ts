@@ -3,15 +3,11 @@ import type { Readable } from 'node:stream';
 import type { Socket } from 'socket.io';
 import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
 import type { RequestExpiry } from './library-clients.js';
+import { onFlush, onPacketReceived, resetHeartbeat, sendPing } from '../../net/engine-internals.js';
 
 const PING_MS = 1_000;
 /** A client is disconnected if it sends nothing during this many consecutive ping intervals. */
 const MAX_MISSED_PINGS = 3;
-
-/** Engine.IO has one ping interval for all connections, and no public method to send a ping. */
-function sendPing(connection: Socket['conn'], payload?: string): void {
-  (connection as unknown as { sendPacket(type: 'ping', payload?: string): void }).sendPacket('ping', payload);
-}
 
 /**
  * While bytes arrive from an admitted client, resets the heartbeat timeouts at both ends.
@@ -19,11 +15,11 @@ function sendPing(connection: Socket['conn'], payload?: string): void {
  */
 export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable, expiry?: RequestExpiry): void {
   let isPingQueued = false;
-  connection.on('flush', () => {
+  onFlush(connection, () => {
     isPingQueued = false;
   });
   const onProgress = (): void => {
-    connection.transport.emit('packet', { type: 'pong' });
+    resetHeartbeat(connection);
     // Pings must not pile up for a client that does not read.
     if (isPingQueued) return;
     isPingQueued = true;
@@ -41,7 +37,7 @@ export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable, ex
  */
 export function pingOwner(socket: Socket, hasKeys: () => boolean, onTimeout: () => void): void {
   let missed = 0;
-  socket.conn.on('packet', () => {
+  onPacketReceived(socket.conn, () => {
     missed = 0;
   });
   const timer = setInterval(() => {

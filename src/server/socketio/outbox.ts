@@ -1,12 +1,9 @@
 import type { Socket } from 'socket.io';
 import { DrainSignal } from '../../contract/drain-signal.js';
+import { isSending, onBatchSent, onFlush, onPacketQueued, terminate } from '../../net/engine-internals.js';
 
 /** Adding up the backlogs visits every client, so it waits until this share of the limit has been written. */
 const CHECK_AFTER_SHARE = 1 / 16;
-
-interface OutgoingPacket {
-  readonly data?: string | Uint8Array;
-}
 
 /**
  * Measures the data that is waiting to be sent to one client. Engine.IO passes its whole buffer to the
@@ -27,24 +24,18 @@ export class Outbox {
   /** @param groups each limits the total backlog of a set of clients that includes this one */
   constructor(connection: Socket['conn'], groups: readonly Outboxes[]) {
     this.#connection = connection;
-    connection.on('packetCreate', (packet: OutgoingPacket) => {
-      const bytes = packet.data?.length ?? 0;
+    onPacketQueued(connection, (bytes) => {
       this.#buffered += bytes;
       if (this.#isStream) this.#streamBuffered += bytes;
       for (const outboxes of groups) outboxes.recordWrite(bytes);
     });
-    connection.on('flush', () => {
+    onFlush(connection, () => {
       this.#sending = this.#buffered;
       this.#buffered = 0;
       this.#streamSending = this.#streamBuffered;
       this.#streamBuffered = 0;
     });
-    const notify = (): void => this.drained.notify();
-    connection.transport.on('ready', notify);
-    connection.once('upgrade', () => {
-      connection.transport.on('ready', notify);
-      notify();
-    });
+    onBatchSent(connection, () => this.drained.notify());
     for (const outboxes of groups) outboxes.add(this);
     connection.once('close', () => {
       for (const outboxes of groups) outboxes.remove(this);
@@ -53,14 +44,12 @@ export class Outbox {
 
   /** The size in characters, which approximates bytes. */
   get size(): number {
-    const isSending = !this.#connection.transport.writable;
-    return isSending ? this.#buffered + this.#sending : this.#buffered;
+    return isSending(this.#connection) ? this.#buffered + this.#sending : this.#buffered;
   }
 
   /** The part of `size` that was emitted inside `countAsStream`. */
   get streamSize(): number {
-    const isSending = !this.#connection.transport.writable;
-    return isSending ? this.#streamBuffered + this.#streamSending : this.#streamBuffered;
+    return isSending(this.#connection) ? this.#streamBuffered + this.#streamSending : this.#streamBuffered;
   }
 
   countAsStream(emit: () => void): void {
@@ -72,15 +61,8 @@ export class Outbox {
     }
   }
 
-  /**
-   * Closes the connection and discards its backlog. A graceful close would wait for a client that does not
-   * read.
-   */
   terminate(): void {
-    const { socket } = this.#connection.transport as { socket?: { terminate?: () => void } };
-    const discardsBacklog = true;
-    this.#connection.close(discardsBacklog);
-    socket?.terminate?.();
+    terminate(this.#connection);
   }
 }
 

@@ -1,13 +1,18 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
-import { PacketType } from 'socket.io-parser';
 import type { WebSocket } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
 import { createJwtError } from '../../model/security/jwt-error.js';
 import { toRefusal } from './limits.js';
 import { MAX_PAUSE_MS } from '../../services/auth/caller-quota.js';
 import type { Authorizer } from '../../services/auth/authorizer.js';
+import {
+  countPacketSeparators,
+  onPacketQueued,
+  onPacketReceived,
+  sendConnectError,
+} from '../../net/engine-internals.js';
 
 /** The limits on bytes and time for a connection that has not authenticated yet. */
 const MAX_HANDSHAKE_BYTES = 4096;
@@ -17,7 +22,6 @@ const HANDSHAKE_TIMEOUT_MS = 5_000;
  * work.
  */
 const FRAME_BYTES = 256;
-const PACKET_SEPARATOR = '\x1e';
 /** Milliseconds allowed for sending the final error. */
 const CLOSE_GRACE_MS = 200;
 
@@ -66,10 +70,8 @@ export class ThrottledSocketSession {
 
   onOpen(connection: Socket['conn']): void {
     this.#connection = connection;
-    connection.on('packet', () => this.#spend(FRAME_BYTES));
-    connection.on('packetCreate', ({ data }: { data?: string | Uint8Array }) =>
-      this.#spend(data?.length ?? 0),
-    );
+    onPacketReceived(connection, () => this.#spend(FRAME_BYTES));
+    onPacketQueued(connection, (bytes) => this.#spend(bytes));
     connection.once('close', () => this.end());
     if (this.#isEnded) this.terminate();
   }
@@ -98,9 +100,7 @@ export class ThrottledSocketSession {
     for (const websocket of this.#websockets) websocket.pause();
     if (postSocket) setTimeout(() => postSocket.destroy(), CLOSE_GRACE_MS).unref();
     if (this.#isEnded) return;
-    // Socket.IO never sees the handshake, so it cannot send this packet.
-    const { message, data } = toRefusal(createJwtError('too-large'));
-    this.#connection?.write(`${PacketType.CONNECT_ERROR}${JSON.stringify({ message, data })}`);
+    if (this.#connection) sendConnectError(this.#connection, toRefusal(createJwtError('too-large')));
     this.end();
   }
 
@@ -131,7 +131,7 @@ export class ThrottledSocketSession {
       this.#receiveBytes(chunk.length);
       const { quota } = this.auth.principal;
       if (!quota) return;
-      packets += String(chunk).split(PACKET_SEPARATOR).length - 1;
+      packets += countPacketSeparators(chunk);
       if (packets > quota.maxPackets) request.destroy();
     });
   }

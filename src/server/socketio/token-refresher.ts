@@ -18,6 +18,7 @@ import type { JwtVerifier } from '../../services/auth/jwt-verifier.js';
 import type { Authorizer } from '../../services/auth/authorizer.js';
 import type { JwtLogin } from '../../services/auth/principal-store.js';
 import type { ThrottledSocketSession } from './throttled-socket-session.js';
+import { onPacketReceived } from '../../net/engine-internals.js';
 
 /** Expiry is polled, because a timer would fire at the wrong time if the wall clock changed. */
 const CHECK_INTERVAL_MS = 250;
@@ -96,8 +97,8 @@ export class TokenRefresher {
     login.hasRefresher = true;
     this.#scheduleAsk();
     // The size of a request is known only before it is parsed.
-    socket.conn.on('packet', ({ data }: { data?: string | Uint8Array }) => {
-      if (this.isSuspended()) this.#charge(data?.length ?? 0);
+    onPacketReceived(socket.conn, (bytes) => {
+      if (this.isSuspended()) this.#charge(bytes);
     });
     socket.once('disconnect', () => this.#releaseShare());
   }
