@@ -35,13 +35,29 @@ export function startStopwatch(): Stopwatch {
 }
 
 /**
+ * Calls `check` before each read of a signal's state. No timer fires while the event loop is blocked, so a signal
+ * that the holder has kept or passed on would otherwise be out of date.
+ */
+function checkBeforeReads(signal: AbortSignal, check: () => void): void {
+  for (const name of ['aborted', 'reason', 'throwIfAborted']) {
+    Object.defineProperty(signal, name, {
+      get(): unknown {
+        check();
+        return Reflect.get(AbortSignal.prototype, name, signal);
+      },
+    });
+  }
+}
+
+/**
  * Renews a lock each time a third of its TTL has passed. If renewal fails, reports the lock as lost before
  * the leader can reassign it.
  */
 export class Lease {
   readonly #client: LockClient;
   readonly #lock: HeldLock;
-  readonly #graceMs: number;
+  /** The age at which the lock counts as lost, in milliseconds. */
+  readonly #lostAt: number;
   readonly #lost = new AbortController();
   #age: Stopwatch;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -54,17 +70,15 @@ export class Lease {
    * @param graceMs if renewal fails, `signal` is aborted this long before the lease expires
    */
   constructor(client: LockClient, lock: HeldLock, age: Stopwatch, graceMs = 0) {
-    this.#graceMs = graceMs;
+    this.#lostAt = SAFE_TTL_FRACTION * lock.ttlMs - graceMs;
     this.#client = client;
     this.#lock = lock;
     this.#age = age;
+    checkBeforeReads(this.#lost.signal, () => this.#checkExpiry());
     this.#check();
   }
 
-  /**
-   * The signal that is aborted when the lock is lost. The getter checks for expiry first, so the signal is
-   * accurate even if the caller has blocked the event loop.
-   */
+  /** The signal that is aborted when the lock is lost. The getter also starts a renewal that is overdue. */
   get signal(): AbortSignal {
     this.#check();
     return this.#lost.signal;
@@ -78,18 +92,17 @@ export class Lease {
     return SAFE_TTL_FRACTION * this.#lock.ttlMs - this.#age();
   }
 
+  #checkExpiry(): void {
+    if (this.#age() >= this.#lostAt) this.lose('it could not be renewed in time');
+  }
+
   #check(): void {
+    this.#checkExpiry();
     if (this.#isOver) return;
-    const { ttlMs } = this.#lock;
     const age = this.#age();
-    const lostAt = SAFE_TTL_FRACTION * ttlMs - this.#graceMs;
-    if (age >= lostAt) {
-      this.lose('it could not be renewed in time');
-      return;
-    }
-    const renewAt = ttlMs / RENEWALS_PER_TTL;
+    const renewAt = this.#lock.ttlMs / RENEWALS_PER_TTL;
     if (age >= renewAt && !this.#isRenewing) void this.#renew();
-    const dueAt = this.#isRenewing ? lostAt : renewAt;
+    const dueAt = this.#isRenewing ? this.#lostAt : renewAt;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#check(), Math.min(CHECK_INTERVAL_MS, dueAt - age));
   }
