@@ -1,8 +1,12 @@
 import { RumeurError } from '../model/base/errors.js';
 import { describeType, formatPropertyPath } from '../contract/json-validation.js';
-import { andThen } from '../contract/maybe-promise.js';
+import { decodeValue } from '../contract/key-value-validation.js';
+import { andThen, type MaybePromise } from '../contract/maybe-promise.js';
 import type { SchemaIssue, StandardSchema } from '../contract/types/standard-schema.js';
 import { MAX_LISTED_ISSUES, MAX_QUOTED_KEY_LENGTH } from './client-limits.js';
+
+const ROUND_TRIP_HINT =
+  'the schema must accept its own output after a JSON round trip: for a date, use z.coerce.date() or a string';
 
 /** @throws `ARGUMENT_INVALID` */
 export function checkSchema(schema: unknown): void {
@@ -24,6 +28,31 @@ export function applySchema(schema: StandardSchema, key: unknown, value: unknown
     const message = `the value of ${JSON.stringify(shortKey)} does not match the schema`;
     throw new RumeurError('VALUE_INVALID', `${message}: ${formatIssues(result.issues)}`, { hint });
   });
+}
+
+/**
+ * Returns the stored text of the schema's output.
+ * @throws `VALUE_INVALID` if the schema rejects the value, or would reject that text in a read
+ */
+export function encodeWithSchema(
+  schema: StandardSchema,
+  key: string,
+  value: unknown,
+  toText: (output: unknown) => string,
+): MaybePromise<string> {
+  const checkReadable = (text: string): MaybePromise<string> => {
+    const read = applySchema(schema, key, decodeValue(text), ROUND_TRIP_HINT);
+    return andThen(read, () => text);
+  };
+  const encoded = andThen(applySchema(schema, key, value), toText);
+  return encoded instanceof Promise ? encoded.then(checkReadable) : checkReadable(encoded);
+}
+
+/** The peer computes the new value of a counter or a set, so the schema would see it only after the write. */
+export function refuseComputedWrite(): Promise<never> {
+  const message = 'a schema cannot check the result of incr, sadd or srem';
+  const hint = 'open the bucket without the schema for this call, as in db.bucket<number>(name)';
+  return Promise.reject(new RumeurError('ARGUMENT_INVALID', message, { hint }));
 }
 
 function formatIssues(issues: readonly SchemaIssue[]): string {

@@ -55,13 +55,13 @@ export interface ConnectOptions {
  */
 export interface TlsOptions {
   /** The peer's certificate (`rumeur <config> fingerprint --pem`) or its CA. Default: the CAs of Node.js. */
-  readonly ca?: string | Uint8Array | readonly (string | Uint8Array)[];
+  readonly ca?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined;
   /** A client certificate. */
-  readonly cert?: string | Uint8Array;
+  readonly cert?: string | Uint8Array | undefined;
   /** The private key of `cert`. */
-  readonly key?: string | Uint8Array;
+  readonly key?: string | Uint8Array | undefined;
   /** An `https.Agent` that verifies the peer instead of `ca`. `trustFingerprint` from `rumeur/tls` sets it. */
-  readonly agent?: object;
+  readonly agent?: object | undefined;
 }
 
 /**

@@ -19,7 +19,7 @@ import type {
 import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-value-validation.js';
 import type { BucketSchema } from '../contract/value-codec.js';
 import { createAsyncStream } from './async-stream.js';
-import { applySchema } from './bucket-schema.js';
+import { applySchema, encodeWithSchema, refuseComputedWrite } from './bucket-schema.js';
 import { type CallGuard, type CallOptions, copyItem } from './call-guard.js';
 import { isRecord } from './connection-errors.js';
 import { createGetOrSet, discardLoads } from './get-or-set.js';
@@ -117,13 +117,14 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
 }
 
 export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): KeyValueStore {
-  const toChange = <T>(item: ItemOf<'watch', 'stored'>) => decodeRow<T, typeof item>(schema, item);
+  const toChange = <T>(item: ItemOf<'watch', 'stored'>) =>
+    decodeRow<T, typeof item>(schema, item) as MaybePromise<FeedItem<T>>;
 
   // Only a watch with `since` has items that are not changes.
   function watch<T>(options?: FeedOptions & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;
   function watch<T>(options: FeedOptions): AsyncStream<FeedItem<T>>;
-  function watch<T>(options?: FeedOptions): AsyncStream<FeedItem<T>> {
-    return guard.stream('watch', [], options, toChange<T>);
+  function watch(options?: FeedOptions): AsyncStream<FeedItem<unknown>> {
+    return guard.stream('watch', [], options, toChange);
   }
 
   return {
@@ -154,20 +155,18 @@ type Pair = readonly [key: string, value: unknown];
 type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'watch' | 'changes'>;
 
 function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Writer {
-  const validate = (key: unknown, value: unknown): unknown =>
-    schema ? applySchema(schema, key, value) : value;
   const toStoredText = schema?.['~stored'] ?? encodeValue;
-  const encode = (value: unknown): string => toStoredText(value, guard.invoker.limits);
-  const encodeSet = (key: string, value: unknown): MaybePromise<Pair> =>
-    schema ? andThen(validate(key, value), (valid) => [key, encode(valid)]) : [key, encode(value)];
+  const toText = (value: unknown): string => toStoredText(value, guard.invoker.limits);
+  const userSchema = schema?.['~stored'] ? undefined : schema;
+  const encode = (key: string, value: unknown, serialize = toText): MaybePromise<string> =>
+    userSchema ? encodeWithSchema(userSchema, key, value, serialize) : serialize(value);
+  const encodeSet = (key: string, value: unknown) => andThen(encode(key, value), (text): Pair => [key, text]);
   // These two encoders pass malformed items through unchanged, and the operation rejects them.
   const encodePair = (pair: Pair, i: number): MaybePromise<Pair> => {
     if (!isPair(pair)) return pair;
     const [key, value] = pair;
-    return andThen(validate(key, value), (valid): Pair => {
-      const text = checkItem('pair', i, () => encode(valid));
-      return [key, text];
-    });
+    const encoded = encode(key, value, (valid) => checkItem('pair', i, () => toText(valid)));
+    return andThen(encoded, (text): Pair => [key, text]);
   };
   const encodeChange =
     (options: unknown) =>
@@ -176,10 +175,10 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
       const change = copyItem(item);
       if (change.deleted) discardLoads(guard, options, change.key);
       if (change.value === undefined) return change;
-      return andThen(validate(change.key, change.value), (valid) => ({
-        ...change,
-        value: checkItem('change', i, () => encode(valid)),
-      }));
+      const encoded = encode(change.key, change.value, (valid) =>
+        checkItem('change', i, () => toText(valid)),
+      );
+      return andThen(encoded, (value) => ({ ...change, value }));
     };
   // Returns a function that discards the matching `getOrSet` loads, and then returns the arguments unchanged.
   // The guard calls that function only if the delete starts.
@@ -190,11 +189,7 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
     };
   };
   return {
-    getOrSet: createGetOrSet(
-      guard,
-      (key, value) => andThen(validate(key, value), encode),
-      (key, text) => decode(schema, key, text),
-    ),
+    getOrSet: createGetOrSet(guard, encode, (key, text) => decode(schema, key, text)),
     set: (key, value, options) => guard.call('set', () => encodeSet(key, value), options),
     setMany: (rows, options) =>
       guard.call('setMany', encodeList(rows, '[key, value] pairs', encodePair), options, getResults),
@@ -209,6 +204,7 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
       guard.call('sadd', toSetMemberArgs(key, members), options, ({ value }) => value.added),
     srem: (key, members, options) =>
       guard.call('srem', toSetMemberArgs(key, members), options, ({ value }) => value.removed),
+    ...(userSchema && { incr: refuseComputedWrite, sadd: refuseComputedWrite, srem: refuseComputedWrite }),
   };
 }
 

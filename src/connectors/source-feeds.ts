@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { whenAborted } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
-import type { PeerChange } from '../contract/types/options.js';
+import type { PeerChange, SetMemberChange } from '../contract/types/options.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 import { type ConnectorCheckpoint, createCopy, type SourcePosition } from './checkpoint.js';
@@ -300,7 +300,7 @@ export class SourceFeeds {
     // The option `signal` would add a promise and a listener to each item.
     const feed = openStoredText(source, bucket).changes({ prefix: connector.from.prefix, since });
     const cancel = whenAborted(this.signal, () => void feed.return());
-    let changes: PeerChange<string>[] = [];
+    let changes: PeerChange<string, SetMemberChange>[] = [];
     try {
       this.signal.throwIfAborted();
       for await (const item of feed) {
@@ -340,7 +340,7 @@ function countPagesOfBatch(pages: readonly SourcePage[]): number {
 /** The feed reports single members, but a record is the whole set, with the version of its last change. */
 async function readSets(
   { source, connector }: SourceContext,
-  changes: readonly PeerChange<string>[],
+  changes: readonly PeerChange<string, SetMemberChange>[],
   bucket: string,
   cursor: string,
 ): Promise<SourceState[]> {

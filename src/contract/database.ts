@@ -19,7 +19,9 @@ import type { ClusterStatus, RecentMetrics, Trace } from './schemas/diagnostics.
 import type { LeaderOption, Locks } from './types/locks.js';
 import type {
   AbortOption,
+  AfterJson,
   AsValue,
+  BeforeJson,
   BucketOption,
   BulkDeleteOptions,
   CommitOptions,
@@ -75,7 +77,8 @@ export interface AsyncStream<T> extends AsyncIterableIterator<T> {
 }
 
 /**
- * The methods that read keys. `T` is the value type that the caller expects. It is not checked at run time.
+ * The methods that read keys. `T` is the type that was written, and is not checked at run time. A result has
+ * the type {@link AfterJson}, in which a `Date` is a string.
  */
 export interface KeyReader {
   /**
@@ -85,12 +88,12 @@ export interface KeyReader {
    * @throws `KEY_INVALID`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; for a
    *   large set, `TOO_LARGE` (use `smembers`) or `OVERLOADED`
    */
-  get<T = Json>(key: string, options?: ReadOptions): Promise<T | undefined>;
+  get<T = Json>(key: string, options?: ReadOptions): Promise<AfterJson<T> | undefined>;
   /**
    * Returns a value with the version and timestamp of its write, or `undefined`.
    * @throws the errors of `get`
    */
-  entry<T = Json>(key: string, options?: EntryOptions): Promise<KeyValue<T> | undefined>;
+  entry<T = Json>(key: string, options?: EntryOptions): Promise<KeyValue<AfterJson<T>> | undefined>;
   /** Returns whether a key has a value. @throws the errors of `get` */
   has(key: string, options?: ReadOptions): Promise<boolean>;
   /**
@@ -98,13 +101,13 @@ export interface KeyReader {
    * key. In a sharded bucket, the read is atomic only within each shard.
    * @throws the errors of `get`; `TOO_LARGE` if several values total more than 8 MiB
    */
-  getMany<T = Json>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]>;
+  getMany<T = Json>(keys: Iterable<string>, options?: ReadOptions): Promise<(AfterJson<T> | undefined)[]>;
   /** Lists the members of a set in UTF-8 byte order, page by page. @throws the errors of `get` */
   smembers(key: string, options?: ReadOptions): AsyncStream<string>;
   /** Lists keys in UTF-8 byte order, page by page. */
   keys(range?: ScanOptions): AsyncStream<string>;
   /** Lists keys with their values (see `get`) in UTF-8 byte order, page by page. */
-  entries<T = Json>(range?: ScanOptions): AsyncStream<KeyValue<T>>;
+  entries<T = Json>(range?: ScanOptions): AsyncStream<KeyValue<AfterJson<T>>>;
 }
 
 /**
@@ -131,7 +134,7 @@ export interface KeyValueStore extends KeyReader {
    * load of more than 45 seconds may not be stored either. See docs/guides/caching.md.
    * @throws the error of `load`, which is not cached; the errors of `set` and of `locks.request`
    */
-  getOrSet<T>(key: string, load: Loader<T>, options?: GetOrSetOptions): Promise<T>;
+  getOrSet<T>(key: string, load: Loader<T>, options?: GetOrSetOptions): Promise<AfterJson<T>>;
   /**
    * Writes up to 1,000 values in one commit, and returns one result for each. The batch is atomic at every
    * peer (docs/guides/transactions.md).
@@ -149,7 +152,7 @@ export interface KeyValueStore extends KeyReader {
    * @throws the errors of `setMany`
    */
   batch<C extends KeyChange>(
-    changes: Iterable<C & { readonly value?: AsValue<C['value']> }>,
+    changes: Iterable<C & { readonly value?: AsValue<Exclude<C['value'], undefined>> }>,
     options?: BucketOption & CommitOptions,
   ): Promise<MutationResult[]>;
   /**
@@ -191,7 +194,7 @@ export interface KeyValueStore extends KeyReader {
    * Pass the context to `set` to replace exactly these values.
    * @throws the errors of `get`, and `UNSUPPORTED_BY_POLICY`
    */
-  siblings<T = Json>(key: string, options?: BucketOption): Promise<SiblingValues<T>>;
+  siblings<T = Json>(key: string, options?: BucketOption): Promise<SiblingValues<AfterJson<T>>>;
   /**
    * Adds to a counter, and returns the new total as this peer sees it, with its expiry. The bucket must have
    * the `counter` or `leader` policy.
@@ -212,7 +215,7 @@ export interface KeyValueStore extends KeyReader {
    * replaced.
    * @throws the errors of `get`
    */
-  explain<T = Json>(key: string, options?: ReadOptions): Promise<KeyExplanation<T>>;
+  explain<T = Json>(key: string, options?: ReadOptions): Promise<KeyExplanation<AfterJson<T>>>;
   /**
    * Streams every future change to keys that start with `prefix` (default: all), until the loop exits or the
    * database is closed. A change can be emitted before it is durable. For the time of a failover or a
@@ -221,9 +224,11 @@ export interface KeyValueStore extends KeyReader {
    *   current values); `WATCH_OVERFLOW` if more than 64 MiB of changes are unread (resume from
    *   `details.cursor`, if it is present); `INTERNAL` if a faulty peer sent a value that is not JSON
    */
-  watch<T = Json>(options?: FeedOptions & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;
+  watch<T = Json>(
+    options?: FeedOptions & { readonly since?: undefined },
+  ): AsyncStream<PeerChange<AfterJson<T>>>;
   /** With the `since` option, `watch` behaves like `changes`. */
-  watch<T = Json>(options: FeedOptions): AsyncStream<FeedItem<T>>;
+  watch<T = Json>(options: FeedOptions): AsyncStream<FeedItem<AfterJson<T>>>;
   /**
    * Streams the change feed. The feed first delivers the current state of each key that has changed since a
    * cursor, then an `{ upToDate: true }` item, then live changes. A reader that stores the last `cursor` can
@@ -234,7 +239,7 @@ export interface KeyValueStore extends KeyReader {
    *   read and restart with `since: 'start'`. `details.reason` is `collected`, `behind` (the peer lacks
    *   writes that precede the cursor, so a later attempt may succeed), `rollback` or `otherBucket`.
    */
-  changes<T = Json>(options?: FeedOptions): AsyncStream<FeedItem<T>>;
+  changes<T = Json>(options?: FeedOptions): AsyncStream<FeedItem<AfterJson<T>>>;
 }
 
 /** The options of `sadd` and `srem`. */
@@ -248,10 +253,13 @@ export type WithoutBucket<O extends BucketOption = BucketOption> = Omit<O, 'buck
  *
  * If the bucket has a schema, writes store the schema's output. Reads are validated too, because other
  * programs may have written the value. An invalid value fails the call, or ends the stream, with
- * `VALUE_INVALID`. The schema must therefore accept its own output after a JSON round trip. Schemas with
- * defaults and coercions meet this requirement.
+ * `VALUE_INVALID`. A write also fails with that code if the schema rejects its own output after a JSON round
+ * trip, as `z.date()` does. `incr`, `sadd` and `srem` fail with `ARGUMENT_INVALID`, because the schema cannot
+ * check a value that the peer computes.
+ *
+ * `T` is the type that reads return, and `Input` is the type that writes accept.
  */
-export interface Bucket<T = Json, Input = T> {
+export interface Bucket<T = Json, Input = BeforeJson<T>> {
   readonly name: string;
   /** See {@link KeyReader.get}. */
   get(key: string, options?: WithoutBucket<ReadOptions>): Promise<T | undefined>;
@@ -370,7 +378,10 @@ export interface Admin {
    * first attempt and returns its outcome. The peer keeps trying after a failure.
    * @param url a URL or `host:port`
    */
-  addPeer(url: string, options?: AbortOption & { readonly wait?: boolean }): Promise<LinkOutcome | undefined>;
+  addPeer(
+    url: string,
+    options?: AbortOption & { readonly wait?: boolean | undefined },
+  ): Promise<LinkOutcome | undefined>;
   /**
    * Disconnects a remote peer and refuses its connections until you call `addPeer`. With `evict`, the peer is
    * also evicted from the cluster: all peers refuse it, and tombstone garbage collection no
@@ -494,8 +505,13 @@ export interface Database extends KeyValueStore, Admin {
     name: string,
     options: { readonly schema: S },
   ): Bucket<OutputOf<S>, InputOf<S>>;
-  /** Returns a bucket whose values have the type `T`. The schema is optional. */
-  bucket<T = Json>(name: string, options?: { readonly schema?: StandardSchema<unknown, T> }): Bucket<T>;
+  /** Returns a bucket whose schema produces the type `T`. */
+  bucket<T>(name: string, options: { readonly schema: StandardSchema<unknown, T> }): Bucket<T, T>;
+  /** Returns a bucket for values of the type `T`. Without a schema, nothing checks that type at run time. */
+  bucket<T = Json>(
+    name: string,
+    options?: { readonly schema?: StandardSchema<unknown, T> | undefined },
+  ): Bucket<AfterJson<T>, BeforeJson<T>>;
   /**
    * Returns the policy and the key count of each bucket, keyed by bucket name. For a bucket of sets, the
    * count is the number of set members. A client sees only the buckets that its access token allows. If the
@@ -515,7 +531,7 @@ export interface Database extends KeyValueStore, Admin {
    * @param pattern `*` matches any characters
    * @throws `WATCH_OVERFLOW` if more than 64 MiB of messages are unread
    */
-  subscribe<T = Json>(pattern: string, options?: StreamOptions): Subscription<T>;
+  subscribe<T = Json>(pattern: string, options?: StreamOptions): Subscription<AfterJson<T>>;
   /**
    * Returns a token for the writes of the last ten minutes that this session has made or read. The token is
    * opaque, safe in a cookie or a header, and shorter than 2 KB. If it lacks room, it omits the oldest reads, and

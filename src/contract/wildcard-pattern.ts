@@ -1,8 +1,8 @@
 /** Selects the values to invalidate. A value must match every field that is set. */
 export interface InvalidateFilter {
-  readonly tag?: string;
-  readonly prefix?: string;
-  readonly pattern?: string;
+  readonly tag?: string | undefined;
+  readonly prefix?: string | undefined;
+  readonly pattern?: string | undefined;
 }
 
 /** Returns a prefix that all matching keys share: `prefix`, or the pattern up to its first `*`. */

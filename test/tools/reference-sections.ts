@@ -335,6 +335,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
     database: () => renderModules('contract/database.ts'),
     options: () =>
       renderModules(
+        'contract/types/values.ts',
         'contract/types/options.ts',
         'contract/types/locks.ts',
         'contract/types/transaction-builders.ts',

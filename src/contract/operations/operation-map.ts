@@ -16,6 +16,7 @@ import type { LockInfo, LockMode, LockState } from '../types/locks.js';
 import type {
   BackupOptions,
   FeedItem,
+  SetMemberChange,
   IncrementResult,
   KeyChange,
   KeyExplanation,
@@ -142,7 +143,7 @@ interface OperationMap<E extends Encoding = 'json'> {
 
   // Streams
   watch: Call<[], Shared<'bucket' | 'prefix' | 'raw' | 'since'>, { id: string; cursor?: string }> & {
-    item: FeedItem<EncodedValue<E>>;
+    item: FeedItem<EncodedValue<E>, SetMemberChange>;
   };
   unwatch: Call<[id: string], NoOptions, null>;
   retainChanges: Call<[consumer: string], Shared<'bucket' | 'prefix' | 'since' | 'ttlMs'>, RetainResult>;

@@ -1,42 +1,9 @@
 import type { BucketPolicy } from './bucket-policy.js';
 import type { ExplainedWrite, ReplacedWrite } from '../schemas/kv-replies.js';
 import type { PeerRef } from '../schemas/shared-reply-fields.js';
+import type { IfSet, Json } from './values.js';
 
-/** Any JSON value. */
-export type Json = null | boolean | number | string | Json[] | { [member: string]: Json };
-
-/** The types of property values that `JSON.stringify` omits from an object. */
-type OmittedByJson = undefined | symbol | ((...args: never[]) => unknown);
-
-/** An object that defines its own JSON form. */
-interface HasToJson {
-  /** Called by `JSON.stringify`. */
-  toJSON(name: string): unknown;
-}
-
-/** The types that `JSON.stringify` would silently alter. */
-type AlteredByJson = OmittedByJson | ArrayBufferView | ArrayBuffer | Iterable<unknown> | Promise<unknown>;
-
-/**
- * Resolves to `T` if JSON can represent it. That includes interfaces, class instances and objects with
- * `toJSON`. An unsupported type or member resolves to `never`, which causes a compile error.
- * Nested bytes and `bigint` are unsupported. Properties that JSON omits are allowed.
- */
-export type AsJson<T> = T extends ArrayBufferView ? never : AsNonBinaryJson<T>;
-
-/** Accepts a type that is valid as it is. Bytes must be excluded first, because a `Buffer` has `toJSON`. */
-type AsNonBinaryJson<T> = T extends Json | HasToJson ? T : AsJsonContainer<T>;
-
-/** Checks each element of an array. Any other type must be a valid object. */
-type AsJsonContainer<T> = T extends readonly unknown[] ? { [K in keyof T]: AsJson<T[K]> } : AsJsonObject<T>;
-
-/** Rejects what JSON would alter or refuse. Otherwise, each property must be valid, or one that JSON omits. */
-type AsJsonObject<T> = T extends AlteredByJson | bigint
-  ? never
-  : { [K in keyof T]: AsJson<Exclude<T[K], OmittedByJson>> | Extract<T[K], OmittedByJson> };
-
-/** Resolves to `T` if it is a valid value: JSON or bytes. */
-export type AsValue<T> = T extends Uint8Array ? T : AsJson<T>;
+export type * from './values.js';
 
 /** The options of `Peer.open`, in addition to the config. */
 export interface OpenOptions {
@@ -292,7 +259,10 @@ export interface SiblingValues<T = Json> {
  * `member` that was added to or removed from a set. If the key has several concurrent values, `siblings` is
  * the number of values and `value` is the latest of them.
  */
-export type PeerChange<T = Json> = SetResult & { readonly bucket: string; readonly key: string } & (
+export type PeerChange<T = Json, OfSet = IfSet<T, SetMemberChange>> = SetResult & {
+  readonly bucket: string;
+  readonly key: string;
+} & (
     | {
         readonly value: T;
         readonly siblings?: number;
@@ -311,13 +281,16 @@ export type PeerChange<T = Json> = SetResult & { readonly bucket: string; readon
         readonly member?: never;
         readonly added?: never;
       }
-    | {
-        readonly member: string;
-        readonly added: boolean;
-        readonly value?: never;
-        readonly deleted?: never;
-      }
+    | OfSet
   );
+
+/** A change to a set. It is part of `PeerChange<T>` only if `T` is `Json`, `unknown` or an array of strings. */
+export interface SetMemberChange {
+  readonly member: string;
+  readonly added: boolean;
+  readonly value?: never;
+  readonly deleted?: never;
+}
 
 /** A message published to a topic. */
 export interface Message<T = Json> {
@@ -368,8 +341,8 @@ export interface RetainResult {
 }
 
 /** An item of a change feed: a change, or a marker that the reader is up to date. */
-export type FeedItem<T = Json> =
-  | (PeerChange<T> & { readonly upToDate?: never } & {
+export type FeedItem<T = Json, OfSet = IfSet<T, SetMemberChange>> =
+  | (PeerChange<T, OfSet> & { readonly upToDate?: never } & {
       /**
        * The position in the feed after this change. The feed delivers changes in batches, and only the last
        * change of each batch carries a cursor. Most batches contain a single change.

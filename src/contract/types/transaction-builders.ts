@@ -1,4 +1,12 @@
-import type { AbortOption, AsValue, BucketOption, CommitOptions, Json, WriteOptions } from './options.js';
+import type {
+  AbortOption,
+  AfterJson,
+  AsValue,
+  BucketOption,
+  CommitOptions,
+  Json,
+  WriteOptions,
+} from './options.js';
 import type { TransactionResult } from './transactions.js';
 
 /** Selects the bucket of one key in a transaction. It must be a leader bucket. */
@@ -41,11 +49,14 @@ export interface AtomicOperation {
  */
 export interface Transaction {
   /** Returns the value of a key, or `undefined`. The commit checks that the key has not changed. */
-  get<T = Json>(key: string, options?: TransactionKeyOptions): Promise<T | undefined>;
+  get<T = Json>(key: string, options?: TransactionKeyOptions): Promise<AfterJson<T> | undefined>;
   /** Returns whether a key has a value. The commit checks that the key has not changed. */
   has(key: string, options?: TransactionKeyOptions): Promise<boolean>;
   /** Calls `get` for each key concurrently, and returns the values in the same order. */
-  getMany<T = Json>(keys: Iterable<string>, options?: TransactionKeyOptions): Promise<(T | undefined)[]>;
+  getMany<T = Json>(
+    keys: Iterable<string>,
+    options?: TransactionKeyOptions,
+  ): Promise<(AfterJson<T> | undefined)[]>;
   /** Buffers a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `TOO_LARGE` */
   set<T>(key: string, value: T & AsValue<T>, options?: TransactionSetOptions): void;
   /** Buffers a delete. */

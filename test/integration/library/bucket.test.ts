@@ -123,3 +123,47 @@ test('rejects an unknown bucket, an invalid schema and a conflicting bucket opti
   const elsewhere = { bucket: 'seats' } as object;
   await expect(peer.bucket('users').get('k', elsewhere)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
 });
+
+const todo = z.object({ due: z.date().optional() });
+
+describe.each([
+  ['a synchronous', todo],
+  ['an asynchronous', todo.refine(() => Promise.resolve(true))],
+])('%s schema that cannot read its own output', (_kind, schema) => {
+  const value = { due: new Date() };
+  const writes: Record<string, (todos: Bucket<z.output<typeof todo>>) => Promise<unknown>> = {
+    set: (todos) => todos.set('todo:b', value),
+    getOrSet: (todos) => todos.getOrSet('todo:b', () => value),
+    setMany: (todos) =>
+      todos.setMany([
+        ['todo:a', {}],
+        ['todo:b', value],
+      ]),
+    batch: (todos) =>
+      todos.batch([
+        { key: 'todo:a', value: {} },
+        { key: 'todo:b', value },
+      ]),
+  };
+
+  test.each(Object.entries(writes))('makes %s fail, and nothing is written', async (_name, write) => {
+    const todos = peer.bucket('default', { schema });
+    await todos.clear({ prefix: 'todo:' });
+    await expect(write(todos)).rejects.toMatchObject({
+      code: 'VALUE_INVALID',
+      message: expect.stringMatching(/"todo:b" .* \$\.due/),
+      hint: expect.stringContaining('z.coerce.date()'),
+    });
+    expect(await todos.entries({ prefix: 'todo:' }).toArray()).toEqual([]);
+  });
+});
+
+test('a bucket with a schema refuses the writes whose result the peer computes', async () => {
+  const refused = { code: 'ARGUMENT_INVALID', hint: expect.stringContaining('without the schema') };
+  const pairs = peer.bucket('tags', { schema: z.array(z.string()).length(2) });
+  await peer.sadd('pair', ['a', 'b'], { bucket: 'tags' });
+  await expect(pairs.sadd('pair', 'c')).rejects.toMatchObject(refused);
+  await expect(pairs.srem('pair', 'a')).rejects.toMatchObject(refused);
+  await expect(pairs.incr('pair')).rejects.toMatchObject(refused);
+  expect(await pairs.get('pair')).toEqual(['a', 'b']);
+});
