@@ -1,5 +1,5 @@
-import { connect } from '../../../src/client/connect.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { call, connect } from '../../tools/socket-client.js';
 import { describeKnownIssue } from './known-issue.js';
 
 describeKnownIssue('whether the byte quota stops touches that follow a large set', true, async () => {
@@ -7,12 +7,15 @@ describeKnownIssue('whether the byte quota stops touches that follow a large set
   try {
     const peer = await peers.open('a', { limits: { token: { bytesPerSecond: 20_000 } } });
     const { token } = await peer.createToken('site', { grants: ['read,write default:*'] });
-    const db = await connect(peer.url, { token });
-    const written = db.set('key', 'x'.repeat(10_000));
-    const touches = Array.from({ length: 20 }, (_, i) => db.touch('key', { ttlMs: 60_000 + i }));
-    const outcomes = await Promise.allSettled([written, ...touches]);
-    await db.close();
-    return outcomes.some(({ status }) => status === 'rejected');
+    // A library client would wait for the `set` before it sends a `touch` of the same key.
+    const socket = await connect(peer.url, { auth: { token }, transports: ['polling'] });
+    // While this request is in flight, the next calls gather in one request.
+    socket.emit('whoami');
+    const written = call(socket, 'set', 'key', 'x'.repeat(10_000));
+    const touches = Array.from({ length: 20 }, (_, i) => call(socket, 'touch', 'key', { ttlMs: 60_000 + i }));
+    const replies = await Promise.all([written, ...touches]);
+    socket.close();
+    return replies.some(({ error }) => error?.code === 'RATE_LIMITED');
   } finally {
     await peers.close();
   }

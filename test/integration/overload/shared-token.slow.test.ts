@@ -52,10 +52,10 @@ test('a client whose writes fill its limit can still take a lock, and release it
   const { peer, open } = await start({ pendingWrites: 20 });
   const db = await open();
   const stuck = repeatAtOnce(10, (index) => db.set(`key${index}`, index, { acks: 2, timeoutMs }));
-  stuck.catch(() => undefined);
   await eventuallyPasses('the writes wait', async () => expect(await peer.get('key9')).toBe(9));
   await db.locks.request('job', { bucket: 'led', ifAvailable: true }, () => undefined);
   expect(await peer.locks.query({ bucket: 'led' })).toMatchObject({ held: [] });
+  await Promise.allSettled([stuck, peer.close()]);
 });
 
 test('large replies do not end a subscription of their connection', async () => {
