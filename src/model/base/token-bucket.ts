@@ -37,10 +37,8 @@ export class TokenBucket {
     return this.#countTokens(now) >= this.#rate.burst;
   }
 
-  /** Takes tokens, and returns whether at least one token remains. */
-  spend(now: number, units: number): boolean {
+  spend(now: number, units: number): void {
     this.#tokens = this.#countTokens(now) - units;
     this.#updatedAt = now;
-    return this.#tokens >= 1;
   }
 }

@@ -6,17 +6,19 @@ const RATE = { burst: 10, perMs: 0.5 };
 
 test('a full bucket allows a burst, and then limits requests to the refill rate', () => {
   const bucket = new TokenBucket(100, RATE);
-  expect(bucket.spend(100, 9)).toBe(true);
+  bucket.spend(100, 9);
   expect(bucket.readyAt(100)).toBe(100);
-  expect(bucket.spend(100, 1)).toBe(false);
+  bucket.spend(100, 1);
   expect(bucket.readyAt(100)).toBe(102);
-  expect(bucket.spend(101, 0)).toBe(false);
-  expect(bucket.spend(102, 0)).toBe(true);
+  bucket.spend(101, 0);
+  expect(bucket.readyAt(101)).toBe(102);
+  bucket.spend(102, 0);
+  expect(bucket.readyAt(102)).toBe(102);
 });
 
 test('an overdrawn bucket must refill its deficit before the next token is available', () => {
   const bucket = new TokenBucket(0, RATE);
-  expect(bucket.spend(0, 109)).toBe(false);
+  bucket.spend(0, 109);
   expect(bucket.readyAt(50)).toBe(200);
   expect(bucket.readyAt(300)).toBe(300);
 });
