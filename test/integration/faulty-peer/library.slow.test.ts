@@ -1,21 +1,24 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { WriterId } from '../../../src/model/base/ids.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const fixture = new PeerFixture();
 
 describe('a faulty peer that links to an embedded peer', () => {
   let peer: Peer;
   let raw: RawPeer;
   beforeEach(async () => {
-    peer = await Peer.open({ cluster: TEST_CLUSTER, port: 0, storage: 'memory', log: { level: 'silent' } });
+    peer = await fixture.openWith({ cluster: TEST_CLUSTER, storage: 'memory' });
     raw = await RawPeer.join(peer.url);
   });
   afterEach(async () => {
     raw.destroy();
-    await peer.close();
+    await fixture.close();
   });
 
   test('a damaged value closes the link, and watches keep working', async () => {

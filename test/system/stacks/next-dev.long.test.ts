@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { appendFile, cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
 import { INSTALL_TIMEOUT_MS } from '../../tools/user-project.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { COMPILE_TIMEOUT_MS, NEXT_CLI, NextApp, request } from './next-app.js';
 
 let app: NextApp;
@@ -41,13 +41,10 @@ test(
     await cp(`${ROOT}test/system/stacks/next-edge`, join(app.project.directory, 'edge'), { recursive: true });
     const server = await app.serve('edge', [NEXT_CLI, 'dev', 'edge', '--hostname', '127.0.0.1']);
     expect(await request(server, '/open')).toMatch(/^INVALID_STATE: .*openShared .*Edge runtime.*proxy\.js/);
-    const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
-    try {
-      await peer.set('city', 'Lyon');
-      expect(await request(server, '/client', `127.0.0.1:${peer.port}`)).toBe('Lyon');
-    } finally {
-      await peer.close();
-    }
+    await using fixture = new PeerFixture();
+    const peer = await fixture.openWith({ storage: 'memory' });
+    await peer.set('city', 'Lyon');
+    expect(await request(server, '/client', `127.0.0.1:${peer.port}`)).toBe('Lyon');
   },
   COMPILE_TIMEOUT_MS,
 );
