@@ -1,4 +1,4 @@
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../model/base/errors.js';
 import { describeType, formatPropertyPath } from '../contract/json-validation.js';
 import { decodeValue } from '../contract/key-value-validation.js';
 import { andThen, type MaybePromise } from '../contract/maybe-promise.js';
@@ -12,9 +12,10 @@ const ROUND_TRIP_HINT =
 export function checkSchema(schema: unknown): void {
   const { '~standard': standard } = Object(schema) as Partial<StandardSchema>;
   if (typeof standard?.validate === 'function') return;
-  throw new RumeurError('ARGUMENT_INVALID', `schema must be a Standard Schema, not ${describeType(schema)}`, {
-    hint: 'use a library such as Zod',
-  });
+  throw invalidArgument(
+    `schema must be a Standard Schema, not ${describeType(schema)}`,
+    'use a library such as Zod',
+  );
 }
 
 /**
@@ -52,7 +53,7 @@ export function encodeWithSchema(
 export function refuseComputedWrite(): Promise<never> {
   const message = 'a schema cannot check the result of incr, sadd or srem';
   const hint = 'open the bucket without the schema for this call, as in db.bucket<number>(name)';
-  return Promise.reject(new RumeurError('ARGUMENT_INVALID', message, { hint }));
+  return Promise.reject(invalidArgument(message, hint));
 }
 
 function formatIssues(issues: readonly SchemaIssue[]): string {

@@ -7,7 +7,7 @@ import type { AsyncStream } from '../contract/database.js';
 import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
 import { getAbortSignal, unlessAborted } from '../contract/abort.js';
 import { createAsyncStream } from './async-stream.js';
 import { isRecord } from './connection-errors.js';
@@ -164,7 +164,7 @@ export class CallGuard {
       this.lifetime.check();
       const onStatus = options?.onStatus ?? ((status) => this.#warnOfGap(status));
       if (typeof onStatus !== 'function') {
-        throw new RumeurError('ARGUMENT_INVALID', 'option "onStatus" must be a function');
+        throw invalidArgument('option "onStatus" must be a function');
       }
       const sentOptions = options?.onStatus ? { ...options, onStatus: undefined } : options;
       const source: StreamSource = this.invoker.stream(
@@ -211,11 +211,10 @@ export class CallGuard {
     for (const name in userOptions) {
       if (userOptions[name] === undefined || name === 'signal') continue;
       if (RESERVED_OPTIONS.has(name) || name === '__proto__') {
-        throw new RumeurError('ARGUMENT_INVALID', `option "${name}" is not available in the library`);
+        throw invalidArgument(`option "${name}" is not available in the library`);
       }
       if (name === 'bucket' && this.#scope) {
-        throw new RumeurError(
-          'ARGUMENT_INVALID',
+        throw invalidArgument(
           `option "bucket" is not allowed here: this object is bound to bucket '${this.#scope.bucket}'`,
         );
       }

@@ -1,7 +1,7 @@
 /** The options that both forms of `connect` take, and their validation. */
 import { parsePeerUrl } from '../contract/client-handshake.js';
 import { checkString } from '../contract/key-value-validation.js';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import { MAX_TIMER_MS } from '../contract/limits.js';
 import { DEFAULT_TIMEOUT_MS } from './client-limits.js';
 
@@ -84,22 +84,22 @@ export function checkOptions(
   const unknownTlsField = Object.keys(tls ?? {}).find((field) => !TLS_FIELDS.includes(field));
   const name = Object.keys(unknown)[0] ?? unknownTlsField;
   if (name !== undefined) {
-    throw invalid(
+    throw invalidArgument(
       `unknown option "${name}"`,
       `valid options: ${others}token, tls, timeoutMs, waitForReady, failFast, onWarning`,
     );
   }
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMER_MS) {
-    throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
+    throw invalidArgument('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
   }
   if (typeof waitForReady !== 'boolean') {
-    throw invalid('option "waitForReady" must be a boolean', 'the default is true');
+    throw invalidArgument('option "waitForReady" must be a boolean', 'the default is true');
   }
   if (typeof failFast !== 'boolean') {
-    throw invalid('option "failFast" must be a boolean', 'the default is false');
+    throw invalidArgument('option "failFast" must be a boolean', 'the default is false');
   }
   if (onWarning !== undefined && typeof onWarning !== 'function') {
-    throw invalid('option "onWarning" must be a function', 'it receives a RumeurError');
+    throw invalidArgument('option "onWarning" must be a function', 'it receives a RumeurError');
   }
   if (token !== undefined && typeof token !== 'function') checkString(token, 'a token');
   return timeoutMs;
@@ -116,11 +116,8 @@ export function resolveUrl(address: string, { token, tls }: ConnectOptions): str
   const needsTls = tls !== undefined || tokenLeavesMachine;
   if (!needsTls || url.startsWith('https:')) return url;
   if (!address.includes('://')) return url.replace('http:', 'https:');
-  throw invalid(
+  throw invalidArgument(
     `${url} is not encrypted, but the "token" or "tls" option was given`,
     'use https:// on the same port',
   );
 }
-
-const invalid = (message: string, hint: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', message, { hint });

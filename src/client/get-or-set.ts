@@ -8,7 +8,7 @@ import { unlessAborted } from '../contract/abort.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { BucketOption, GetOrSetOptions, Loader } from '../contract/types/options.js';
 import type { InvalidateFilter } from '../contract/wildcard-pattern.js';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../model/base/ids.js';
 import { hashText } from '../model/base/session-token.js';
 import { selectRows } from './sessions/select-rows.js';
@@ -55,7 +55,7 @@ export function createGetOrSet(
   const joinLoad = createJoinLoad(guard, encode);
   return async <T>(key: string, loader: Loader<T>, options: GetOrSetOptions = {}): Promise<T> => {
     if (typeof loader !== 'function') {
-      throw new RumeurError('ARGUMENT_INVALID', 'the loader must be a function');
+      throw invalidArgument('the loader must be a function');
     }
     // This read also validates the key and rejects unknown options.
     const readOptions = { ...options, ttlMs: undefined, tags: undefined, lockBucket: undefined };

@@ -2,7 +2,7 @@
 import { describeType } from '../contract/json-validation.js';
 import { DEFAULT_PAGE_ROWS } from '../contract/limits.js';
 import type { Reply } from '../contract/operation.js';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument } from '../model/base/errors.js';
 
 /** Requests pages until the last one, and yields the rows of each. A page may be empty. */
 export async function* readPages<T>(
@@ -31,7 +31,7 @@ export async function* readRows<T>(
   const isWhole = Number.isInteger(limit) || limit === Infinity;
   if (typeof limit !== 'number' || limit < 1 || !isWhole) {
     const found = typeof limit === 'number' ? limit : describeType(limit);
-    throw new RumeurError('ARGUMENT_INVALID', `limit must be a positive integer, not ${found}`);
+    throw invalidArgument(`limit must be a positive integer, not ${found}`);
   }
   let remaining = limit;
   const pages = readPages<T>((after) => {

@@ -2,7 +2,7 @@
 import type { LibraryLimits } from '../contract/client-handshake.js';
 import { describeType, getTypeTag } from '../contract/json-validation.js';
 import { measureUtf8 } from '../contract/key-value-validation.js';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../model/base/errors.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { PACKET_OVERHEAD, MAX_INPUT_DEPTH } from './client-limits.js';
 
@@ -42,7 +42,7 @@ export function checkInput(input: unknown, depth = 0): void {
   const isContainer = isList || (getTypeTag(input) === '[object Object]' && !('toJSON' in (input as object)));
   if (!isContainer || depth > MAX_INPUT_DEPTH) {
     const found = typeof input === 'number' ? input : describeType(input);
-    throw new RumeurError('ARGUMENT_INVALID', `an argument or option must not be ${found}`);
+    throw invalidArgument(`an argument or option must not be ${found}`);
   }
   for (const item of isList ? input : Object.values(input as object)) {
     // JSON omits an undefined field, but turns an undefined item of a list into `null`.

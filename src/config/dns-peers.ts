@@ -1,5 +1,5 @@
 import { parsePeerUrl, MAX_PORT } from '../model/base/addresses.js';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument } from '../model/base/errors.js';
 
 /** An entry of `peers` that names a set of peers in DNS. */
 export interface DnsPeers {
@@ -37,7 +37,8 @@ export function parseDnsEntry(address: string | number): DnsPeers | undefined {
  */
 export function parseAddedPeer(address: string): string {
   if (!isDnsEntry(address)) return parsePeerUrl(address);
-  throw new RumeurError('ARGUMENT_INVALID', 'addPeer takes the address of one peer, not a dns: entry', {
-    hint: 'add the entry to "peers" in the config or to RUMEUR_PEERS, and restart the peer',
-  });
+  throw invalidArgument(
+    'addPeer takes the address of one peer, not a dns: entry',
+    'add the entry to "peers" in the config or to RUMEUR_PEERS, and restart the peer',
+  );
 }

@@ -1,14 +1,11 @@
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument } from '../model/base/errors.js';
 import { describeType } from './json-validation.js';
 
 /** Returns the `signal` option of a call. `options` may be any value. @throws `ARGUMENT_INVALID` */
 export function getAbortSignal(options: unknown): AbortSignal | undefined {
   const signal: unknown = (options as { signal?: unknown } | null | undefined)?.signal;
   if (signal === undefined || isSignal(signal)) return signal;
-  throw new RumeurError(
-    'ARGUMENT_INVALID',
-    `option "signal" must be an AbortSignal, not ${describeType(signal)}`,
-  );
+  throw invalidArgument(`option "signal" must be an AbortSignal, not ${describeType(signal)}`);
 }
 
 const isSignal = (value: unknown): value is AbortSignal =>

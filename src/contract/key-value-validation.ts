@@ -1,4 +1,4 @@
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.js';
 import { MAX_LIST } from './limits.js';
@@ -71,7 +71,7 @@ export function parseList<T>(items: Iterable<T>, what: string): T[];
 export function parseList(items: unknown, what: string): unknown[];
 export function parseList(items: unknown, what: string): unknown[] {
   if (typeof items !== 'object' || items === null || !(Symbol.iterator in items)) {
-    throw new RumeurError('ARGUMENT_INVALID', `expected a list of ${what}, not ${describeType(items)}`);
+    throw invalidArgument(`expected a list of ${what}, not ${describeType(items)}`);
   }
   const list: unknown[] = [];
   for (const item of items as Iterable<unknown>) {
@@ -106,7 +106,14 @@ const utf8Length = (text: string): number =>
 /** @throws `ARGUMENT_INVALID` */
 export function checkString(text: unknown, what: string): asserts text is string {
   if (typeof text === 'string') return;
-  throw new RumeurError('ARGUMENT_INVALID', `${what} must be a string, not ${describeType(text)}`);
+  throw invalidArgument(`${what} must be a string, not ${describeType(text)}`);
+}
+
+/** @throws `ARGUMENT_INVALID` if `unknown` has a property */
+export function rejectUnknownOptions(unknown: object, validNames: string): void {
+  const [name] = Object.keys(unknown);
+  if (name === undefined) return;
+  throw invalidArgument(`unknown option "${name}"`, `valid options: ${validNames}`);
 }
 
 /**
@@ -165,10 +172,7 @@ export const measureUtf8 = (text: string, limit: number): number =>
 export function encodeRaw(text: unknown, limits: ValueLimits): string {
   if (isByteArray(text)) return encodeBytes(text, limits);
   if (typeof text !== 'string') {
-    throw new RumeurError(
-      'ARGUMENT_INVALID',
-      `a raw value must be a string of JSON text, not ${describeType(text)}`,
-    );
+    throw invalidArgument(`a raw value must be a string of JSON text, not ${describeType(text)}`);
   }
   const json = trimJson(text);
   if (!json.isWellFormed()) {

@@ -2,9 +2,9 @@
  * The types that describe an operation: signature, permission, route and reply. Handlers are in `services`.
  */
 import type * as z from 'zod';
-import type { RumeurError } from '../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import type { Access } from '../model/security/grant.js';
-import { type Argument, invalidArgument, type OptionSet } from './parameter-builders.js';
+import type { Argument, OptionSet } from './parameter-builders.js';
 import type * as schemas from './schemas/index.js';
 import type { BucketPolicy } from './types/bucket-policy.js';
 

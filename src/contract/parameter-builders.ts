@@ -3,7 +3,7 @@
  * message and JSON Schema. A schema is built on first use, which keeps start-up fast.
  */
 import * as z from 'zod';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import { describeType, type ValueLimits } from './json-validation.js';
 import type { RawOption, ValueCodec } from './value-codec.js';
 import { MAX_LIST } from './limits.js';
@@ -123,9 +123,6 @@ export function defineArgument<T>({
   };
   return { ...argument, parse };
 }
-
-export const invalidArgument = (message: string, hint?: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', message, { hint });
 
 /**
  * Validates a value. Oversized lists are rejected before Zod sees them, because Zod would report every bad

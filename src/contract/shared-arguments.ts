@@ -1,6 +1,6 @@
 /* The arguments that several features share, and the checks that a schema cannot express. */
 import * as z from 'zod';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument } from '../model/base/errors.js';
 import type { PutOp, WriteContext } from '../model/write-op.js';
 import { contextFromText } from '../model/policies/client-causal-context.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
@@ -10,13 +10,7 @@ import { type StoredValue, toValueText } from '../model/base/stored-value.js';
 import type { RawOption } from './value-codec.js';
 import { MAX_LIST, MAX_TTL_MS } from './limits.js';
 import { type Options, pickOptions } from './shared-options.js';
-import {
-  type Argument,
-  checkOption,
-  defineArgument,
-  invalidArgument,
-  type ParseContext,
-} from './parameter-builders.js';
+import { type Argument, checkOption, defineArgument, type ParseContext } from './parameter-builders.js';
 import { quote } from './did-you-mean.js';
 import { checkKey, checkKeyPart, checkItem, parseList } from './key-value-validation.js';
 
@@ -158,7 +152,7 @@ export function parseRange({ prefix, from, to, after, reverse }: OptionalFields<
  */
 export function checkSetMember(member: unknown): asserts member is string {
   if (typeof member !== 'string') {
-    throw new RumeurError('ARGUMENT_INVALID', `a set member must be a string, not ${describeType(member)}`);
+    throw invalidArgument(`a set member must be a string, not ${describeType(member)}`);
   }
   checkKeyPart(member, 'the member');
 }
@@ -232,10 +226,7 @@ function parseItems<T>(
   return parseList(input, listName).map((item, index) => {
     const problemOrParse = checkShape(item);
     if (typeof problemOrParse === 'string') {
-      throw new RumeurError(
-        'ARGUMENT_INVALID',
-        `${itemName} ${index} ${problemOrParse}; nothing was written`,
-      );
+      throw invalidArgument(`${itemName} ${index} ${problemOrParse}; nothing was written`);
     }
     return checkItem(itemName, index, problemOrParse);
   });
@@ -303,12 +294,9 @@ function parseCondition({ ifVersion }: { readonly ifVersion?: unknown }): { ifVe
   if (ifVersion === null || ifVersion === '*') return { ifVersion };
   if (typeof ifVersion === 'string' && isDot(ifVersion)) return { ifVersion };
   const found = typeof ifVersion === 'string' ? quote(ifVersion) : describeType(ifVersion);
-  throw new RumeurError(
-    'ARGUMENT_INVALID',
+  throw invalidArgument(
     `ifVersion must be the version of a write, null or "*", not ${found}`,
-    {
-      hint: 'use the version returned by entry() or by a previous write',
-    },
+    'use the version returned by entry() or by a previous write',
   );
 }
 

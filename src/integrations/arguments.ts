@@ -1,6 +1,6 @@
 /** Validates the arguments that the integrations share. */
 import type { Bucket, Database } from '../contract/database.js';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument } from '../model/base/errors.js';
 
 /** A database, embedded or remote, or one of its buckets. A database selects its bucket `default`. */
 export type BucketSource = Database | Bucket<unknown, never>;
@@ -14,9 +14,10 @@ export function toBucket<T>(source: BucketSource): Bucket<T> {
   const candidate = Object(source) as Partial<Database>;
   if (typeof candidate.bucket === 'function') return candidate.bucket<T>('default');
   if (typeof candidate.getMany === 'function') return source as Bucket<T>;
-  throw new RumeurError('ARGUMENT_INVALID', 'expected a Rumeur database or one of its buckets', {
-    hint: 'pass the result of `await Peer.open(...)`, `await connect(...)` or `db.bucket(name)`',
-  });
+  throw invalidArgument(
+    'expected a Rumeur database or one of its buckets',
+    'pass the result of `await Peer.open(...)`, `await connect(...)` or `db.bucket(name)`',
+  );
 }
 
 /** Returns `value`. @throws `ARGUMENT_INVALID` unless it is an integer from `min` to `max` */
@@ -27,14 +28,5 @@ export function checkInteger(
   max = Number.MAX_SAFE_INTEGER,
 ): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw new RumeurError('ARGUMENT_INVALID', `"${name}" must be an integer from ${min} to ${max}`);
-}
-
-/** @throws `ARGUMENT_INVALID` if `unknown` has a property */
-export function rejectUnknownOptions(unknown: object, validNames: string): void {
-  const [name] = Object.keys(unknown);
-  if (name === undefined) return;
-  throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, {
-    hint: `valid options: ${validNames}`,
-  });
+  throw invalidArgument(`"${name}" must be an integer from ${min} to ${max}`);
 }

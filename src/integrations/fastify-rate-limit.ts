@@ -6,7 +6,7 @@
  */
 import type { Bucket } from '../contract/database.js';
 import { RumeurError } from '../model/base/errors.js';
-import { type BucketSource, rejectUnknownOptions, toBucket } from './arguments.js';
+import { type BucketSource, toBucket } from './arguments.js';
 import { hashId, settle, type StoreCallback, toTtl } from './stores/conversions.js';
 import { hasCode } from './stores/has-code.js';
 import {
@@ -15,6 +15,7 @@ import {
   type RateLimitUsage,
   WindowCounters,
 } from './stores/window-counters.js';
+import { rejectUnknownOptions } from '../contract/key-value-validation.js';
 
 export type { RateLimitStoreOptions };
 

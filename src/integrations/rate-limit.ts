@@ -8,9 +8,9 @@
  *
  * @packageDocumentation
  */
-import { checkString } from '../contract/key-value-validation.js';
+import { checkString, rejectUnknownOptions } from '../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../contract/limits.js';
-import { type BucketSource, checkInteger, rejectUnknownOptions, toBucket } from './arguments.js';
+import { type BucketSource, checkInteger, toBucket } from './arguments.js';
 import {
   DEFAULT_PREFIX,
   type RateLimitStoreOptions,

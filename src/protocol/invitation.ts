@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import { parsePeerUrl } from '../model/base/addresses.js';
 import { computeDigest } from '../model/security/key-fingerprint.js';
 
@@ -70,6 +70,7 @@ export function parseInvitation(invitation: string): ParsedInvitation {
 }
 
 const createInvalidError = (problem: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', `the invitation ${problem}`, {
-    hint: 'copy the whole invitation again and put it in quotes. If that fails, run the same version at both peers, and create a new invitation',
-  });
+  invalidArgument(
+    `the invitation ${problem}`,
+    'copy the whole invitation again and put it in quotes. If that fails, run the same version at both peers, and create a new invitation',
+  );

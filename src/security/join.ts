@@ -1,5 +1,5 @@
 import { getDialTimeoutMs } from '../config/config.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { PeerProfile } from '../protocol/peer-authentication.js';
 import { parseInvitation } from '../protocol/invitation.js';
 import { dialMember } from './dial-member.js';
@@ -24,9 +24,10 @@ export async function join(
   };
   const { url } = invited;
   if (invited.key === keyring.trustStore.self) {
-    throw new RumeurError('ARGUMENT_INVALID', 'this peer created the invitation, so it cannot use it', {
-      hint: 'run the "join" command on the new peer',
-    });
+    throw invalidArgument(
+      'this peer created the invitation, so it cannot use it',
+      'run the "join" command on the new peer',
+    );
   }
   try {
     const signal = AbortSignal.timeout(getDialTimeoutMs(gossip));

@@ -10,7 +10,7 @@
  * A call that needs no I/O returns or throws synchronously. The transport must therefore handle both plain
  * values and promises, and both exceptions and rejections.
  */
-import { RumeurError } from '../model/base/errors.js';
+import { invalidArgument } from '../model/base/errors.js';
 import type { ValueLimits } from '../contract/json-validation.js';
 import { WIRE_CODEC } from '../contract/value-codec.js';
 import type { Reply } from '../contract/operation.js';
@@ -73,11 +73,9 @@ export function findOperation(name: unknown): Operation {
   const names = OPERATIONS.map((op) => op.name);
   const listing = `the events are ${names.join(', ')}`;
   if (typeof name !== 'string') {
-    throw new RumeurError('ARGUMENT_INVALID', 'the event name must be a string', { hint: listing });
+    throw invalidArgument('the event name must be a string', listing);
   }
-  throw new RumeurError('ARGUMENT_INVALID', `unknown event ${quote(name)}`, {
-    hint: didYouMean(name, names, listing),
-  });
+  throw invalidArgument(`unknown event ${quote(name)}`, didYouMean(name, names, listing));
 }
 
 export class Dispatcher {

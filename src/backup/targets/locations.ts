@@ -7,7 +7,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import {
   BACKUP_EXTENSION,
   type BackupName,
@@ -57,9 +57,10 @@ export async function openTarget(location: string, signal?: AbortSignal): Promis
   // A single letter before the colon is a Windows drive.
   const hasUrlScheme = /^\w{2,}:\/\//.test(location);
   if (!hasUrlScheme) return new DirectoryTarget(location);
-  throw new RumeurError('ARGUMENT_INVALID', 'a backup location must be a path or s3://bucket/prefix', {
-    hint: 'for other storage with an S3 interface, pass its URL in AWS_ENDPOINT_URL',
-  });
+  throw invalidArgument(
+    'a backup location must be a path or s3://bucket/prefix',
+    'for other storage with an S3 interface, pass its URL in AWS_ENDPOINT_URL',
+  );
 }
 
 /** @param cluster the cluster name. It is the prefix of the file name if `location` is a directory. */
@@ -147,7 +148,7 @@ function selectNewest(backups: ListedBackup[], location: string, cluster?: strin
   }
   const message = `${location} has backups of the clusters ${clusters.join(', ')}`;
   const hint = 'pass the full path of one backup; "backup list" shows them';
-  throw new RumeurError('ARGUMENT_INVALID', message, { hint });
+  throw invalidArgument(message, hint);
 }
 
 /** Skipping a backup from the future is no safer than taking it, because the local clock may be behind. */

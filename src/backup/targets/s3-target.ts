@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { CompletedPart, S3 } from '@aws-sdk/client-s3';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { createS3Client } from './s3-client.js';
 import { NOT_S3_HINT, toCredentialsError, toS3Error } from './s3-errors.js';
 import type { StoredFile, Target } from './target.js';
@@ -47,9 +47,10 @@ export class S3Target implements Target {
     const isBucketName = /^\w[\w.-]+$/.test(bucket);
     const hasDotSegment = folders.includes('.') || folders.includes('..');
     if (!isBucketName || hasDotSegment) {
-      throw new RumeurError('ARGUMENT_INVALID', 'an S3 location must have the form s3://bucket/prefix', {
-        hint: 'pass the endpoint in AWS_ENDPOINT_URL, and the credentials in the other AWS_* variables',
-      });
+      throw invalidArgument(
+        'an S3 location must have the form s3://bucket/prefix',
+        'pass the endpoint in AWS_ENDPOINT_URL, and the credentials in the other AWS_* variables',
+      );
     }
     const namedFolders = folders.filter((folder) => folder !== '');
     const prefix = namedFolders.map((folder) => `${folder}/`).join('');

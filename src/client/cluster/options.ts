@@ -1,6 +1,6 @@
 /** The public types of the cluster client, and the validation of its options. */
 import type { Database } from '../../contract/database.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 
 /** The maximum number of listed endpoints. The client keeps one connection to each. */
 const MAX_LISTED_ENDPOINTS = 64;
@@ -80,25 +80,31 @@ export function parseEndpointOptions(
   resolveUrl: (address: string) => string,
 ): ClusterSettings {
   if (!Array.isArray(endpoints) || endpoints.length === 0 || endpoints.length > MAX_LISTED_ENDPOINTS) {
-    throw invalid(
+    throw invalidArgument(
       `option "endpoints" must be an array of 1 to ${MAX_LISTED_ENDPOINTS} addresses`,
       "for example, ['db1:3001', 'db2:3001']",
     );
   }
   if (!BALANCE_RULES.includes(balance)) {
-    throw invalid('option "balance" is invalid', `valid values: ${BALANCE_RULES.join(', ')}`);
+    throw invalidArgument('option "balance" is invalid', `valid values: ${BALANCE_RULES.join(', ')}`);
   }
   if (typeof discover !== 'boolean') {
-    throw invalid('option "discover" must be true or false', 'the default is true');
+    throw invalidArgument('option "discover" must be true or false', 'the default is true');
   }
   if (zone !== undefined && (typeof zone !== 'string' || zone === '')) {
-    throw invalid('option "zone" must be a non-empty string', 'use the "zone" label of the nearest peers');
+    throw invalidArgument(
+      'option "zone" must be a non-empty string',
+      'use the "zone" label of the nearest peers',
+    );
   }
   const listed = endpoints.map((endpoint: unknown) => parseEndpoint(endpoint, resolveUrl));
   const urls = listed.map(({ url }) => url);
   const repeated = urls.find((url, index) => urls.indexOf(url) < index);
   if (repeated) {
-    throw invalid(`the endpoint ${repeated} is listed twice`, 'to send it more calls, set its weight');
+    throw invalidArgument(
+      `the endpoint ${repeated} is listed twice`,
+      'to send it more calls, set its weight',
+    );
   }
   return { endpoints: listed, balance, discover, zone };
 }
@@ -113,14 +119,11 @@ function parseEndpoint(
   const url = resolveUrl(address as string);
   const [name] = Object.keys(unknown);
   if (name !== undefined) {
-    throw invalid(`unknown field "${name}" in the endpoint ${url}`, 'valid fields: url, weight');
+    throw invalidArgument(`unknown field "${name}" in the endpoint ${url}`, 'valid fields: url, weight');
   }
   if (typeof weight === 'number' && weight > 0 && weight < Infinity) return { url, weight };
-  throw invalid(
+  throw invalidArgument(
     `the weight of ${url} must be a positive number`,
     'to send it no calls, remove it and set discover: false',
   );
 }
-
-const invalid = (message: string, hint: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', message, { hint });

@@ -1,6 +1,6 @@
 import { describeType } from '../../contract/json-validation.js';
 import type { Lock, LockOptions } from '../../contract/types/locks.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 import { getAbortSignal } from '../../contract/abort.js';
 import type { CallGuard } from '../call-guard.js';
 import { isRecord } from '../connection-errors.js';
@@ -55,7 +55,7 @@ export async function requestLock(
 /** Validates the arguments that only the client uses. @throws `ARGUMENT_INVALID` */
 function checkRequest(options: unknown, callback: unknown): asserts options is LockOptions {
   const invalid = (what: string, expected: string, value: unknown): RumeurError =>
-    new RumeurError('ARGUMENT_INVALID', `${what} must be ${expected}, not ${describeType(value)}`);
+    invalidArgument(`${what} must be ${expected}, not ${describeType(value)}`);
   if (!isRecord(options)) throw invalid('the options', 'an object', options);
   // These defaults only let an omitted option pass the checks.
   const { ifAvailable = false, timeoutMs = 1 } = options;

@@ -4,7 +4,7 @@
  */
 import { describeType } from '../../contract/json-validation.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import { type ErrorCode, invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { CallGuard } from '../call-guard.js';
 import { discardLoads } from '../get-or-set.js';
 import { checkOptionNames, type RunItems, TransactionRun } from './transaction-run.js';
@@ -25,8 +25,7 @@ export function runTransaction<T>(
   return guard.run(options, async (signal) => {
     const deadline = performance.now() + parseTimeout(options);
     if (typeof callback !== 'function') {
-      throw new RumeurError(
-        'ARGUMENT_INVALID',
+      throw invalidArgument(
         `the callback of a transaction must be a function, not ${describeType(callback)}`,
       );
     }
@@ -55,10 +54,7 @@ export function runTransaction<T>(
 function parseTimeout(options: unknown): number {
   const { timeoutMs = DEFAULT_TIMEOUT_MS } = checkOptionNames(options, ['timeoutMs', 'signal']);
   if (typeof timeoutMs === 'number' && timeoutMs >= 0) return timeoutMs;
-  throw new RumeurError(
-    'ARGUMENT_INVALID',
-    'option "timeoutMs" must be a number of milliseconds, at least 0',
-  );
+  throw invalidArgument('option "timeoutMs" must be a number of milliseconds, at least 0');
 }
 
 /** Returns `undefined` if the run has committed, and otherwise a description of its conflict. */

@@ -3,7 +3,7 @@ import { describeType } from '../../contract/json-validation.js';
 import { checkString, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.js';
 import { MAX_LIST } from '../../contract/limits.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { CallGuard } from '../call-guard.js';
 import { isRecord } from '../connection-errors.js';
@@ -130,18 +130,17 @@ export class TransactionRun {
 export function checkOptionNames(options: unknown, valid: readonly string[]): Record<string, unknown> {
   if (options === undefined) return {};
   if (!isRecord(options)) {
-    throw new RumeurError('ARGUMENT_INVALID', `the options must be an object, not ${describeType(options)}`);
+    throw invalidArgument(`the options must be an object, not ${describeType(options)}`);
   }
   const name = Object.keys(options).find((option) => !valid.includes(option));
   if (name === undefined) return options;
-  throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, {
-    hint: `valid options: ${valid.join(', ')}`,
-  });
+  throw invalidArgument(`unknown option "${name}"`, `valid options: ${valid.join(', ')}`);
 }
 
 /** Checks of single keys cannot detect a key that is added to a range (a phantom). */
 function refuseRangeRead(): never {
-  throw new RumeurError('ARGUMENT_INVALID', 'a transaction cannot read a range of keys', {
-    hint: 'store the list of keys in a key of its own, and read that key',
-  });
+  throw invalidArgument(
+    'a transaction cannot read a range of keys',
+    'store the list of keys in a key of its own, and read that key',
+  );
 }

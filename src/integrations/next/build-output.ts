@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument } from '../../model/base/errors.js';
 import { readNextClock } from './cache-store.js';
 
 /** The part of the constructor argument of a handler that Rumeur reads. */
@@ -55,9 +55,10 @@ export function stampBuild({ serverDistDir }: NextHandlerContext): void {
   const { version } = loadFromApp(serverDistDir, 'next/package.json') as { version: string };
   const isTooOld = version.localeCompare(MIN_NEXT_VERSION, 'en', { numeric: true }) < 0;
   if (isTooOld) {
-    throw new RumeurError('ARGUMENT_INVALID', `rumeur/next does not support Next.js ${version}`, {
-      hint: `upgrade to Next.js ${MIN_NEXT_VERSION} or later`,
-    });
+    throw invalidArgument(
+      `rumeur/next does not support Next.js ${version}`,
+      `upgrade to Next.js ${MIN_NEXT_VERSION} or later`,
+    );
   }
   const path = getStampPath(serverDistDir);
   if (existsSync(path)) return;

@@ -5,11 +5,11 @@ import { promisify } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import { gunzip, gzip } from 'node:zlib';
 import type { Bucket, Database } from '../../contract/database.js';
-import { checkString } from '../../contract/key-value-validation.js';
+import { checkString, rejectUnknownOptions } from '../../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { checkInteger, rejectUnknownOptions } from '../arguments.js';
+import { checkInteger } from '../arguments.js';
 import { hasCode } from '../stores/has-code.js';
 import {
   type CachedItem,
@@ -62,12 +62,13 @@ export class DatabaseStore<T> implements CacheStore<T> {
       ...unknown
     } = options;
     if (typeof source !== 'function') {
-      throw new RumeurError('ARGUMENT_INVALID', 'expected a function that opens the database', {
-        hint: 'pass `() => openShared(config)` or `() => connect(url)`',
-      });
+      throw invalidArgument(
+        'expected a function that opens the database',
+        'pass `() => openShared(config)` or `() => connect(url)`',
+      );
     }
     if (typeof onError !== 'function') {
-      throw new RumeurError('ARGUMENT_INVALID', '"onError" must be a function');
+      throw invalidArgument('"onError" must be a function');
     }
     rejectUnknownOptions(unknown, 'bucket, prefix, ttlMs, timeoutMs, onError');
     checkString(bucket, '"bucket"');

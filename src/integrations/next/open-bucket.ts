@@ -1,5 +1,5 @@
 import type { Bucket, Database } from '../../contract/database.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { NextCacheSource } from './cache-store.js';
 import { pollUntil } from '../../contract/poll-until.js';
 
@@ -9,9 +9,10 @@ export async function openDatabase(source: NextCacheSource): Promise<Database> {
   const db = await source();
   const isDatabase = 'bucket' in Object(db);
   if (!isDatabase) {
-    throw new RumeurError('ARGUMENT_INVALID', 'the function must return a Rumeur database', {
-      hint: 'to select a bucket, use the option "bucket"',
-    });
+    throw invalidArgument(
+      'the function must return a Rumeur database',
+      'to select a bucket, use the option "bucket"',
+    );
   }
   return db;
 }

@@ -6,15 +6,15 @@
 import type { Namespace, Server } from 'socket.io';
 import type { Adapter } from 'socket.io-adapter';
 import type { Database } from '../../contract/database.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 import { type Host, RumeurAdapter } from './adapter.js';
 import { Recovery } from './recovery.js';
 import { type GroupOptions, AdapterGroup } from './adapter-group.js';
+import { MAX_TIMER_MS } from '../../contract/limits.js';
+import { rejectUnknownOptions } from '../../contract/key-value-validation.js';
 
 /** The default error handler emits at most one warning per error code in this time. */
 const WARNING_INTERVAL_MS = 10_000;
-/** The longest delay that `setTimeout` accepts. */
-const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 /** The options of `createAdapter`. */
 export interface AdapterOptions {
@@ -58,7 +58,10 @@ export function createAdapter(
 ): (nsp: Namespace) => NamespaceAdapter {
   const settings = parseOptions(options);
   if (typeof (db as Partial<Database> | undefined)?.subscribe !== 'function') {
-    throw invalid('the first argument must be a database', 'pass the awaited result of Peer.open or connect');
+    throw invalidArgument(
+      'the first argument must be a database',
+      'pass the awaited result of Peer.open or connect',
+    );
   }
   const hosts = new WeakMap<Server, AdapterHost>();
   // Socket.IO calls this function with `new`, so it cannot be an arrow function.
@@ -118,15 +121,12 @@ function parseOptions(options: AdapterOptions): GroupOptions {
     onError = createWarner(),
     ...rest
   } = options;
-  const [unknown] = Object.keys(rest);
-  if (unknown !== undefined) {
-    throw invalid(`unknown option "${unknown}"`, 'valid options: name, bucket, timeoutMs, onError');
-  }
+  rejectUnknownOptions(rest, 'name, bucket, timeoutMs, onError');
   if (!/^[\w.:-]{1,200}$/.test(name)) {
-    throw invalid('option "name" is invalid', 'use 1 to 200 letters, digits, ".", ":", "_" or "-"');
+    throw invalidArgument('option "name" is invalid', 'use 1 to 200 letters, digits, ".", ":", "_" or "-"');
   }
-  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) {
-    throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMER_MS) {
+    throw invalidArgument('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
   }
   return { name, bucket, timeoutMs, onError };
 }
@@ -140,6 +140,3 @@ function createWarner(): (error: RumeurError) => void {
     process.emitWarning(`Socket.IO adapter: ${message}`, { type: 'RumeurWarning', code, detail: hint });
   };
 }
-
-const invalid = (message: string, hint: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', message, { hint });

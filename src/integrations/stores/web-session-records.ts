@@ -14,9 +14,10 @@ import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { KeyChange, KeyValue, ReadOptions } from '../../contract/types/options.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { checkInteger, rejectUnknownOptions } from '../arguments.js';
+import { checkInteger } from '../arguments.js';
 import { encodeId, toTtl } from './conversions.js';
 import { hasCode } from './has-code.js';
+import { rejectUnknownOptions } from '../../contract/key-value-validation.js';
 
 const DEFAULT_TTL_MS = 86_400_000;
 const DEFAULT_WAIT_MS = 500;

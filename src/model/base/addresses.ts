@@ -1,4 +1,4 @@
-import { RumeurError } from './errors.js';
+import { invalidArgument, type RumeurError } from './errors.js';
 
 export const MAX_PORT = 65_535;
 
@@ -88,7 +88,5 @@ function createAddressError(
   hint = 'use http://host:port, host:port, or only the port of a peer on this machine',
 ): RumeurError {
   const shown = JSON.stringify(text.replace(/#.+/s, '#...'));
-  return new RumeurError('ARGUMENT_INVALID', `${shown} is not a valid peer address: it has ${problem}`, {
-    hint,
-  });
+  return invalidArgument(`${shown} is not a valid peer address: it has ${problem}`, hint);
 }

@@ -51,6 +51,9 @@ export class RumeurError extends Error {
   }
 }
 
+export const invalidArgument = (message: string, hint?: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', message, { hint });
+
 /**
  * Converts a thrown value to a `RumeurError`. Errors of other types get the code `INTERNAL`, and the original
  * error becomes the `cause`.

@@ -7,7 +7,7 @@
  */
 import { Buffer } from 'node:buffer';
 import { digest128, toHex, utf8 } from '../base/bytes.js';
-import { RumeurError } from '../base/errors.js';
+import { invalidArgument, RumeurError } from '../base/errors.js';
 import { type Cell, findByDot } from '../cell.js';
 import { dotToText } from '../vector/dot.js';
 import type { WriteContext } from '../write-op.js';
@@ -97,12 +97,9 @@ export function resolveContext(key: string, context: WriteContext, cell: Cell, v
   // timestamp.
   const areAllStored = selected.length >= context.dots.count();
   if (areAllStored && context.stamp > greatestStamp(selected)) {
-    throw new RumeurError(
-      'ARGUMENT_INVALID',
+    throw invalidArgument(
       'the timestamp of the context is later than the timestamps of the writes that it refers to',
-      {
-        hint: 'send the context unchanged, as the read returned it',
-      },
+      'send the context unchanged, as the read returned it',
     );
   }
   return selected;
@@ -161,6 +158,7 @@ function readRow(row: string): [WriterId, Intervals] {
 }
 
 const createContextError = (problem: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', `invalid causal context: ${problem}`, {
-    hint: 'read the key with siblings() or get --siblings, and send the returned context unchanged',
-  });
+  invalidArgument(
+    `invalid causal context: ${problem}`,
+    'read the key with siblings() or get --siblings, and send the returned context unchanged',
+  );

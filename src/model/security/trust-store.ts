@@ -1,4 +1,4 @@
-import { RumeurError } from '../base/errors.js';
+import { invalidArgument, RumeurError } from '../base/errors.js';
 import { computeDigest, computeFingerprint, type Signer } from './key-fingerprint.js';
 import type { SignedRecord } from './signed-record.js';
 import { TrustState } from './trust-state.js';
@@ -87,10 +87,7 @@ export class TrustStore {
     const text = JSON.stringify(statement);
     const record = { text, key: this.signer.publicKey, signature: this.signer.sign(signable(text)) };
     if (!this.add(JSON.stringify(record))) {
-      throw new RumeurError(
-        'ARGUMENT_INVALID',
-        `the ${kind} record is invalid, so other members would reject it`,
-      );
+      throw invalidArgument(`the ${kind} record is invalid, so other members would reject it`);
     }
     this.declarations++;
     return JSON.stringify(record);

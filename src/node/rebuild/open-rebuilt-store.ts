@@ -14,7 +14,7 @@ import {
 import { readBackup, readHeader, verifyBackup } from '../../backup/format/read-backup.js';
 import { openSource, type Source } from '../../backup/targets/locations.js';
 import type { Config } from '../../config/config.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
@@ -59,9 +59,10 @@ interface RebuildContext {
 export async function openRebuiltStore(location: string, context: RebuildContext): Promise<ReadableStore> {
   const { config, opener, generation = '' } = context;
   if (!GENERATION_NAME.test(generation)) {
-    throw new RumeurError('ARGUMENT_INVALID', `invalid generation ${JSON.stringify(generation)}`, {
-      hint: 'use up to 64 letters, digits, dots, dashes and underscores',
-    });
+    throw invalidArgument(
+      `invalid generation ${JSON.stringify(generation)}`,
+      'use up to 64 letters, digits, dots, dashes and underscores',
+    );
   }
   const directory = config.storage === 'memory' ? undefined : config.dataDir;
   if (directory !== undefined) await discardPartialRestore(directory);

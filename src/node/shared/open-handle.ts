@@ -13,13 +13,14 @@ import type { Config, ConfigInput } from '../../config/config.js';
 import type { Database } from '../../contract/database.js';
 import type { Invoker } from '../../contract/invoker.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { VERSION } from '../../model/base/package-version.js';
 import { createDatabase } from '../../client/create-database.js';
 import type { OpenSharedOptions } from '../../contract/types/open-shared-options.js';
 import { openSharedClient, type SharedClient, type SharedClientOptions } from './shared-client.js';
 import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from './shared-config.js';
 import { SharedDirectory } from './shared-directory.js';
+import { rejectUnknownOptions } from '../../contract/key-value-validation.js';
 
 /** Two versions of the package share a peer as two processes do. */
 const CLIENTS = Symbol.for(`rumeur.sharedClients@${VERSION}`);
@@ -84,13 +85,9 @@ function parseOptions({
   onWarning = console.warn,
   ...unknown
 }: OpenSharedOptions) {
-  const [name] = Object.keys(unknown);
-  if (name !== undefined) {
-    const hint = 'valid options: timeoutMs, canOwn, failFast, onWarning';
-    throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, { hint });
-  }
+  rejectUnknownOptions(unknown, 'timeoutMs, canOwn, failFast, onWarning');
   if (typeof canOwn !== 'boolean') {
-    throw new RumeurError('ARGUMENT_INVALID', 'option "canOwn" must be true or false');
+    throw invalidArgument('option "canOwn" must be true or false');
   }
   const effectiveTimeoutMs = checkOptions({ timeoutMs, failFast, onWarning });
   return { timeoutMs: effectiveTimeoutMs, canOwn, failFast, onWarning };

@@ -22,7 +22,7 @@ import { getClockOffset } from '../core/clock-offset.js';
 import { type ReplicaCore, findLink, resolvePeerId } from '../core/replica-core.js';
 import { MembershipLog } from './membership-log.js';
 import type { Turn } from '../core/turn.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.js';
 import { RowPool } from './row-pool.js';
 
@@ -378,7 +378,7 @@ export function evict(core: ReplicaCore, members: MemberTable, turn: Turn, targe
   }
   if (peer === core.self.peer) {
     const hint = 'stop this peer, then evict it from another peer';
-    throw new RumeurError('ARGUMENT_INVALID', 'a peer cannot evict itself', { hint });
+    throw invalidArgument('a peer cannot evict itself', hint);
   }
   return members.setBanStamp(turn, record, 'bannedAt');
 }

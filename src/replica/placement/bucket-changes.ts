@@ -1,5 +1,5 @@
 /** Validates the requests to create, update and delete buckets, and converts them to catalog statements. */
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { BucketIds } from '../../model/placement/bucket-ids.js';
 import type { ConfigBucket } from '../../model/placement/config-buckets.js';
@@ -198,7 +198,7 @@ function validate(definition: BucketDefinition): void {
   const { error } = catalogStatement.safeParse(definition);
   const { policy, shards, replicas } = definition;
   const fail = (message: string, hint: string): never => {
-    throw new RumeurError('ARGUMENT_INVALID', message, { hint });
+    throw invalidArgument(message, hint);
   };
   const issue = error?.issues[0];
   if (issue) {

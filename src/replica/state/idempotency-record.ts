@@ -1,6 +1,6 @@
 /* The content of an idempotency record. Leader buckets and all other buckets use the same format. */
 import * as z from 'zod';
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import { type ErrorCode, invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { OpResultRow, LeaderOp } from '../../model/consensus/leader-command-types.js';
 import type { Entry } from '../../model/entry.js';
 import { hashText, RECORD_TTL_MS } from '../../model/idempotency-record-keys.js';
@@ -114,6 +114,7 @@ export function decodeRecord(entry: Entry | undefined): IdempotencyRecord | unde
 }
 
 export const createKeyReusedError = (): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', 'this idempotency key was already used for a different request', {
-    hint: 'use a new key for each write; a retry must repeat the same keys, values, conditions, tags and TTL',
-  });
+  invalidArgument(
+    'this idempotency key was already used for a different request',
+    'use a new key for each write; a retry must repeat the same keys, values, conditions, tags and TTL',
+  );

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument } from '../../model/base/errors.js';
 import { computeDigest, DIGEST } from '../../model/security/key-fingerprint.js';
 import { checkChannelBinding } from '../inbound-tls.js';
 import { type ServerVerifier, verificationError } from './pinning-agent.js';
@@ -23,12 +23,9 @@ export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   const [prefix, anchor = '', ...pins] = fingerprint.split('.');
   const hasValidDigests = DIGEST.test(anchor) && pins.every((pin) => DIGEST.test(pin));
   if (prefix !== 'cluster' || !hasValidDigests) {
-    throw new RumeurError(
-      'ARGUMENT_INVALID',
+    throw invalidArgument(
       'a fingerprint must be 43 characters long (letters, digits, - and _), or be a cluster fingerprint',
-      {
-        hint: 'pass the whole output of the "fingerprint --cluster" command, run on the machine of any peer',
-      },
+      'pass the whole output of the "fingerprint --cluster" command, run on the machine of any peer',
     );
   }
   checkChannelBinding(

@@ -1,4 +1,4 @@
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { isDot } from '../../contract/shared-arguments.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
@@ -86,4 +86,4 @@ export function parseConditions(
 }
 
 const invalidCondition = (message: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', message, { hint: 'use the ETag that a GET of the key returns' });
+  invalidArgument(message, 'use the ETag that a GET of the key returns');

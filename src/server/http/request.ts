@@ -1,5 +1,5 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { getPropertyText, splitJson } from '../../contract/json-text.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { OperationSpec } from '../../contract/operation.js';
@@ -8,7 +8,6 @@ import {
   allowsType,
   type Argument,
   checkOption,
-  invalidArgument,
   type Option,
   type OptionSet,
   toJsonSchema,

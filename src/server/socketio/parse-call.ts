@@ -1,7 +1,7 @@
 import { invalidValue } from '../../contract/json-validation.js';
 import { createUsageError, type Signature } from '../../contract/operation.js';
 import { CALLS_EVENT, MAX_PACKET_CALLS, splitValues } from '../../contract/pipelining.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 import { Attachments } from './codec.js';
 import type { CallHeader } from '../../contract/client-handshake.js';
 
@@ -38,15 +38,16 @@ export function parseHeader(header: unknown): CallHeader {
   const hasValidTimes = typeof notAfter === 'number' && typeof deadline === 'number';
   const hasValidCondition = requires === undefined || requires === 'leader' || requires === 'own-copy';
   if (hasValidTimes && hasValidCondition) return header as CallHeader;
-  throw new RumeurError('ARGUMENT_INVALID', 'the header of a call has an invalid field', {
-    hint: '"notAfter" and "deadline" must be numbers, and "requires" must be "leader" or "own-copy"',
-  });
+  throw invalidArgument(
+    'the header of a call has an invalid field',
+    '"notAfter" and "deadline" must be numbers, and "requires" must be "leader" or "own-copy"',
+  );
 }
 
 function toRecord(value: unknown, part: string): Record<string, unknown> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value))
     return value as Record<string, unknown>;
-  throw new RumeurError('ARGUMENT_INVALID', `the ${part} of a call must be an object`);
+  throw invalidArgument(`the ${part} of a call must be an object`);
 }
 
 export interface CallList {
@@ -78,12 +79,9 @@ export const isPipelinedCall = (call: unknown): call is [id: number, event: unkn
   Array.isArray(call) && Number.isSafeInteger(call[0]);
 
 export const createCallListError = (): RumeurError =>
-  new RumeurError(
-    'ARGUMENT_INVALID',
+  invalidArgument(
     `"${CALLS_EVENT}" takes one list of 1 to ${MAX_PACKET_CALLS} calls of the form [id, event, header, ...arguments]`,
-    {
-      hint: 'use integers as ids, and send no nested list of calls, no ack callback, and no binary data except attached values',
-    },
+    'use integers as ids, and send no nested list of calls, no ack callback, and no binary data except attached values',
   );
 
 function countArguments({ args }: Signature, payload: readonly unknown[]): number {

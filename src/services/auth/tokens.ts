@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { parseGrant } from '../../model/security/grant.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
 import type { TokenStatement } from '../../model/security/trust-state.js';
@@ -8,7 +8,6 @@ import type { Keyring } from '../../security/keyring.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { NewToken, TokenInfo } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { TokenOptions } from '../../contract/types/tokens.js';
-import { invalidArgument } from '../../contract/parameter-builders.js';
 
 /** The prefix of every token. It helps people and secret scanners to recognize a token. */
 const PREFIX = 'rumeur_';

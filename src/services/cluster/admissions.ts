@@ -1,4 +1,4 @@
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { parsePeerUrl } from '../../model/base/addresses.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import { join } from '../../security/join.js';
@@ -28,9 +28,10 @@ export class Admissions {
   invite({ ttlMs = DEFAULT_INVITATION_TTL_MS, url: requestedUrl, labels = {} }: InviteOptions): InviteResult {
     this.#keyring.checkPermanent();
     if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_INVITATION_TTL_MS) {
-      throw new RumeurError('ARGUMENT_INVALID', 'the TTL of an invitation must be between 1 ms and one day', {
-        hint: 'to let peers join unattended at any time, use cluster.secretFile',
-      });
+      throw invalidArgument(
+        'the TTL of an invitation must be between 1 ms and one day',
+        'to let peers join unattended at any time, use cluster.secretFile',
+      );
     }
     const url = parsePeerUrl(requestedUrl ?? this.#getDefaultUrl());
     const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs, labels);

@@ -4,7 +4,7 @@ import type { InviteOptions } from '../../contract/types/invitations.js';
 import type { InviteResult, LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { BucketComparison, LinkOutcome, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
 import type { VerifyResult } from '../../replica/core/repair-result.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { parseAddedPeer } from '../../config/dns-peers.js';
@@ -192,7 +192,7 @@ export class ClusterService {
 }
 
 const createSelfError = (peer: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', `${quote(peer)} is this peer itself`, { hint: 'specify another peer' });
+  invalidArgument(`${quote(peer)} is this peer itself`, 'specify another peer');
 
 /**
  * Returns `component`, which exists only when security is on.

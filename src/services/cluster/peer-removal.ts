@@ -6,7 +6,7 @@
 import { quote } from '../../contract/did-you-mean.js';
 import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { PeerInfo } from '../../contract/schemas/status.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/engine.js';
@@ -135,9 +135,10 @@ export class PeerRemoval {
     // The key of a listed peer may be stolen, so it is evicted even if other peers use it.
     const target = { ...found, key: found.row?.fingerprint ?? found.key };
     if (target.key !== undefined && target.key === this.#dependencies.admissions?.ownKey) {
-      throw new RumeurError('ARGUMENT_INVALID', `${quote(reference)} has the same public key as this peer`, {
-        hint: 'run the eviction on another peer',
-      });
+      throw invalidArgument(
+        `${quote(reference)} has the same public key as this peer`,
+        'run the eviction on another peer',
+      );
     }
     const survey = await this.#dependencies.survey();
     // An eviction by fingerprint skips the check. It cannot select the wrong peer, and a compromised peer must

@@ -1,4 +1,4 @@
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { parsePeerUrl } from '../../model/base/addresses.js';
@@ -57,9 +57,10 @@ function findMember(name: string, members: readonly MemberName[]): PeerId | unde
 
 function checkUnique(name: string, targets: readonly string[]): void {
   if (targets.length <= 1) return;
-  throw new RumeurError('ARGUMENT_INVALID', `several peers are called ${quote(name)}`, {
-    hint: `specify one by its id: ${targets.join(', ')}`,
-  });
+  throw invalidArgument(
+    `several peers are called ${quote(name)}`,
+    `specify one by its id: ${targets.join(', ')}`,
+  );
 }
 
 /** 1 to 64 characters, without whitespace, slashes and colons. */

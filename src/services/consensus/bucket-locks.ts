@@ -7,12 +7,11 @@ import {
   type LockCommand,
   type CommandResult,
 } from '../../model/consensus/leader-command-types.js';
-import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { whenAborted } from '../../contract/abort.js';
 import { checkString } from '../../contract/key-value-validation.js';
 import { lockedError, lockLostError, retryWhile } from '../../contract/lock-retry.js';
 import type { LockState } from '../../contract/types/locks.js';
-import { invalidArgument } from '../../contract/parameter-builders.js';
 
 type Grant = NonNullable<CommandResult['held']>;
 type LockRequest = Omit<LockCommand, 'by'>;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
@@ -8,7 +8,6 @@ import { parseList } from '../../contract/key-value-validation.js';
 import { checkQuorumIsLost } from '../cluster/recovery-checks.js';
 import type { Services } from '../services.js';
 import { quote } from '../../contract/did-you-mean.js';
-import { invalidArgument } from '../../contract/parameter-builders.js';
 import type { ConsensusBucket } from './consensus-bucket.js';
 
 const RETRY_MS = 100;

@@ -4,17 +4,13 @@ import { MAX_SHARDS } from '../../model/placement/stored-names.js';
 import { KEY } from '../../contract/shared-arguments.js';
 import { andThen } from '../../contract/maybe-promise.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import {
-  defineArgument,
-  flagOption,
-  integerOption,
-  invalidArgument,
-} from '../../contract/parameter-builders.js';
+import { defineArgument, flagOption, integerOption } from '../../contract/parameter-builders.js';
 import { FAULT } from '../../contract/demo-fault.js';
 import type { CurrentWrite } from '../../contract/types/explain-key-result.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import type { ExplainedValue, ValueOf } from '../../contract/operations/operation-map.js';
+import { invalidArgument } from '../../model/base/errors.js';
 
 const VERSION = defineArgument({
   name: 'version',

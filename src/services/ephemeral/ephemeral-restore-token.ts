@@ -2,11 +2,11 @@
  * A restore token lets the owner of an ephemeral value write it again over another connection. It is not
  * signed, because a forged token can do no more than a plain `set`.
  */
-import { invalidArgument } from '../../contract/parameter-builders.js';
 import type { SetResult } from '../../contract/types/options.js';
 import type { Version } from '../../model/renewals-and-invalidations.js';
 import { stampFromText, stampToText } from '../../model/timestamp.js';
 import { dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
+import { invalidArgument } from '../../model/base/errors.js';
 
 export interface EphemeralRestoreToken {
   /** The stored name. A bucket that is deleted and created again has another one. */

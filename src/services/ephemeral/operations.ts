@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { flagOption, invalidArgument, textOption } from '../../contract/parameter-builders.js';
+import { flagOption, textOption } from '../../contract/parameter-builders.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { createEphemeralRestoreError } from '../../model/ephemeral-keys.js';
 import { isDotText } from '../../model/vector/dot.js';
 import type { PutOp } from '../../model/write-op.js';
@@ -46,14 +46,16 @@ export function writeEphemeral(
   if (ephemeral !== true) throw invalidArgument('option "restores" requires option "ephemeral"');
   // A retry over a new connection would return the first result, although that key has been released.
   if (idempotencyKey !== undefined) {
-    throw new RumeurError('ARGUMENT_INVALID', 'an ephemeral write cannot have an idempotency key', {
-      hint: 'omit "idempotencyKey", and repeat the write if its outcome is unknown',
-    });
+    throw invalidArgument(
+      'an ephemeral write cannot have an idempotency key',
+      'omit "idempotencyKey", and repeat the write if its outcome is unknown',
+    );
   }
   if (!caller.getOwner) {
-    throw new RumeurError('ARGUMENT_INVALID', 'an ephemeral key needs a lasting connection', {
-      hint: 'write it with the library or over Socket.IO. Over HTTP, set a TTL and renew it with touch',
-    });
+    throw invalidArgument(
+      'an ephemeral key needs a lasting connection',
+      'write it with the library or over Socket.IO. Over HTTP, set a TTL and renew it with touch',
+    );
   }
   const token = restores === undefined ? undefined : parseEphemeralRestoreToken(restores);
   if (token) checkEphemeralRestore(caller, bucket, op.key, token);

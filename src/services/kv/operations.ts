@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { parseDotWriterId } from '../../model/vector/dot.js';
 import {
@@ -552,9 +552,7 @@ function writeLeased(
 ): Promise<ReplyOf<'set'>> {
   const conflict = NOT_WITH_LEASE.find((name) => Reflect.get(options, name) !== undefined);
   if (conflict !== undefined) {
-    throw new RumeurError('ARGUMENT_INVALID', `the options "lease" and "${conflict}" cannot be combined`, {
-      hint: 'omit one of them',
-    });
+    throw invalidArgument(`the options "lease" and "${conflict}" cannot be combined`, 'omit one of them');
   }
   const { kv } = caller.services;
   const leasedOp = kv.leases.attach(getBucket(options), op, lease);

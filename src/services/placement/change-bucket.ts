@@ -1,12 +1,11 @@
 /** Creates, updates and deletes buckets. This module is loaded on first use. */
-import { invalidArgument } from '../../contract/parameter-builders.js';
 import type { BucketDetails, BucketIdentity } from '../../contract/schemas/buckets.js';
 import type {
   CreateBucketOptions,
   DeleteBucketOptions,
   UpdateBucketOptions,
 } from '../../contract/types/buckets.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { type BucketName, DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
 import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/get-policy.js';

@@ -1,4 +1,4 @@
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { PolicyName } from '../../model/policies/policy.js';
@@ -12,10 +12,7 @@ export const isControlBucket = (name: string, policy: PolicyName): boolean =>
   toUserName(name) === CONNECTORS_BUCKET && getPolicy(policy).usesConsensus;
 
 export const createControlBucketError = (): RumeurError =>
-  new RumeurError(
-    'ARGUMENT_INVALID',
+  invalidArgument(
     `cannot restore '${CONNECTORS_BUCKET}', which holds the current state of the connectors`,
-    {
-      hint: 'restore the source buckets: connectors deliver the restored values. `connector resync` copies everything again',
-    },
+    'restore the source buckets: connectors deliver the restored values. `connector resync` copies everything again',
   );

@@ -1,6 +1,5 @@
 /* Builds and validates restore entries. The CLI and the peer share this file. */
 import { checkKey } from '../../contract/key-value-validation.js';
-import { invalidArgument } from '../../contract/parameter-builders.js';
 import { STORED_CODEC } from '../../contract/value-codec.js';
 import type { Cell } from '../../model/cell.js';
 import type { Policy } from '../../model/policies/policy.js';
@@ -8,6 +7,7 @@ import { listTotals } from '../../model/policies/counter.js';
 import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.js';
 import { findLastExpiry } from '../../model/ttl.js';
 import type { RestoreLimits, RestoreEntry } from '../../contract/types/restore.js';
+import { invalidArgument } from '../../model/base/errors.js';
 
 /** Converts the visible writes of a key to what a reader sees: each sibling, or the sum of a counter. */
 export function toRestoreEntries(

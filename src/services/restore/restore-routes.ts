@@ -1,5 +1,4 @@
 /** Routes the calls of a restore to the shards of a bucket, and combines their replies. */
-import { invalidArgument } from '../../contract/parameter-builders.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { splitSetMemberKey } from '../../model/policies/set.js';
@@ -12,6 +11,7 @@ import {
   type RestoreReport,
 } from '../../contract/types/restore.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
+import { invalidArgument } from '../../model/base/errors.js';
 
 /** Asks a holder of every shard, so that a restore starts only if it can reach them all. */
 export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (

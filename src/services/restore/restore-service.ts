@@ -1,10 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Config } from '../../config/config.js';
-import { invalidArgument } from '../../contract/parameter-builders.js';
 import { getBucket } from '../../contract/shared-options.js';
 import { compareUtf8 } from '../../model/base/bytes.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { getCellKey } from '../../model/cell.js';
 import type { LeaderOp } from '../../model/consensus/leader-command-types.js';

@@ -9,7 +9,6 @@ import {
   defineOption,
   flagOption,
   type InferOptions,
-  invalidArgument,
   type ParseContext,
   textOption,
 } from '../../contract/parameter-builders.js';
@@ -17,6 +16,7 @@ import { isDot, KEY, parseWriteOptions, VALUE } from '../../contract/shared-argu
 import { pickOptions } from '../../contract/shared-options.js';
 import type { RawOption } from '../../contract/value-codec.js';
 import type { TransactionOp, VersionCheck } from '../../model/transactions/transaction-types.js';
+import { invalidArgument } from '../../model/base/errors.js';
 
 /** A validated check or write. `bucket` is the user's name. */
 export type ParsedItem = (VersionCheck | TransactionOp) & { readonly bucket: string | undefined };

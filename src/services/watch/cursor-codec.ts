@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { PARTIAL_MARK } from '../../contract/types/watch-and-topic-events.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { type Dot, dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
 import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
@@ -232,9 +232,10 @@ const computeChecksum = ({ prefix }: FeedScope, body: string): string =>
   crc32(`${prefix}~${body}`).toString(36);
 
 export const createInvalidCursorError = (reason: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', `invalid cursor for this feed: ${reason}`, {
-    hint: 'pass "start", "now", or the last cursor exactly as you received it',
-  });
+  invalidArgument(
+    `invalid cursor for this feed: ${reason}`,
+    'pass "start", "now", or the last cursor exactly as you received it',
+  );
 
 export const createCursorExpiredError = (
   reason: 'collected' | 'behind' | 'rollback' | 'otherBucket',

@@ -1,5 +1,5 @@
 import { FairShare } from '../../../model/base/fair-share.js';
-import { RumeurError } from '../../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { Buffer } from 'node:buffer';
 import {
@@ -65,8 +65,7 @@ export class LockTable {
   acquire(turn: Turn, request: LockCommand, proposal: PendingProposal): void {
     const { name, id, by, waitMs, waitedMs, requestId = '', caller = '' } = request;
     if (![name, id, by, requestId, caller].every(isValidLockText)) {
-      throw new RumeurError(
-        'ARGUMENT_INVALID',
+      throw invalidArgument(
         `the name and the id of a lock must be valid Unicode of at most ${MAX_LOCK_NAME_BYTES} bytes`,
       );
     }
@@ -80,12 +79,9 @@ export class LockTable {
       return;
     }
     if (holder) {
-      throw new RumeurError(
-        'ARGUMENT_INVALID',
+      throw invalidArgument(
         `a holder with this id already has the lock in ${holder.mode} mode`,
-        {
-          hint: 'release it first',
-        },
+        'release it first',
       );
     }
     this.#removeWaiter(lock, id);

@@ -1,4 +1,4 @@
-import { RumeurError } from '../../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
 import type { PeerId } from '../../../model/base/ids.js';
 import type { CommandResult } from '../../../model/consensus/leader-command-types.js';
 import type { Voter } from '../../../protocol/bootstrap-config.js';
@@ -151,7 +151,7 @@ export class ProposalHandler {
   #resolveVoters(peers: readonly PeerId[]): Voter[] {
     const [current = [], next] = this.#leader.voterSets;
     if (peers.length === 0 || new Set(peers).size < peers.length) {
-      throw new RumeurError('ARGUMENT_INVALID', 'the list of voters must not be empty or contain duplicates');
+      throw invalidArgument('the list of voters must not be empty or contain duplicates');
     }
     if (next) {
       throw new RumeurError('CATCHING_UP', 'another voter change is in progress', {
@@ -160,7 +160,7 @@ export class ProposalHandler {
     }
     const voters = peers.map((peer) => {
       if (this.#context.peers.isTemporary(peer)) {
-        throw new RumeurError('ARGUMENT_INVALID', `peer ${peer} is temporary, so it cannot be a voter`);
+        throw invalidArgument(`peer ${peer} is temporary, so it cannot be a voter`);
       }
       const voter = this.#context.peers.toVoter(peer) ?? current.find((existing) => existing.peer === peer);
       if (voter) return voter;

@@ -1,5 +1,5 @@
 import type { MaybePromise } from '../../../contract/maybe-promise.js';
-import { RumeurError } from '../../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { ReadClock } from '../../../model/ttl.js';
 import type { VersionVector } from '../../../model/vector/version-vector.js';
@@ -99,10 +99,7 @@ export class Snapshots {
       reads: {
         read: (name, key) => runForKey(name, key, (bucket) => reader.read(bucket, key)),
         readMany: (name, keys) => run(name, (bucket) => reader.readMany(bucket, keys)),
-        readBarrier: () =>
-          Promise.reject(
-            new RumeurError('ARGUMENT_INVALID', 'a snapshot does not support linearizable reads'),
-          ),
+        readBarrier: () => Promise.reject(invalidArgument('a snapshot does not support linearizable reads')),
         entry: (name, key) => runForKey(name, key, (bucket) => reader.entry(bucket, key)),
         members: (name, key, range) => run(name, (bucket) => reader.members(bucket, key, range)),
         scan: (name, range) => run(name, (bucket) => reader.scan(bucket, range), 'scan'),

@@ -5,7 +5,7 @@
  * therefore reject an empty selector unless the caller also passes `all`.
  */
 import type { BulkDeleteOptions } from '../../../contract/types/options.js';
-import { RumeurError } from '../../../model/base/errors.js';
+import { invalidArgument } from '../../../model/base/errors.js';
 import type { OptionalFields } from '../../../contract/shared-arguments.js';
 import type { InvalidateFilter } from '../../../contract/wildcard-pattern.js';
 import type { Services } from '../../services.js';
@@ -22,9 +22,10 @@ export function checkSelectors(
   if (all === true) return;
   const problem = findProblem(selectors);
   if (problem === undefined) return;
-  throw new RumeurError('ARGUMENT_INVALID', `${operation} deleted nothing: ${problem}`, {
-    hint: 'check for an unset variable. To delete every key of the bucket, pass `all: true` (--all in the CLI, ?all=true over HTTP)',
-  });
+  throw invalidArgument(
+    `${operation} deleted nothing: ${problem}`,
+    'check for an unset variable. To delete every key of the bucket, pass `all: true` (--all in the CLI, ?all=true over HTTP)',
+  );
 }
 
 function findProblem(selectors: Readonly<Record<string, string | undefined>>): string | undefined {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { nanoid } from 'nanoid';
 import type { WriteResult } from '../../../contract/types/rows.js';
-import { RumeurError } from '../../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
 import { PLACEHOLDER_TAG } from '../../../model/consensus/load-placeholder.js';
 import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { stampFromText, stampToText } from '../../../model/timestamp.js';
@@ -93,9 +93,10 @@ export class LoadLeases {
     const { time, stampText = '', forgotten, bucketId, revision } = GOSSIP_LEASE.exec(lease)?.groups ?? {};
     const stamp = stampFromText(stampText);
     if (stamp === undefined) {
-      throw new RumeurError('ARGUMENT_INVALID', 'the lease was not issued for this bucket', {
-        hint: 'pass the result of the operation "lease" unchanged',
-      });
+      throw invalidArgument(
+        'the lease was not issued for this bucket',
+        'pass the result of the operation "lease" unchanged',
+      );
     }
     // The bucket was deleted during the load, and with it the history that the lease is compared with.
     if (bucketId !== parseStoredName(bucket.name).id) throw createLeaseError(op.key);
