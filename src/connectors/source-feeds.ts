@@ -18,6 +18,7 @@ import {
 } from './records.js';
 import type { CopyMarker, Sink } from '../contract/connectors/sink.js';
 import { createChildController } from './target-session.js';
+import { DrainSignal } from '../contract/drain-signal.js';
 
 /** How often the runner looks for new buckets, and retries those that it cannot read. */
 const DISCOVERY_MS = 1000;
@@ -73,15 +74,14 @@ export class SourceFeeds {
   #hasListed = false;
   #pages: SourcePage[] = [];
   #queued = { pages: 0, records: 0 };
-  #change: Promise<void> | undefined;
-  #resolveChange: (() => void) | undefined;
+  readonly #change = new DrainSignal();
 
   constructor(context: SourceContext, { positions, hasResynced }: ConnectorCheckpoint) {
     this.#context = context;
     this.positions = new Map(positions);
     this.#firstPhase = hasResynced ? 'recopy' : 'copy';
     this.#ending = createChildController(context.signal);
-    whenAborted(this.signal, () => this.#notify());
+    whenAborted(this.signal, () => this.#change.notify());
     this.#discover().catch((thrown: unknown) => this.#ending.abort(thrown));
   }
 
@@ -108,10 +108,7 @@ export class SourceFeeds {
 
   /** Resolves when any property may have changed. */
   whenChanged(): Promise<void> {
-    this.#change ??= new Promise((resolve) => {
-      this.#resolveChange = resolve;
-    });
-    return this.#change;
+    return this.#change.wait();
   }
 
   /** Removes the pages of the next batch. */
@@ -121,18 +118,12 @@ export class SourceFeeds {
     this.#pages = [];
     this.#queued = { pages: 0, records: 0 };
     for (const page of all.slice(count)) this.#enqueue(page);
-    this.#notify();
+    this.#change.notify();
     return all.slice(0, count);
   }
 
   stop(): void {
     this.#ending.abort();
-  }
-
-  #notify(): void {
-    this.#resolveChange?.();
-    this.#change = undefined;
-    this.#resolveChange = undefined;
   }
 
   #enqueue(page: SourcePage): void {
@@ -148,7 +139,7 @@ export class SourceFeeds {
     else this.positions.delete(page.bucket);
     this.#context.monitor.behindSince ??= Date.now();
     this.#enqueue(page);
-    this.#notify();
+    this.#change.notify();
   }
 
   #pushMarker(
@@ -174,7 +165,7 @@ export class SourceFeeds {
         if (!this.#followed.has(bucket)) void this.#follow(bucket);
       }
       this.#hasListed = true;
-      this.#notify();
+      this.#change.notify();
       await sleep(DISCOVERY_MS, undefined, { signal });
     }
   }
@@ -206,7 +197,7 @@ export class SourceFeeds {
       break;
     }
     this.#followed.delete(bucket);
-    this.#notify();
+    this.#change.notify();
   }
 
   /** Decides between a new full copy and waiting. A peer that is behind must not replace newer data. */
@@ -268,7 +259,7 @@ export class SourceFeeds {
   #markReadable(bucket: string): void {
     this.readable.add(bucket);
     this.#context.monitor.waiting.delete(bucket);
-    this.#notify();
+    this.#change.notify();
   }
 
   /** Queues the start of a copy if it is due. Its id and cursor are committed before its marker. */

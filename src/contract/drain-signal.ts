@@ -5,7 +5,7 @@ export interface Backlog {
   whenDrained(): Promise<void>;
 }
 
-/** Wakes the senders that wait for room, like a condition variable. It allocates nothing while none waits. */
+/** A condition variable, such as for senders that wait for room. It allocates nothing while none waits. */
 export class DrainSignal {
   #next: Promise<void> | undefined;
   #resolve: (() => void) | undefined;

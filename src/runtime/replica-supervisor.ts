@@ -14,6 +14,8 @@ import type { InitialStore, StoreOpener } from './store-opener.js';
 import { type StoreHandle, type Incarnation, createReadOnlyIncarnation } from './incarnation.js';
 import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace } from './disk-recovery.js';
 import { RunningReplica, type RunningReplicaOptions } from './running-replica.js';
+import { waitAtMost } from '../contract/abort.js';
+import { DrainSignal } from '../contract/drain-signal.js';
 
 export interface ReplicaSupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {
   readonly opener: StoreOpener;
@@ -64,7 +66,7 @@ export class ReplicaSupervisor {
   #recovering: Promise<void> = Promise.resolve();
   #stopping: Promise<void> = Promise.resolve();
   #closed = false;
-  #wakeUp: () => void = () => undefined;
+  readonly #closing = new DrainSignal();
 
   constructor(first: InitialStore, options: ReplicaSupervisorOptions) {
     this.#options = options;
@@ -99,7 +101,7 @@ export class ReplicaSupervisor {
    */
   async leave(): Promise<void> {
     this.#closed = true;
-    this.#wakeUp();
+    this.#closing.notify();
     await this.#recovering;
     await this.#running?.leave();
   }
@@ -165,7 +167,7 @@ export class ReplicaSupervisor {
           await this.#resumeWrites();
           return { kind: 'begun' };
         case 'wait':
-          await this.#wait(action.ms);
+          await waitAtMost(this.#closing.wait(), action.ms);
           return { kind: 'waited' };
       }
     } catch (thrown) {
@@ -233,16 +235,6 @@ export class ReplicaSupervisor {
     this.#running = this.#begin(storage, openHandle);
     this.incarnation = this.#running;
     this.#options.onLog(buildResumedEvent(failure, this.#options.wallClock() - this.#recovery.since));
-  }
-
-  #wait(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, ms);
-      this.#wakeUp = () => {
-        clearTimeout(timer);
-        resolve();
-      };
-    });
   }
 }
 

@@ -22,7 +22,6 @@ import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
 import { isPeerNotReady, isTokenFunctionError } from '../connection-errors.js';
 import { Balancer } from './balancer.js';
-import { createLatch, type Latch } from '../latch.js';
 import type { CallRoute } from './call-route.js';
 import {
   type ClientSecurity,
@@ -53,6 +52,7 @@ import {
   UNUSED_AFTER_MS,
 } from '../client-limits.js';
 import type { ConnectOptions } from '../connect-options.js';
+import { DrainSignal } from '../../contract/drain-signal.js';
 
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = [
@@ -88,7 +88,7 @@ export class EndpointPool {
   #pinned: { readonly endpoint: ClusterEndpoint; readonly connection: Connection | undefined } | undefined;
   /** How long each endpoint has been impaired while a healthy one was available. */
   readonly #impairedMs = new WeakMap<ClusterEndpoint, number>();
-  #change: Latch | undefined;
+  readonly #change = new DrainSignal();
   #timer: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
   /** How long the client has had no call, no stream and no ephemeral key. */
@@ -165,8 +165,7 @@ export class EndpointPool {
 
   /** Resolves at the next tick, or sooner if an endpoint has changed. */
   whenChanged(): Promise<void> {
-    this.#change ??= createLatch();
-    return this.#change.promise;
+    return this.#change.wait();
   }
 
   /**
@@ -336,8 +335,7 @@ export class EndpointPool {
     if (this.#available.length > 0) this.#leaders = mergeLeaders(all);
     const hasLostPinned = this.#pinned && !this.#findPinned();
     if (hasLostPinned && !this.isClosed) this.#pin();
-    this.#change?.release();
-    this.#change = undefined;
+    this.#change.notify();
   }
 
   #admit(endpoint: ClusterEndpoint, report: PeerReport): void {

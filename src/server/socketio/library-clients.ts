@@ -10,6 +10,7 @@ import {
 } from '../../contract/client-handshake.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { MAX_RTT_MS } from '../../model/base/supported-links.js';
+import { DrainSignal } from '../../contract/drain-signal.js';
 
 /** How long a stopping peer waits for its library clients to disconnect, in milliseconds. */
 const MAX_DRAIN_MS = 3_000;
@@ -30,13 +31,13 @@ export class LibraryClients {
   /** Whether the clients have been notified of the shutdown. */
   isDraining = false;
   readonly #sockets = new Set<Socket>();
-  #onEmpty: (() => void) | undefined;
+  readonly #emptied = new DrainSignal();
 
   add(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once('disconnect', () => {
       this.#sockets.delete(socket);
-      if (this.#sockets.size === 0) this.#onEmpty?.();
+      if (this.#sockets.size === 0) this.#emptied.notify();
     });
     if (this.isDraining) socket.emit(STOPPING_EVENT);
   }
@@ -46,10 +47,7 @@ export class LibraryClients {
     this.isDraining = true;
     if (this.#sockets.size === 0) return undefined;
     for (const socket of this.#sockets) socket.emit(STOPPING_EVENT);
-    const emptied = new Promise<void>((resolve) => {
-      this.#onEmpty = resolve;
-    });
-    return waitAtMost(emptied, MAX_DRAIN_MS);
+    return waitAtMost(this.#emptied.wait(), MAX_DRAIN_MS);
   }
 }
 

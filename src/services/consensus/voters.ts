@@ -1,5 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { invalidArgument, RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
@@ -9,6 +8,7 @@ import { checkQuorumIsLost } from '../cluster/recovery-checks.js';
 import type { Services } from '../services.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { ConsensusBucket } from './consensus-bucket.js';
+import { retry } from '../../contract/retry.js';
 
 const RETRY_MS = 100;
 
@@ -44,17 +44,11 @@ export async function setVoters(
 
 /** Repeats the proposal while the leader dials a new voter that is outside its partial view. */
 async function proposeVoters(group: ConsensusBucket, peers: readonly PeerId[]): Promise<void> {
-  const deadline = performance.now() + group.defaultTimeoutMs;
-  for (;;) {
-    try {
-      await group.propose({ do: 'voters', peers });
-      return;
-    } catch (thrown) {
-      const isDialling = toRumeurError(thrown).details?.['isDialling'] === true;
-      if (!isDialling || performance.now() >= deadline) throw thrown;
-    }
-    await sleep(RETRY_MS);
-  }
+  await retry(() => group.propose({ do: 'voters', peers }), {
+    shouldRetry: ({ details }) => details?.['isDialling'] === true,
+    delayMs: RETRY_MS,
+    deadline: performance.now() + group.defaultTimeoutMs,
+  });
 }
 
 interface QuorumRecoveryOptions {

@@ -23,6 +23,7 @@ import { buildNodeSummary, listExpectedPeers } from './node-summary.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { isJson } from '../../model/base/is-json.js';
 import { completeVectors } from './complete-vectors.js';
+import { waitAtMost } from '../../contract/abort.js';
 
 /**
  * A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. Each response adds
@@ -138,16 +139,14 @@ export class ClusterQuery {
     const requestedAt = this.#context.clock();
     this.#round++;
     this.#context.enqueue({ kind: 'statusRequest', round: this.#round, traced: [], vectorsOf });
-    let timer: NodeJS.Timeout | undefined;
-    const page = await new Promise<PeerResponse | undefined>((resolve) => {
-      timer = setTimeout(() => resolve(undefined), MAX_ROUND_MS);
+    const received = new Promise<PeerResponse>((resolve) => {
       this.#onResponse = (text) => {
         if (!isJson(text)) return;
         const response = parseResponse(JSON.parse(text), requestedAt, this.#context.clock());
         if (response?.id === vectorsOf.peer) resolve(response);
       };
     });
-    clearTimeout(timer);
+    const page = await waitAtMost(received, MAX_ROUND_MS);
     this.#onResponse = undefined;
     return page;
   }

@@ -13,6 +13,7 @@ import {
 } from '../../contract/types/watch-and-topic-events.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { checkCursorBucket, createInvalidCursorError, toCursorBucket } from './cursor-codec.js';
+import { DrainSignal } from '../../contract/drain-signal.js';
 
 /** One merged batch contains at most this many batches of shards. */
 const MAX_MERGED_BATCHES = 16;
@@ -64,8 +65,9 @@ class ShardReader {
   readonly ready: { readonly shard: number; readonly batch: FeedBatch }[] = [];
   hasEnded = false;
   error: Error | undefined;
+  /** Notified when a pull has finished. */
+  readonly pulled = new DrainSignal();
   readonly #feeds: readonly ShardFeed[];
-  #onPulled: (() => void) | undefined;
 
   constructor(feeds: readonly ShardFeed[]) {
     this.#feeds = feeds;
@@ -82,14 +84,7 @@ class ShardReader {
       if (!this.hasEnded) this.error = toRumeurError(thrown);
       this.hasEnded = true;
     }
-    this.#onPulled?.();
-  }
-
-  /** Resolves when the next pull has finished. */
-  whenPulled(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#onPulled = resolve;
-    });
+    this.pulled.notify();
   }
 }
 
@@ -109,7 +104,7 @@ export async function* mergeFeeds(
   for (const shard of feeds.keys()) void reader.pull(shard);
   let heartbeatAt = 0;
   for (;;) {
-    while (reader.ready.length === 0 && !reader.hasEnded) await reader.whenPulled();
+    while (reader.ready.length === 0 && !reader.hasEnded) await reader.pulled.wait();
     if (reader.error) throw reader.error;
     if (reader.hasEnded) return;
     const taken = reader.ready.splice(0, MAX_MERGED_BATCHES);
