@@ -4,6 +4,7 @@
  * A parameter named `json` must be valid JSON, which the caller checks first. No scan recurses, so deep
  * nesting cannot overflow the stack.
  */
+import { tryParseJson } from '../model/base/is-json.js';
 
 /** The name of an object's property, and the JSON text of its value. */
 export type JsonProperty = readonly [name: string, value: string];
@@ -115,12 +116,8 @@ export function findInexactNumber(json: string): string | undefined {
 
 /** Like `compactJson`, but returns `undefined` unless `JSON.parse` reads `text` without loss. */
 export function compactIfLossless(text: string): string | undefined {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const value = tryParseJson(text);
+  if (value === undefined) return undefined;
   // Most input needs no scan.
   if (stringifiesTo(value, text)) return text;
   if (findInexactNumber(text) !== undefined) return undefined;

@@ -15,6 +15,7 @@ import {
   type StatementOf,
 } from '../model/security/trust-statement-schemas.js';
 import { MAX_KEY_TEXT_LENGTH } from './limits.js';
+import type { ParsedInvitation } from './invitation.js';
 
 /** The maximum number of cluster secrets that a peer has at once. */
 export const MAX_SECRETS = 4;
@@ -152,11 +153,7 @@ export interface HandshakeResult {
 type Authorization = Omit<HandshakeResult, 'profile'>;
 
 /** The invitation that a dialer presents. */
-export interface HeldInvitation {
-  readonly url: string;
-  /** The fingerprint of the inviting peer. */
-  readonly key: string;
-  readonly secret: string;
+export interface HeldInvitation extends ParsedInvitation {
   readonly maxClockDriftMs: number;
 }
 

@@ -25,6 +25,7 @@ import { Inbox } from './inbox.js';
 import { LinkOutbox } from './link-outbox.js';
 import { PendingRequests, type ReplicaRequest, type ReplyTo } from './pending-requests.js';
 import type { MemoryMonitor } from './memory-monitor.js';
+import { MAX_TIMER_MS } from '../contract/limits.js';
 
 /** Creates the error for a call to a closed peer. */
 export const closedError = (): RumeurError =>
@@ -37,8 +38,6 @@ const MIN_SLICE_MS = 2;
 const MAX_SLICE_MS = 16;
 /** A slice may take this share of the time that it has waited, so that a busy application cannot starve it. */
 const SLICE_SHARE = 0.5;
-/** The longest delay that `setTimeout` accepts. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** A disk stall, which temporarily blocks writes. */
 export interface Stall {

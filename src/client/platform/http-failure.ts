@@ -1,5 +1,6 @@
 import type { ErrorBody } from '../../model/base/errors.js';
 import type { FailedAttempt } from './socket-internals.js';
+import { tryParseJson } from '../../model/base/is-json.js';
 
 const HTTP_FORBIDDEN = 403;
 const HTTP_TOO_MANY_REQUESTS = 429;
@@ -29,12 +30,8 @@ export function explainHttpFailure(attempt: FailedAttempt): ErrorBody {
 }
 
 function parseRefusal(body: string): Refusal {
-  try {
-    return Object(JSON.parse(body)) as Refusal;
-  } catch {
-    // The response comes from a proxy or from another kind of server.
-    return {};
-  }
+  // A proxy or another kind of server may not respond with JSON.
+  return Object(tryParseJson(body)) as Refusal;
 }
 
 function explainForbidden({ url, body, tlsHint }: FailedAttempt): ErrorBody {

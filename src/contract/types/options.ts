@@ -378,7 +378,10 @@ export interface KeyExplanation<T = Json> {
    */
   readonly writes: readonly (ExplainedWrite &
     ({ readonly value: T; readonly deleted?: never } | { readonly deleted: true; readonly value?: never }))[];
-  /** The last few writes that were replaced since this peer started, newest first. */
+  /**
+   * The last few writes that were replaced since this peer started, newest first. Above 1,000 overwrites per
+   * second in the bucket, the list is only a sample.
+   */
   readonly replaced: readonly ReplacedWrite[];
   /** The causal context, in a `siblings` bucket. Pass it to a write to replace exactly these values. */
   readonly context?: string;

@@ -1,8 +1,10 @@
-export function isJson(text: string): boolean {
+/** Returns `undefined` if the text is not JSON. */
+export function tryParseJson(text: string): unknown {
   try {
-    JSON.parse(text);
-    return true;
+    return JSON.parse(text);
   } catch {
-    return false;
+    return undefined;
   }
 }
+
+export const isJson = (text: string): boolean => tryParseJson(text) !== undefined;

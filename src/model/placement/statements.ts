@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { digest128, toHex, utf8 } from '../base/bytes.js';
 import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.js';
 import { type Intervals, isIntervals } from '../base/intervals.js';
-import { isJson } from '../base/is-json.js';
+import { tryParseJson } from '../base/is-json.js';
 import { POLICIES } from '../policies/policy.js';
 import { createBucketId, SERIES } from './bucket-ids.js';
 import { MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from './selectors.js';
@@ -96,7 +96,7 @@ export function toCatalogEntry(statement: CatalogStatement): {
 
 /** Returns `undefined` if the text is not a valid statement. */
 export const parseStatement = (text: string): CatalogStatement | undefined =>
-  isJson(text) ? catalogStatement.safeParse(JSON.parse(text)).data : undefined;
+  catalogStatement.safeParse(tryParseJson(text)).data;
 
 /** Returns JSON with sorted keys. Statements contain no nested objects. */
 export const toCanonicalText = (statement: object): string =>

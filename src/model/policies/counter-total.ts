@@ -2,6 +2,7 @@
 import { isId, type WriterId } from '../base/ids.js';
 import type { Entry } from '../entry.js';
 import type { WriterTotal } from '../write-op.js';
+import { tryParseJson } from '../base/is-json.js';
 
 /** A total, and the point at which its writer id last started again from zero. */
 export interface RunningTotal extends WriterTotal {
@@ -68,7 +69,7 @@ const toItem = ({ writerId, seq, total, start }: RunningTotal): unknown[] =>
 /** Parses a total. Values from other peers may be malformed. Every peer treats a malformed value as 0. */
 export function parseTotal(value: string): CounterTotal {
   if (value.length > MAX_TOTAL_LENGTH) return ZERO;
-  const list = parseJson(value);
+  const list = tryParseJson(value);
   if (!Array.isArray(list) || list.length > MAX_TOTAL_ITEMS) return ZERO;
   const [total, base, takenOverItems = [], offsetItems = [], start = 0, runId = '', originals = []] =
     list as unknown[];
@@ -109,15 +110,6 @@ function parseWriterTotal(item: unknown): RunningTotal | undefined {
 }
 
 const isSafe = (item: unknown): item is number => Number.isSafeInteger(item);
-
-function parseJson(value: string): unknown {
-  try {
-    return JSON.parse(value);
-  } catch {
-    // The caller treats invalid JSON as a zero total.
-    return undefined;
-  }
-}
 
 export function readTotal(entry: Entry | undefined): CounterTotal {
   // Each access to a stored value is a system call.

@@ -3,6 +3,7 @@ import type { PeerSessionId } from '../../model/base/ids.js';
 import { MAX_SENDERS } from '../../protocol/limits.js';
 import type { Topic, TopicSeqs } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
+import { getOrCreate } from '../../model/base/collections.js';
 
 /** How long an announced message may take on another path, after the last message of its publisher. */
 const GRACE_MS = 2_000;
@@ -29,12 +30,12 @@ export class TopicGaps {
   readonly #awaited = new Map<Publisher, number>();
 
   #getOrAdd(sender: PeerSessionId): Publisher {
-    let publisher = this.#publishers.get(sender);
-    if (!publisher) {
-      publisher = { deliveredSeq: 0, settledSeq: 0, lastSeq: 0, lastAt: 0 };
-      this.#publishers.set(sender, publisher);
-    }
-    return publisher;
+    return getOrCreate(this.#publishers, sender, () => ({
+      deliveredSeq: 0,
+      settledSeq: 0,
+      lastSeq: 0,
+      lastAt: 0,
+    }));
   }
 
   /** Records a message, and reports any gap before it. Returns `false` if a later message has overtaken it. */

@@ -142,10 +142,6 @@ export class ReplicaInspector {
     return this.#replica.core.writerId;
   }
 
-  get isDurable(): boolean {
-    return this.#replica.core.options.durable;
-  }
-
   /** Lists the pooled writer ids of which no write is missing. */
   listPooledWriterIds(): WriterId[] {
     return this.#replica.listPooledWriterIds();

@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer';
 import { StringDecoder } from 'node:string_decoder';
 import QuickLRU from 'quick-lru';
 import { copyString } from '../../model/base/bytes.js';
-import { getOrCreate } from '../../model/base/collections.js';
 import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { type Cell, isLive, without } from '../../model/cell.js';
@@ -17,6 +16,7 @@ import type { CellUpdate, ChangeSource } from '../../replica/core/inputs-and-eff
 import { type FrameUpdate, isChange } from '../../replica/core/frame-update.js';
 import { FileRemovedError } from '../../storage/log/file-system.js';
 import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
+import { getOrCreate } from '../../model/base/collections.js';
 
 /**
  * The minimum number of recent `Run` records that the log retains. The log retains up to twice this number.
@@ -145,11 +145,7 @@ export class ProvenanceLog {
 
   /** @param superseded newest first */
   #addReplaced(bucket: BucketName, key: string, superseded: Cell, isOverwrite: boolean, at: number): void {
-    let byKey = this.#replaced.get(bucket);
-    if (!byKey) {
-      byKey = new QuickLRU({ maxSize: MIN_KEYS });
-      this.#replaced.set(bucket, byKey);
-    }
+    const byKey = getOrCreate(this.#replaced, bucket, () => new QuickLRU({ maxSize: MIN_KEYS }));
     const replaced = superseded.map((old) => (isOverwrite ? retainValue(old, key, at) : omitValue(old, at)));
     const earlier = byKey.get(key);
     const newest = earlier ? replaced.concat(earlier).slice(0, MAX_REPLACED) : replaced;

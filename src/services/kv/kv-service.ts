@@ -118,21 +118,13 @@ export class KvService implements Reads, EngineListener {
 
   read(name: string, key: string, budget?: ReadBudget): MaybePromise<string | undefined> {
     const bucket = this.#engine.bucket(name);
-    return this.#readKey(
-      bucket,
-      key,
-      this.#charge(budget, () => this.#reads.reader.read(bucket, key)),
-    );
+    return this.#readKey(bucket, key, budget, () => this.#reads.reader.read(bucket, key));
   }
 
   /** Like `read`, but may return a large value as its bytes. */
   readStored(name: string, key: string, budget?: ReadBudget): MaybePromise<StoredValue | undefined> {
     const bucket = this.#engine.bucket(name);
-    return this.#readKey(
-      bucket,
-      key,
-      this.#charge(budget, () => this.#reads.reader.readStored(bucket, key)),
-    );
+    return this.#readKey(bucket, key, budget, () => this.#reads.reader.readStored(bucket, key));
   }
 
   /** Decodes the result of `read` for a caller in this process. */
@@ -151,11 +143,7 @@ export class KvService implements Reads, EngineListener {
 
   entry(name: string, key: string, budget?: ReadBudget): MaybePromise<Row | undefined> {
     const bucket = this.#engine.bucket(name);
-    return this.#readKey(
-      bucket,
-      key,
-      this.#charge(budget, () => this.#reads.reader.entry(bucket, key)),
-    );
+    return this.#readKey(bucket, key, budget, () => this.#reads.reader.entry(bucket, key));
   }
 
   siblings(name: string, key: string, budget?: ReadBudget): MaybePromise<Siblings> {
@@ -198,10 +186,15 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** A set consists of several stored keys. */
-  #readKey<T>(bucket: BucketState, key: string, read: () => MaybePromise<T>): MaybePromise<T> {
-    return bucket.policy.storesSetMembers
-      ? this.#readWhole(bucket, read)
-      : this.whenReadable(bucket, read, [key]);
+  #readKey<T>(
+    bucket: BucketState,
+    key: string,
+    budget: ReadBudget | undefined,
+    read: () => MaybePromise<T>,
+  ): MaybePromise<T> {
+    const charged = this.#charge(budget, read);
+    if (bucket.policy.storesSetMembers) return this.#readWhole(bucket, charged);
+    return this.whenReadable(bucket, charged, [key]);
   }
 
   /** Runs a read of several keys once it cannot show part of a batch. @throws `CATCHING_UP` */

@@ -15,6 +15,7 @@ import type { Engine, EngineListener, ReadableState } from '../../runtime/engine
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
+import { getOrCreate } from '../../model/base/collections.js';
 
 /** The maximum number of expirations to emit, or tombstones to scan, before yielding to the event loop. */
 const MAX_KEYS_PER_TURN = 1_000;
@@ -155,11 +156,7 @@ export class ExpiryQueue {
   }
 
   #enqueue(bucket: BucketName, key: string, at: number): void {
-    let times = this.#expiryTimes.get(bucket);
-    if (!times) {
-      times = new ShardedMap<number>();
-      this.#expiryTimes.set(bucket, times);
-    }
+    const times = getOrCreate(this.#expiryTimes, bucket, () => new ShardedMap<number>());
     times.set(key, at);
     this.#queue.push({ bucket, key, at, order: this.#order++ });
   }

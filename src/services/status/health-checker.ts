@@ -22,6 +22,7 @@ export type Readiness = Omit<Health, 'writes'>;
 export interface HealthDependencies {
   readonly engine: Engine;
   readonly consensus: ConsensusService;
+  /** Absent if `peers` has no DNS entries. */
   readonly dns: { readonly status: DnsStatus[] } | undefined;
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;

@@ -2,20 +2,19 @@ import type { Config } from '../../config/config.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import { formatWriteError, type Health, toWriteError } from '../../contract/types/health.js';
 import type { BucketDetails } from '../../contract/schemas/buckets.js';
-import type { BucketStatus, DnsStatus, Status } from '../../contract/schemas/status.js';
+import type { BucketStatus, Status } from '../../contract/schemas/status.js';
 import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
-import type { Engine, ReplicationStatus } from '../../runtime/engine.js';
+import type { ReplicationStatus } from '../../runtime/engine.js';
 import { VERSION } from '../../model/base/package-version.js';
 import type { Keyring } from '../../security/keyring.js';
-import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { BucketNames } from '../placement/bucket-names.js';
 import { nameReplication } from './display-names.js';
-import { HealthChecker, type Readiness, ReadinessWaiter } from './health-checker.js';
+import { HealthChecker, type HealthDependencies, type Readiness, ReadinessWaiter } from './health-checker.js';
 import { type PlacementReport, reportPlacement } from './placement-report.js';
 import { listLimitWarnings } from './list-limit-warnings.js';
 import { PeerReporter } from './peer-reporter.js';
@@ -24,25 +23,19 @@ import { filterByBucket } from './filter-by-bucket.js';
 import type { LatencyTracker } from './latency-tracker.js';
 
 /** The dependencies of `StatusService`. */
-export interface StatusDependencies {
-  readonly engine: Engine;
+export interface StatusDependencies extends HealthDependencies {
   readonly config: Config;
   readonly address: Pick<AdvertisedAddress, 'url'>;
-  /** Milliseconds since 1970. */
-  readonly wallClock: () => number;
   readonly ephemeral: EphemeralService;
   readonly tables: TableRegistry;
   readonly reads: Pick<ReaderProvider, 'counters'>;
   readonly pubsub: { readonly gaps: number };
   readonly latency: LatencyTracker;
-  readonly consensus: ConsensusService;
   readonly placement: BucketNames & { show(name: string): BucketDetails };
   /** Absent if security is off. */
   readonly keyring: Keyring | undefined;
   /** Absent without `security.jwt`. */
   readonly jwtKeys: { readonly status: NonNullable<Status['jwtKeys']> } | undefined;
-  /** Absent if `peers` has no DNS entries. */
-  readonly dns: { readonly status: DnsStatus[] } | undefined;
 }
 
 /** The fields of the status that describe the peer itself, and not its buckets or links. */

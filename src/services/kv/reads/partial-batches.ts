@@ -13,6 +13,7 @@ import { dotToText } from '../../../model/vector/dot.js';
 import { VersionVector } from '../../../model/vector/version-vector.js';
 import { type BucketState, isBehindOwnWatermark } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/engine.js';
+import { getOrCreate } from '../../../model/base/collections.js';
 
 /** The time in which a neighbour reports a write that it has. Until then, a missing batch is not lost. */
 export const REPORT_DELAY_MS = 1_000;
@@ -35,11 +36,7 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
     if (covered.covers(version)) return;
     const source = engine.inspector.findPeerWith(bucket, VersionVector.fromDots([version]));
     const id = `${bucket.name} ${dotToText(version)}`;
-    let renewedAt = firstRenewalTimes.get(id);
-    if (renewedAt === undefined) {
-      renewedAt = stampMillis(entry.stamp);
-      firstRenewalTimes.set(id, renewedAt);
-    }
+    const renewedAt = getOrCreate(firstRenewalTimes, id, () => stampMillis(entry.stamp));
     const isRecent = engine.now() - renewedAt < REPORT_DELAY_MS;
     const hasArrivedSince = bucket.vector.covers(version);
     // A batch that can no longer arrive must not block reads forever.

@@ -8,6 +8,7 @@ import type { IndexRange } from '../../../model/key-range.js';
 import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 import { SortedKeys } from '../../../replica/state/sorted-keys.js';
+import { getOrCreate } from '../../../model/base/collections.js';
 
 /** The size limit for the saved entries of changed keys, in MiB. */
 const MAX_SNAPSHOT_MIB = 64;
@@ -44,11 +45,7 @@ export class SnapshotView implements StoreView {
       this.#saved.clear();
       return;
     }
-    let saved = this.#saved.get(bucket);
-    if (!saved) {
-      saved = { cells: new Map(), order: new SortedKeys() };
-      this.#saved.set(bucket, saved);
-    }
+    const saved = getOrCreate(this.#saved, bucket, () => ({ cells: new Map(), order: new SortedKeys() }));
     if (saved.cells.has(entry.key)) return;
     const key = copyString(entry.key);
     const cell = before.map(({ writerId, seq, stamp, value, context, meta }) =>
