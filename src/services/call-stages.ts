@@ -20,6 +20,7 @@ import { getBucket, OPTIONS, type Options } from '../contract/shared-options.js'
 import type { CallAuthorizer, Caller, CallRouter, FullCaller, Operation } from './caller.js';
 import { type Meter, timed } from './meter.js';
 import { CONNECTION_SESSION } from './sessions/session-request.js';
+import { routeByKey } from './placement/route-call.js';
 
 /** What the last three stages need from the definition of an operation. */
 export interface Implementation<R> {
@@ -99,14 +100,13 @@ export function routeCall<R extends Reply>(
   args: readonly unknown[],
   options: Options,
 ): MaybePromise<R> {
-  const { needsLeader, route } = implementation;
+  const { needsLeader, route = routeByKey } = implementation;
   const { placement, consensus } = caller.services;
   const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
   // The handler reports that there is no default leader bucket.
   if (bucket === undefined) return executeCall(implementation, caller, args, options);
   if (placement.isPlain(bucket)) return executeCall(implementation, caller, args, options);
-  if (route) return route(operation, caller, args, options, bucket);
-  return caller.router.route(operation, caller, args, options, bucket);
+  return route({ operation, caller, args, options, name: bucket });
 }
 
 /** The session service also adds what the handler has read or written to the session. */

@@ -101,19 +101,21 @@ export interface RoutedCall<R = Reply> {
 /** The services that every route may use. */
 type RoutingService = 'engine' | 'placement' | 'sessions';
 
+/** An authorized call in a bucket that is not plain. */
+export interface BucketCall<R> {
+  readonly operation: Operation<R>;
+  readonly caller: Caller<RoutingService>;
+  readonly args: readonly unknown[];
+  readonly options: Options;
+  /** The user's name of the bucket. */
+  readonly name: string;
+}
+
 /** Sends a call to the shards that it concerns, and combines their replies. */
-export type CallRouter<R> = (
-  operation: Operation<R>,
-  caller: Caller<RoutingService>,
-  args: readonly unknown[],
-  options: Options,
-  bucket: string,
-) => MaybePromise<R>;
+export type CallRouter<R> = (call: BucketCall<R>) => MaybePromise<R>;
 
 /** Routes calls to a copy that serves their bucket. See docs/internals/placement.md. */
 export interface Router {
-  /** Runs an authorized call. @param bucket the user's name of a bucket that is not plain */
-  readonly route: <R extends Reply>(...call: Parameters<CallRouter<R>>) => MaybePromise<R>;
   /** Runs an authorized call on one shard or unsharded bucket. `options.bucket` is its stored name. */
   run<R extends Reply>(
     operation: Operation<R>,

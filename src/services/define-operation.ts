@@ -166,7 +166,7 @@ export interface Definition<
   readonly httpHandler?: Handler<A, O, R, S>;
   /** Set for a scan whose pages an HTTP client can request as one NDJSON stream. Its reply must be a list. */
   readonly streamsPages?: R extends Reply<readonly unknown[]> ? true : never;
-  /** Replaces `Router.route` for this operation. */
+  /** Replaces `routeByKey` for this operation. */
   readonly route?: CallRouter<R>;
 }
 

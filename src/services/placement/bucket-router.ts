@@ -9,14 +9,12 @@ import type { Caller, Operation, RoutedCall, Router } from '../define-operation.
 import { toForwardedSession } from '../sessions/session-request.js';
 import type { Forwarder } from './forwarding/forwarder.js';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
-import { routeByKey } from './route-call.js';
 
 /** The strings in the arguments of a call are nested in at most this many further lists or objects. */
 const MAX_ARGUMENT_DEPTH = 3;
 
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
 export class BucketRouter implements Router, EngineListener {
-  readonly route = routeByKey;
   readonly #engine: Engine;
   readonly #getBaseCaller: () => Caller<'ephemeral'>;
   #forwarder: Forwarder | undefined;

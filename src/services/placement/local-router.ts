@@ -4,11 +4,9 @@ import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { Router } from '../define-operation.js';
 import { formatShard } from './describe-bucket.js';
-import { routeByKey } from './route-call.js';
 
 /** Creates a router that never forwards. A snapshot uses one, because a holder's reply is not part of it. */
 export const createLocalRouter = (engine: Engine): Router => ({
-  route: routeByKey,
   run(operation, caller, args, options) {
     const stored = options.bucket as BucketName;
     if (engine.placement.getCopyState(stored) === 'serving') {

@@ -10,7 +10,7 @@ import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { findHashTag, findShard } from '../../model/base/find-shard.js';
-import type { Caller, CallRouter, Operation, Router } from '../define-operation.js';
+import type { BucketCall, Caller, CallRouter, Operation } from '../caller.js';
 import type { ReplyOf, ValueOf } from '../../contract/operations/operation-map.js';
 
 /** The lower bound of each shard's share of a page's size limit. */
@@ -44,7 +44,8 @@ function parseKeys(operation: Operation, caller: Caller, argument: unknown, opti
 }
 
 /** The default route. It sends a call to the one shard of its keys. @throws `CROSS_SHARD` */
-export const routeByKey: Router['route'] = (operation, caller, args, options, name) => {
+export function routeByKey<R extends Reply>(call: BucketCall<R>): MaybePromise<R> {
+  const { operation, caller, args, options, name } = call;
   const { placement } = caller.services;
   const { stored } = placement.resolve(name);
   const run = (bucket: BucketName) => caller.router.run(operation, caller, args, { ...options, bucket });
@@ -66,7 +67,7 @@ export const routeByKey: Router['route'] = (operation, caller, args, options, na
       details: { shards: stored.length },
     },
   );
-};
+}
 
 /** Waits for the calls of all shards, even if one fails. Returns their replies and their merged session. */
 export async function gather<R extends Reply>(
@@ -95,10 +96,11 @@ export async function gather<R extends Reply>(
 }
 
 /** Routes `getMany`. Each shard answers from one consistent state of its own. */
-export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, args, options, name) => {
+export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (call) => {
+  const { operation, caller, args, options, name } = call;
   const { placement, sessions } = caller.services;
   const { stored } = placement.resolve(name);
-  if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
+  if (stored.length === 1) return routeByKey(call);
   const keys = parseKeys(operation, caller, args[0], options);
   const groups = new Map<BucketName, string[]>();
   for (const key of keys) {
@@ -122,16 +124,6 @@ export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, 
     return { value, ...sessionField };
   });
 };
-
-/** The parameters of a `CallRouter`, by name. */
-interface BucketCall<R> {
-  readonly operation: Operation<R>;
-  readonly caller: Caller<'placement' | 'sessions'>;
-  readonly args: readonly unknown[];
-  readonly options: Options;
-  /** The user's name of the bucket. */
-  readonly name: string;
-}
 
 /** The caller and the options with which each shard runs its part of a call. */
 interface ShardShare {
@@ -164,27 +156,15 @@ function fanOut<R extends Reply>(
 }
 
 /** Routes a bulk delete, whose reply is a count. */
-export const routeCount: CallRouter<ReplyOf<'clear' | 'invalidate'>> = (
-  operation,
-  caller,
-  args,
-  options,
-  name,
-) =>
-  fanOut({ operation, caller, args, options, name }, (replies) => {
+export const routeCount: CallRouter<ReplyOf<'clear' | 'invalidate'>> = (call) =>
+  fanOut(call, (replies) => {
     const count = replies.reduce((sum, { value }) => sum + value.count, 0);
     return { value: { count } };
   });
 
 /** Routes a page of an ordered scan. */
-export function routeScan<Row extends Keyed>(
-  operation: Operation<Reply<Row[]>>,
-  caller: Caller<'placement' | 'sessions'>,
-  args: readonly unknown[],
-  options: Options,
-  name: string,
-): MaybePromise<Reply<Row[]>> {
-  const call = { operation, caller, args, options, name };
+export function routeScan<Row extends Keyed>(call: BucketCall<Reply<Row[]>>): MaybePromise<Reply<Row[]>> {
+  const { caller, options } = call;
   const { limit = DEFAULT_PAGE_ROWS, reverse = false } = options;
   const { maxPageBytes = MAX_PAGE_BYTES } = caller;
   const divide = (shardCount: number): ShardShare => {

@@ -14,13 +14,8 @@ import type { ReplyOf } from '../../contract/operations/operation-map.js';
 import { invalidArgument } from '../../model/base/errors.js';
 
 /** Asks a holder of every shard, so that a restore starts only if it can reach them all. */
-export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (
-  operation,
-  caller,
-  args,
-  options,
-  name,
-) => {
+export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (call) => {
+  const { operation, caller, args, options, name } = call;
   const { stored, definition } = caller.services.placement.resolve(name);
   const calls = stored.map((bucket) => {
     return () => caller.router.run(operation, caller, args, { ...options, bucket });
@@ -37,15 +32,10 @@ export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (
 };
 
 /** Sends each entry to its shard. All members of a set belong to the shard of the set's key. */
-export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (
-  operation,
-  caller,
-  args,
-  options,
-  name,
-) => {
+export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (call) => {
+  const { operation, caller, args, options, name } = call;
   const { stored, policy } = caller.services.placement.resolve(name);
-  if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
+  if (stored.length === 1) return routeByKey(call);
   const groups = new Map<BucketName, RestoreEntry[]>();
   const entries = operation.args[0]?.parse(args[0], caller, options) as RestoreEntry[];
   for (const entry of entries) {
@@ -62,7 +52,7 @@ export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (
 };
 
 /** Each shard has its own position in the range, so the caller prunes one shard at a time. */
-export const routePrune: CallRouter<ReplyOf<'prune'>> = (operation, caller, args, options, name) => {
+export const routePrune: CallRouter<ReplyOf<'prune'>> = ({ operation, caller, args, options, name }) => {
   const { stored } = caller.services.placement.resolve(name);
   const { shard } = options as { readonly shard?: number };
   const isAmbiguous = shard === undefined && stored.length > 1;

@@ -111,7 +111,7 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       const cursor = watch.cursor(bucket, prefix, 'now', 'watch');
       return { value: { id: watches.start(bucket, prefix, raw), cursor } };
     },
-    route: (operation, caller, args, options, name) => {
+    route: ({ operation, caller, args, options, name }) => {
       const routed = { ...options, bucket: resolveStreamBucket(caller, name, options.prefix) };
       const { engine } = caller.services;
       const isServing = engine.placement.getCopyState(routed.bucket as BucketName) === 'serving';

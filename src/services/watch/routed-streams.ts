@@ -146,13 +146,8 @@ export async function findStart(
 }
 
 /** Routes `retainChanges` to a holder of each shard, and joins their cursors. */
-export const routeRetain: CallRouter<ReplyOf<'retainChanges'>> = async (
-  operation,
-  caller,
-  args,
-  options,
-  name,
-) => {
+export const routeRetain: CallRouter<ReplyOf<'retainChanges'>> = async (call) => {
+  const { operation, caller, args, options, name } = call;
   const bucket = resolveStreamBucket(caller, name, options.prefix);
   const shards = listShards(caller, bucket);
   if (!shards) return callHolder(operation, caller, args, { ...options, bucket });
