@@ -1,7 +1,7 @@
 import { waitAtMost } from '../contract/abort.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
-import { createLatch, type Latch } from './latch.js';
+import { DrainSignal } from '../contract/drain-signal.js';
 
 /** A call without a time limit, or one that waits for a hung disk, must not keep a process from stopping. */
 const MAX_CLOSE_STALL_MS = 30_000;
@@ -33,7 +33,7 @@ export class Lifetime {
   readonly #parent: Lifetime | undefined;
   #isOpen = true;
   #pendingCalls = 0;
-  #idle: Latch | undefined;
+  readonly #idle = new DrainSignal();
 
   /** @param parent closing it also closes this lifetime. It references only the listeners of its children. */
   constructor(parent?: Lifetime, session?: DatabaseSession, onWarning = session?.onWarning) {
@@ -70,7 +70,7 @@ export class Lifetime {
 
   readonly #onSettled = (): void => {
     this.#pendingCalls--;
-    if (this.#pendingCalls === 0) this.#idle?.release();
+    if (this.#pendingCalls === 0) this.#idle.notify();
   };
 
   /** Whether the database is closed, and its last call has settled. */
@@ -89,11 +89,10 @@ export class Lifetime {
   }
 
   async #waitForCalls(): Promise<void> {
-    this.#idle ??= createLatch();
     let before;
     do {
       before = this.#pendingCalls;
-      await waitAtMost(this.#idle.promise, MAX_CLOSE_STALL_MS);
+      await waitAtMost(this.#idle.wait(), MAX_CLOSE_STALL_MS);
     } while (this.#pendingCalls > 0 && this.#pendingCalls < before);
   }
 }

@@ -23,8 +23,8 @@ import { MAX_WAITING_BYTES } from '../client/client-limits.js';
 import { processHeap } from '../runtime/js-heap.js';
 import { CallWindow, measureArguments } from '../client/flow/call-window.js';
 import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
-import { createLatch } from '../client/latch.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
+import { DrainSignal } from '../contract/drain-signal.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap
@@ -161,12 +161,12 @@ class LocalSubscription implements Subscriptions {
 
 /** Returns a stream that reads from `opening` once it has started. */
 function deferSource(opening: Promise<StreamSource>): StreamSource {
-  const ended = createLatch();
-  const openedOrEnded = Promise.race([opening, ended.promise.then(() => undefined)]);
+  const ended = new DrainSignal();
+  const openedOrEnded = Promise.race([opening, ended.wait().then(() => undefined)]);
   // Only `next` reports a failed start. `return` and `end` then have nothing to stop.
   const settled = openedOrEnded.catch(() => undefined);
   const end = (): void => {
-    ended.release();
+    ended.notify();
     opening.then((source) => source.end()).catch(() => undefined);
   };
   return {

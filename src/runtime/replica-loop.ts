@@ -26,6 +26,7 @@ import { LinkOutbox } from './link-outbox.js';
 import { PendingRequests, type ReplicaRequest, type ReplyTo } from './pending-requests.js';
 import type { MemoryMonitor } from './memory-monitor.js';
 import { MAX_TIMER_MS } from '../contract/limits.js';
+import { DrainSignal } from '../contract/drain-signal.js';
 
 /** Creates the error for a call to a closed peer. */
 export const closedError = (): RumeurError =>
@@ -101,8 +102,8 @@ export class ReplicaLoop {
   #yieldedAt: number | undefined;
   #failure: RumeurError | undefined;
   #stalled: Stall | undefined;
-  /** Resolves the promise that `leave` waits for. */
-  #whenIdle: (() => void) | undefined;
+  /** `leave` waits for it. */
+  readonly #idle = new DrainSignal();
 
   constructor(replica: Replica, storage: Store, options: LoopOptions) {
     this.#replica = replica;
@@ -266,7 +267,7 @@ export class ReplicaLoop {
     // An input can arrive between the last turn and the end of `leave`. A stopped loop never takes it, so
     // scheduling a turn for it would repeat for ever, and keep the process alive.
     if (this.#failure) return;
-    if (this.#inbox.length === 0) this.#whenIdle?.();
+    if (this.#inbox.length === 0) this.#idle.notify();
     const hasWork = this.#inbox.length > 0 || this.#isDue(mono);
     this.#yieldedAt = hasWork && !this.#paused ? mono : undefined;
     if (hasWork) this.#schedule();
@@ -384,7 +385,7 @@ export class ReplicaLoop {
     this.#failure = error;
     this.#stop();
     this.#inbox.clear();
-    this.#whenIdle?.();
+    this.#idle.notify();
     this.#requests.rejectAll(error, 'all');
     this.#options.onFailure(error);
   }
@@ -398,10 +399,8 @@ export class ReplicaLoop {
     const applied = this.whenApplied();
     if (applied) await applied;
     if (this.#failure) return;
-    await new Promise<void>((resolve) => {
-      this.#whenIdle = resolve;
-      this.enqueue({ kind: 'leave' });
-    });
+    this.enqueue({ kind: 'leave' });
+    await this.#idle.wait();
     this.#stop();
     this.#failure ??= closedError();
     this.#requests.rejectAll(this.#failure, 'unanswered');

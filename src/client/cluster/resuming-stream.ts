@@ -15,7 +15,7 @@ import type { StreamStatus } from '../../contract/types/options.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { isRecord, isTokenFunctionError } from '../connection-errors.js';
 import type { StreamReceiver } from '../remote-streams.js';
-import { createLatch, type Latch } from '../latch.js';
+import { DrainSignal } from '../../contract/drain-signal.js';
 
 /** The errors that end a stream at one peer only. */
 const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED', 'READ_ONLY'];
@@ -41,7 +41,7 @@ export class ResumingStream implements StreamSource {
   readonly started: Promise<RumeurError | undefined>;
   /** The endpoint at which the stream first started. Each status item has the `url` that it refers to. */
   firstUrl: string | undefined;
-  readonly #firstStart = createLatch();
+  readonly #firstStart = new DrainSignal();
   readonly #buffer: StreamBuffer<StreamItem>;
   readonly #options: unknown;
   readonly #sessionToken: string | undefined;
@@ -57,9 +57,9 @@ export class ResumingStream implements StreamSource {
   #recentBytes = 0;
   /** The value of `#recent` at the last failover. The resumed stream may repeat these changes. */
   #repeatable = new Map<unknown, StreamItem>();
-  /** Released when the reader has emptied the buffer. */
-  #emptied: Latch | undefined;
-  readonly #ended = createLatch();
+  /** Notified when the reader has emptied the buffer. */
+  readonly #emptied = new DrainSignal();
+  readonly #ended = new DrainSignal();
   #hasBeenUpToDate = false;
   #isDisconnected = false;
   #isEnded = false;
@@ -72,16 +72,17 @@ export class ResumingStream implements StreamSource {
     const onEnd = (): void => {
       this.#isEnded = true;
       this.#current.abort();
-      this.#ended.release();
-      this.#emptied?.release();
+      this.#ended.notify();
+      this.#emptied.notify();
     };
     this.#buffer = new StreamBuffer(() => onEnd, { getCursor: () => this.#cursor });
+    const firstStart = this.#firstStart.wait().then(() => undefined);
     const ended = this.#run(start).catch((thrown: unknown) => {
       const error = toRumeurError(thrown);
       this.#buffer.fail(error);
       return error;
     });
-    this.started = Promise.race([this.#firstStart.promise.then(() => undefined), ended]);
+    this.started = Promise.race([firstStart, ended]);
   }
 
   async #run(start: StartStream): Promise<undefined> {
@@ -136,7 +137,7 @@ export class ResumingStream implements StreamSource {
     if (this.firstUrl === undefined || !isTemporary) throw error;
     // A paused feed learns only now that its connection has closed.
     this.#reportDisconnect();
-    await waitAtMost(this.#ended.promise, getBackoffMs(RESUME_BACKOFF, failures));
+    if (!this.#isEnded) await waitAtMost(this.#ended.wait(), getBackoffMs(RESUME_BACKOFF, failures));
   }
 
   /** @throws the error, unless the stream can resume */
@@ -148,8 +149,7 @@ export class ResumingStream implements StreamSource {
 
   async #waitForReader(): Promise<void> {
     if (!this.#isFeed || this.#isEnded || this.#buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
-    this.#emptied = createLatch();
-    await this.#emptied.promise;
+    await this.#emptied.wait();
   }
 
   #reportDisconnect(): void {
@@ -161,7 +161,7 @@ export class ResumingStream implements StreamSource {
     this.#url = url;
     this.#cursor = cursor;
     this.firstUrl ??= url;
-    this.#firstStart.release();
+    this.#firstStart.notify();
     if (!this.#isDisconnected) return;
     this.#isDisconnected = false;
     this.#report('reconnected');
@@ -230,7 +230,7 @@ export class ResumingStream implements StreamSource {
 
   next(): Promise<IteratorResult<StreamItem>> {
     const result = this.#buffer.next();
-    if (this.#buffer.bytes === 0) this.#emptied?.release();
+    if (this.#buffer.bytes === 0) this.#emptied.notify();
     return result;
   }
 

@@ -12,6 +12,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import { formatWriteId } from '../reads/rows.js';
 import { writeInParts } from '../writes/write-in-parts.js';
+import { DrainSignal } from '../../../contract/drain-signal.js';
 
 /**
  * The engine of a gossip bucket that stores each member of a set under its own key.
@@ -70,10 +71,8 @@ export class SetEngine implements BucketEngine {
   }
 
   async #runDelete(ops: readonly WriteOp[]): Promise<WriteResult[]> {
-    let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const ending = new DrainSignal();
+    const ended = ending.wait();
     const deleted = this.#afterDeletes(() => this.#deleteSets(ops));
     // Set it only after `#afterDeletes` has read it, or this delete would wait for itself.
     this.#lastDelete = ended;
@@ -81,7 +80,7 @@ export class SetEngine implements BucketEngine {
       return await deleted;
     } finally {
       if (this.#lastDelete === ended) this.#lastDelete = undefined;
-      end();
+      ending.notify();
     }
   }
 
