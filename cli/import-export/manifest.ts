@@ -4,8 +4,7 @@
  * truncated file. A file without a header is imported without these checks.
  */
 import { RumeurError } from '../../src/model/base/errors.js';
-import { isJson } from '../../src/model/base/is-json.js';
-import { isRecord } from '../../src/client/connection-errors.js';
+import { isJson, isRecord } from '../../src/model/base/is-json.js';
 
 const FORMAT_VERSION = 1;
 const HEADER_START = '{"rumeurExport":';

@@ -1,5 +1,4 @@
-import { isJson } from '../../src/model/base/is-json.js';
-import { isRecord } from '../../src/client/connection-errors.js';
+import { isJson, isRecord } from '../../src/model/base/is-json.js';
 import type { OptionalFields } from '../../src/contract/shared-arguments.js';
 import { checkKey, encodeRaw, type ValueLimits } from '../../src/contract/key-value-validation.js';
 import { toRumeurError } from '../../src/model/base/errors.js';

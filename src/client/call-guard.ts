@@ -10,7 +10,6 @@ import type { Reply } from '../contract/operation.js';
 import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
 import { getAbortSignal, unlessAborted } from '../contract/abort.js';
 import { createAsyncStream } from './async-stream.js';
-import { isRecord } from './connection-errors.js';
 import type { AbortOption, StreamOptions, StreamStatus } from '../contract/types/options.js';
 import type {
   ArgsOf,
@@ -25,6 +24,7 @@ import type {
 } from '../contract/operations/operation-map.js';
 import { OPERATION_TABLE } from '../contract/operations/operation-table.js';
 import type { Lifetime } from './lifetime.js';
+import { isRecord } from '../model/base/is-json.js';
 
 /**
  * Wire protocol options that library users must not set, either because they change the shape of a result, or

@@ -17,11 +17,6 @@ export const WAITING_CALL_BYTES = 1_024;
 
 /** The bytes that a packet adds to a lone call. */
 export const PACKET_OVERHEAD = 16;
-/**
- * The maximum nesting depth of valid arguments and options. The most deeply nested case is the `tags` array
- * of one change within a batch.
- */
-export const MAX_INPUT_DEPTH = 4;
 
 /** The maximum number of issues in an error message. A long array could produce one issue per item. */
 export const MAX_LISTED_ISSUES = 5;

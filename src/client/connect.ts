@@ -9,7 +9,6 @@ import { type ClusterDatabase, type EndpointOptions, parseEndpointOptions } from
 import { createRemoteClient } from './cluster/remote-client.js';
 import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options.js';
 import { Connection } from './connection.js';
-import { isRecord } from './connection-errors.js';
 import { createDatabase } from './create-database.js';
 import { EphemeralKeys } from './ephemeral-keys.js';
 import { Lifetime } from './lifetime.js';
@@ -17,6 +16,7 @@ import { BROWSER_PLATFORM } from './platform/browser-platform.js';
 import type { ClientPlatform } from './platform/client-platform.js';
 import { NODE_PLATFORM } from './platform/node-platform.js';
 import { TokenSource } from './token-source.js';
+import { isRecord } from '../model/base/is-json.js';
 
 export { type ErrorBody, type ErrorCode, RumeurError } from '../model/base/errors.js';
 export type { BalanceRule, ClusterDatabase, EndpointInfo, EndpointOptions } from './cluster/options.js';

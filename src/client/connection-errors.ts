@@ -5,6 +5,7 @@
 import { ERROR_CODES, RumeurError } from '../model/base/errors.js';
 import type { ClientPlatform } from './platform/client-platform.js';
 import { type ConnectFailure, toFailedAttempt } from './platform/socket-internals.js';
+import { isRecord } from '../model/base/is-json.js';
 
 /** Overrides for the library's hints. The CLI uses them, because its options have different names. */
 export interface Hints {
@@ -15,9 +16,6 @@ export interface Hints {
   readonly connectTimeout?: string;
   readonly replyTimeout?: string;
 }
-
-export const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /**
  * Converts an error body from a peer to a `RumeurError`. An unknown code becomes `INTERNAL`, with the

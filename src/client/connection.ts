@@ -27,13 +27,7 @@ import {
 } from '../contract/pipelining.js';
 import { toValueBytes, toValueText } from '../model/base/stored-value.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import {
-  type Hints,
-  isRecord,
-  parseErrorBody,
-  toConnectError,
-  createNoResponseError,
-} from './connection-errors.js';
+import { type Hints, parseErrorBody, toConnectError, createNoResponseError } from './connection-errors.js';
 import { checkRequestSize } from './request-checks.js';
 import type { ClientPlatform } from './platform/client-platform.js';
 import type {
@@ -49,6 +43,7 @@ import type {
 import { MAX_TIMER_MS } from '../contract/limits.js';
 import { observeProgress, writeEvent } from './platform/socket-internals.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
+import { isRecord } from '../model/base/is-json.js';
 
 export interface ConnectionOptions {
   /** Time limit for connecting, and default time limit for each reply, in milliseconds. */

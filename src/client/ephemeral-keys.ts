@@ -8,11 +8,11 @@
 import type { CallContext, Invoker } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import { isRecord } from './connection-errors.js';
 import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.js';
 import { listKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
 import { NEW_SESSION_TOKEN } from '../model/base/session-token.js';
 import { EPHEMERAL_SYNC_MS } from './client-limits.js';
+import { isRecord } from '../model/base/is-json.js';
 
 /** Recreating a key must not wait for the client's writes, which may be lost with the former host. */
 const RECREATION: CallContext = { isPinned: true, session: { owner: {}, getToken: () => NEW_SESSION_TOKEN } };

@@ -21,7 +21,6 @@ import type { BucketSchema } from '../contract/value-codec.js';
 import { createAsyncStream } from './async-stream.js';
 import { applySchema, encodeWithSchema, refuseComputedWrite } from './bucket-schema.js';
 import { type CallGuard, type CallOptions, copyItem } from './call-guard.js';
-import { isRecord } from './connection-errors.js';
 import { createGetOrSet, discardLoads } from './get-or-set.js';
 import { readRows } from './pagination.js';
 import type {
@@ -33,6 +32,7 @@ import type {
   SiblingsReplyOf,
   ValueOf,
 } from '../contract/operations/operation-map.js';
+import { isRecord } from '../model/base/is-json.js';
 
 /**
  * A row of a reply or a stream. `value` is the stored text. It is absent if the row describes a delete or a

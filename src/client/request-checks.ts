@@ -4,7 +4,8 @@ import { describeType, getTypeTag } from '../contract/json-validation.js';
 import { measureUtf8 } from '../contract/key-value-validation.js';
 import { invalidArgument, RumeurError } from '../model/base/errors.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
-import { PACKET_OVERHEAD, MAX_INPUT_DEPTH } from './client-limits.js';
+import { PACKET_OVERHEAD } from './client-limits.js';
+import { MAX_INPUT_DEPTH } from '../contract/measure-arguments.js';
 
 /**
  * Checks the size of a request, because the peer disconnects a client that sends an oversized message.

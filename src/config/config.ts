@@ -13,6 +13,7 @@ import {
   findSecurityProblems,
 } from './security-schema.js';
 import { getPolicy } from '../model/policies/get-policy.js';
+import { isRecord } from '../model/base/is-json.js';
 
 /** The config as written in a file or passed to `Peer.open`. Only `port` is required. */
 export type ConfigInput = ReadonlyDeep<z.input<typeof configSchema>>;
@@ -208,9 +209,6 @@ function checkAtLeast(
   const text = `found ${formatValue(value)}, expected at least ${minName}, which is ${formatValue(min)}`;
   return [{ path: ['gossip', name], text }];
 }
-
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const MIN_DIAL_TIMEOUT_MS = 5000;
 const DIALS_PER_PING_TIMEOUT = 3;

@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { RumeurError } from '../model/base/errors.js';
 import type { ParsedConnector } from '../contract/connectors/definition.js';
 import { createBucketFilter } from './records.js';
+import { tryParseJson } from '../model/base/is-json.js';
 
 const position = z.object({
   /** Identifies the latest full copy. The ids of records and markers derive from it. */
@@ -45,7 +46,7 @@ export function parseCheckpoint(
   { from }: ParsedConnector,
   isResync: boolean,
 ): ConnectorCheckpoint {
-  const stored = text === undefined ? undefined : tryParseCheckpoint(text);
+  const stored = text === undefined ? undefined : checkpoint.safeParse(tryParseJson(text)).data;
   const isDamaged = text !== undefined && stored === undefined;
   if (isDamaged && !isResync) {
     throw new RumeurError('TARGET_INVALID', 'the stored checkpoint is damaged', {
@@ -67,12 +68,4 @@ export function parseCheckpoint(
     hasResynced: discardsCursors,
     deferredSweeps,
   };
-}
-
-function tryParseCheckpoint(text: string): ConnectorCheckpoint | undefined {
-  try {
-    return checkpoint.parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
 }

@@ -21,10 +21,11 @@ import { assert } from '../model/base/errors.js';
 import { CallScheduler } from '../client/flow/call-scheduler.js';
 import { MAX_WAITING_BYTES } from '../client/client-limits.js';
 import { processHeap } from '../runtime/js-heap.js';
-import { CallWindow, measureArguments } from '../client/flow/call-window.js';
+import { CallWindow } from '../client/flow/call-window.js';
 import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 import { DrainSignal } from '../contract/drain-signal.js';
+import { measureArguments } from '../contract/measure-arguments.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap

@@ -166,11 +166,7 @@ export class FakeService {
     return Promise.reject(this.#unsupportedError(bucket));
   }
 
-  addSetMembers(bucket: string): Promise<never> {
-    return Promise.reject(this.#unsupportedError(bucket));
-  }
-
-  removeSetMembers(bucket: string): Promise<never> {
+  changeSetMembers(bucket: string): Promise<never> {
     return Promise.reject(this.#unsupportedError(bucket));
   }
 

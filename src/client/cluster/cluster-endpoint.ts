@@ -8,7 +8,7 @@ import { type LibraryLimits, PROBE_EVENT, STOPPING_EVENT } from '../../contract/
 import type { PeerReport } from '../../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
-import { createLostError, isRecord } from '../connection-errors.js';
+import { createLostError } from '../connection-errors.js';
 import { RemoteStreams, type StreamReceiver } from '../remote-streams.js';
 import type { PlainSession, RemoteRequest } from '../sessions/plain-session.js';
 import { averageRtt, type BalancedEndpoint } from './balancer.js';
@@ -19,6 +19,7 @@ import type { OperationName, ReplyOf, StreamName } from '../../contract/operatio
 import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
 import { LISTING_INTERVAL_MS, REDIAL_INTERVAL_MS } from '../client-limits.js';
 import { CircuitBreaker } from './circuit-breaker.js';
+import { isRecord } from '../../model/base/is-json.js';
 
 /** What an endpoint needs from its pool. */
 export interface EndpointHost {

@@ -8,7 +8,7 @@ import type { CallContext, Invoker } from '../../contract/invoker.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { checkInput } from '../request-checks.js';
 import { CallOrder, type OrderTicket } from '../flow/call-order.js';
-import { CallWindow, getRemainingMs, measureArguments, type QueuedCall } from '../flow/call-window.js';
+import { CallWindow, getRemainingMs, type QueuedCall } from '../flow/call-window.js';
 import { type CallRoute, describeCall, isAdminCall, mustFollowStream } from './call-route.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
 import type { EndpointPool } from './endpoint-pool.js';
@@ -26,6 +26,7 @@ import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/
 import { addJitter } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.js';
+import { measureArguments } from '../../contract/measure-arguments.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
 const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };

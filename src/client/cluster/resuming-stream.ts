@@ -13,9 +13,10 @@ import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/bas
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import type { StreamStatus } from '../../contract/types/options.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
-import { isRecord, isTokenFunctionError } from '../connection-errors.js';
+import { isTokenFunctionError } from '../connection-errors.js';
 import type { StreamReceiver } from '../remote-streams.js';
 import { DrainSignal } from '../../contract/drain-signal.js';
+import { isRecord } from '../../model/base/is-json.js';
 
 /** The errors that end a stream at one peer only. */
 const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED', 'READ_ONLY'];

@@ -1,6 +1,6 @@
 import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation-table.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
-import { isRecord } from '../connection-errors.js';
+import { isRecord } from '../../model/base/is-json.js';
 
 /** Returns a string option. The options need not be valid, because the peer validates them. */
 function getTextOption(options: unknown, name: string): string | undefined {

@@ -5,7 +5,7 @@ import type { OperationName } from '../../contract/operations/operation-map.js';
 import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
 import { Fifo } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { MAX_IN_FLIGHT, MAX_INPUT_DEPTH, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.js';
+import { MAX_IN_FLIGHT, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.js';
 import { getBucketOption } from './call-keys.js';
 
 interface WindowSize {
@@ -27,17 +27,6 @@ export interface QueuedCall {
   /** A `performance.now()` value, or `Infinity`. */
   readonly deadline: number;
   readonly signal: AbortSignal | undefined;
-}
-
-/** Adds up the lengths of the strings in the arguments of a call. */
-export function measureArguments(input: unknown, depth = 0): number {
-  if (typeof input === 'string') return input.length;
-  if (typeof input !== 'object' || input === null || depth === MAX_INPUT_DEPTH) return 0;
-  let bytes = 0;
-  for (const item of Array.isArray(input) ? input : Object.values(input)) {
-    bytes += measureArguments(item, depth + 1);
-  }
-  return bytes;
 }
 
 /** Returns `undefined` for a call that never waits. No bucket name starts with `@`. */

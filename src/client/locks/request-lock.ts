@@ -3,11 +3,11 @@ import type { Lock, LockOptions } from '../../contract/types/locks.js';
 import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 import { getAbortSignal } from '../../contract/abort.js';
 import type { CallGuard } from '../call-guard.js';
-import { isRecord } from '../connection-errors.js';
 import type { LockClient } from './lock-client.js';
 import { LockAcquisition } from './lock-acquisition.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
 import { createClosedError } from '../lifetime.js';
+import { isRecord } from '../../model/base/is-json.js';
 
 /**
  * How long to keep retrying a request. The limit applies to releasing a lock, and to acquiring a lock when

@@ -18,11 +18,11 @@ import {
 } from '../../model/base/session-token.js';
 import { listUnseen, SessionState } from '../../model/base/sessions/session-state.js';
 import type { Connection } from '../connection.js';
-import { isRecord } from '../connection-errors.js';
 import { KnownCluster } from './known-cluster.js';
 import type { ArgsOf, OperationName, ReplyOf } from '../../contract/operations/operation-map.js';
 import { selectRows, type SessionCall } from './select-rows.js';
 import { REPLIES_EVENT, type ReplyPacket } from '../../contract/pipelining.js';
+import { isRecord } from '../../model/base/is-json.js';
 
 /** A peer returns these errors only after it has executed a call, so it was not behind the session. */
 const EXECUTED_CODES = ['PRECONDITION_FAILED', 'EXISTS'];

@@ -12,10 +12,10 @@ import {
   parseSession,
 } from '../../model/base/session-token.js';
 import { listUnseen, SessionState } from '../../model/base/sessions/session-state.js';
-import { isRecord } from '../connection-errors.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
 import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
 import { selectRows, type SessionCall } from './select-rows.js';
+import { isRecord } from '../../model/base/is-json.js';
 
 /** More rows than this never fit in `MAX_TOKEN_LENGTH`, so the invoker need not try. */
 const MAX_WHOLE_ROWS = 128;

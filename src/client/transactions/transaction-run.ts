@@ -6,8 +6,8 @@ import type { Transaction } from '../../contract/types/transaction-builders.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { CallGuard } from '../call-guard.js';
-import { isRecord } from '../connection-errors.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
+import { isRecord } from '../../model/base/is-json.js';
 
 interface KeyInBucket {
   readonly bucket: string;

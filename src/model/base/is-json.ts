@@ -8,3 +8,6 @@ export function tryParseJson(text: string): unknown {
 }
 
 export const isJson = (text: string): boolean => tryParseJson(text) !== undefined;
+
+export const isRecord = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

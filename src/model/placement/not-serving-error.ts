@@ -1,7 +1,7 @@
 import { RumeurError } from '../base/errors.js';
 import type { BucketName } from '../base/ids.js';
 import type { Catalog } from './catalog.js';
-import { parseStoredName } from './stored-names.js';
+import { parseStoredName, toUserName } from './stored-names.js';
 
 /** Creates the error for a call or a watch whose copy has stopped serving since the call started. */
 export function createNotServingError(catalog: Pick<Catalog, 'isDeleted'>, stored: BucketName): RumeurError {
@@ -15,3 +15,12 @@ export function createNotServingError(catalog: Pick<Catalog, 'isDeleted'>, store
     hint: `retry. \`rumeur <config> bucket show ${bucket.name}\` lists the holders`,
   });
 }
+
+export const createCatchingUpError = (bucket: string): RumeurError =>
+  new RumeurError(
+    'CATCHING_UP',
+    `bucket '${toUserName(bucket)}' is still catching up on this peer and cannot serve a consistent read`,
+    {
+      hint: 'retry (with a new snapshot, if you read from one), or use another peer',
+    },
+  );

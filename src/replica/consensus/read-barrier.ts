@@ -4,7 +4,7 @@ import { activeLinks } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { MAX_PENDING_REQUESTS } from './limits.js';
 import type { GroupContext } from './group-context.js';
-import { toUserName } from '../../model/placement/stored-names.js';
+import { createCatchingUpError } from '../../model/placement/not-serving-error.js';
 
 /** How long to wait before fetching missing writes. They are usually already on their way. */
 const FETCH_DELAY_MS = 100;
@@ -45,7 +45,7 @@ export class ReadBarrier {
 
   wait(turn: Turn, request: number, withinMs: number): void {
     if (this.#waiting.length >= MAX_PENDING_REQUESTS) {
-      turn.reply(request, this.#createCatchingUpError());
+      turn.reply(request, createCatchingUpError(this.#context.log.bucket.name));
       return;
     }
     this.#waiting.push({ request, upTo: this.#readIndex, until: turn.now + withinMs });
@@ -86,20 +86,11 @@ export class ReadBarrier {
     const { commitIndex, isConsistent } = this.#context.log;
     const reads = this.#waiting;
     this.#waiting = [];
+    const { name } = this.#context.log.bucket;
     for (const read of reads) {
       if (isConsistent && commitIndex >= read.upTo) turn.reply(read.request, { kind: 'done' });
-      else if (turn.now >= read.until) turn.reply(read.request, this.#createCatchingUpError());
+      else if (turn.now >= read.until) turn.reply(read.request, createCatchingUpError(name));
       else this.#waiting.push(read);
     }
-  }
-
-  #createCatchingUpError(): RumeurError {
-    return new RumeurError(
-      'CATCHING_UP',
-      `bucket '${toUserName(this.#context.log.bucket.name)}' is still catching up on this peer and cannot serve a consistent read`,
-      {
-        hint: 'try again, or read from another peer',
-      },
-    );
   }
 }

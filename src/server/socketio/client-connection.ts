@@ -122,10 +122,7 @@ export class ClientConnection implements FullCaller {
         },
         whenDrained: () => outbox.drained.wait(),
       },
-      change: (body) => this.#emitStreamEvent('change', body),
-      message: (body) => this.#emitStreamEvent('message', body),
-      gap: (body) => this.#emitStreamEvent('gap', body),
-      failed: (body) => this.#emitStreamEvent('failed', body),
+      emit: (event, body) => this.#emitStreamEvent(event, body),
       internalError: (thrown, event, id) =>
         this.#emitStreamEvent('failed', { event, id, error: this.#errorBody(thrown, event) }),
     });

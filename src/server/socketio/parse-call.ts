@@ -4,6 +4,7 @@ import { CALLS_EVENT, MAX_PACKET_CALLS, splitValues } from '../../contract/pipel
 import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 import { Attachments } from './codec.js';
 import type { CallHeader } from '../../contract/client-handshake.js';
+import { isRecord } from '../../model/base/is-json.js';
 
 /** The payload of an event. The dispatcher validates both parts. */
 export interface EventCall {
@@ -45,8 +46,7 @@ export function parseHeader(header: unknown): CallHeader {
 }
 
 function toRecord(value: unknown, part: string): Record<string, unknown> {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value))
-    return value as Record<string, unknown>;
+  if (isRecord(value)) return value;
   throw invalidArgument(`the ${part} of a call must be an object`);
 }
 

@@ -44,7 +44,7 @@ const SERVER_EVENTS = {
   failed: z
     .strictObject({ event: z.string(), id: z.string().exactOptional(), error })
     .describe('an event without an ack has failed, or a watch has ended'),
-} satisfies Record<Exclude<keyof WatchListener, 'backlog' | 'internalError'>, z.ZodType>;
+} satisfies Record<Parameters<WatchListener['emit']>[0], z.ZodType>;
 
 export interface AsyncApi {
   readonly asyncapi: '3.0.0';

@@ -1,12 +1,12 @@
-import { RumeurError } from '../../model/base/errors.js';
+import type { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/engine.js';
-import { toUserName } from '../../model/placement/stored-names.js';
 import { findCopyError } from '../kv/reads/find-copy-error.js';
+import { createCatchingUpError } from '../../model/placement/not-serving-error.js';
 
 /**
  * Gives access to one leader bucket: this peer's Raft role, proposals and read barriers. The object stays
@@ -98,12 +98,3 @@ export class ConsensusBucket {
     }
   }
 }
-
-const createCatchingUpError = (bucket: string): RumeurError =>
-  new RumeurError(
-    'CATCHING_UP',
-    `bucket '${toUserName(bucket)}' is still catching up on this peer and cannot serve a consistent read`,
-    {
-      hint: 'retry (with a new snapshot, if you read from one), or use another peer',
-    },
-  );

@@ -297,27 +297,8 @@ export class KvService implements Reads, EngineListener {
     return { ...op, ...(ttlMs !== undefined && { ttlMs }), expiresAt: resolved };
   }
 
-  /** Adds members to a set in one commit, and returns how many of them were new. */
-  addSetMembers(
-    bucket: string,
-    key: string,
-    members: readonly string[],
-    idempotencyKey?: string,
-  ): Promise<number> {
-    return this.#changeSetMembers(bucket, { key, members, areIn: true }, idempotencyKey);
-  }
-
-  /** Removes members from a set in one commit, and returns how many of them were present. */
-  removeSetMembers(
-    bucket: string,
-    key: string,
-    members: readonly string[],
-    idempotencyKey?: string,
-  ): Promise<number> {
-    return this.#changeSetMembers(bucket, { key, members, areIn: false }, idempotencyKey);
-  }
-
-  #changeSetMembers(name: string, op: SetMembersOp, idempotencyKey?: string): Promise<number> {
+  /** Adds or removes members of a set in one commit, and returns how many of them have changed. */
+  changeSetMembers(name: string, op: SetMembersOp, idempotencyKey?: string): Promise<number> {
     const bucket = requireFeature(this.#engine, name, 'sets', 'set a value that is an array');
     return this.#getBucketEngine(bucket).changeSetMembers(op, idempotencyKey);
   }

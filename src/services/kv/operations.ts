@@ -44,6 +44,7 @@ import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 import { checkSince, SINCE_OPTIONS } from '../watch/check-since.js';
 import type { SetResult } from '../../contract/types/options.js';
 import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.js';
+import type { SetMembersOp } from '../../model/consensus/leader-command-types.js';
 
 const KEYS: Argument<string[]> = {
   name: '[keys]',
@@ -331,10 +332,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/key/{key}/members' },
     uses: ['kv', 'storedBytes'],
     handler: async (caller, [key, members], options) => {
-      caller.services.storedBytes.chargeRewrite(caller.auth.callerId, getBucket(options), key);
-      const write = (): Promise<number> =>
-        caller.services.kv.addSetMembers(getBucket(options), key, members, options.idempotencyKey);
-      const added = await caller.trackWrite(measureSetMembers(key, members), write);
+      const added = await changeSetMembers(caller, { key, members, areIn: true }, options);
       return { value: { added } };
     },
   }),
@@ -350,10 +348,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/key/{key}/members/remove' },
     uses: ['kv', 'storedBytes'],
     handler: async (caller, [key, members], options) => {
-      caller.services.storedBytes.chargeRewrite(caller.auth.callerId, getBucket(options), key);
-      const write = (): Promise<number> =>
-        caller.services.kv.removeSetMembers(getBucket(options), key, members, options.idempotencyKey);
-      const removed = await caller.trackWrite(measureSetMembers(key, members), write);
+      const removed = await changeSetMembers(caller, { key, members, areIn: false }, options);
       return { value: { removed } };
     },
   }),
@@ -581,5 +576,14 @@ async function writeAll<T extends Partial<SetResult>>(
   return { value: { count: ops.length, results: acked } };
 }
 
-const measureSetMembers = (key: string, members: readonly string[]): number =>
-  members.reduce((total, member) => total + key.length + member.length, 0);
+function changeSetMembers(
+  caller: Caller<'kv' | 'storedBytes'>,
+  op: SetMembersOp,
+  options: Options,
+): Promise<number> {
+  const { kv, storedBytes } = caller.services;
+  const bucket = getBucket(options);
+  storedBytes.chargeRewrite(caller.auth.callerId, bucket, op.key);
+  const bytes = op.members.reduce((total, member) => total + op.key.length + member.length, 0);
+  return caller.trackWrite(bytes, () => kv.changeSetMembers(bucket, op, options.idempotencyKey));
+}

@@ -289,14 +289,10 @@ export class TtlTracker implements EngineListener {
 
   constructor(engine: Engine) {
     this.#engine = engine;
-    this.#expiries = new ExpiryQueue(
-      () => engine.now(),
-      (bucket, key, expiresAt) => this.#emitExpiry(bucket, key, expiresAt),
-    );
-    this.#windows = new ExpiryQueue(
-      () => engine.now(),
-      (bucket, key, expiresAt) => this.#emitExpiry(bucket, key, expiresAt),
-    );
+    const now = (): number => engine.now();
+    const onExpiry = this.#emitExpiry.bind(this);
+    this.#expiries = new ExpiryQueue(now, onExpiry);
+    this.#windows = new ExpiryQueue(now, onExpiry);
     this.#expiries.onLoad = (bucket, key, cell, startedAt) => {
       if (cell.length > 1) this.#trackWindows(bucket, key, cell, startedAt);
       this.#onLoad?.(bucket, key, cell, startedAt);

@@ -9,9 +9,7 @@ import type { Caller, Operation, RoutedCall, Router } from '../define-operation.
 import { toForwardedSession } from '../sessions/session-request.js';
 import type { Forwarder } from './forwarding/forwarder.js';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
-
-/** The strings in the arguments of a call are nested in at most this many further lists or objects. */
-const MAX_ARGUMENT_DEPTH = 3;
+import { measureArguments } from '../../contract/measure-arguments.js';
 
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
 export class BucketRouter implements Router, EngineListener {
@@ -59,7 +57,7 @@ export class BucketRouter implements Router, EngineListener {
     return {
       isWrite: operation.access !== 'read',
       timeoutMs: options.timeoutMs,
-      measure: () => measureText(format()) + (toForwardedSession(caller, options)?.length ?? 0),
+      measure: () => measureArguments(format()) + (toForwardedSession(caller, options)?.length ?? 0),
       runLocal: () => operation.execute(caller, rawArgs, options),
       runRemote: (channel) => {
         if (options.staysLocal) return Promise.reject(createUnsafeReplayError());
@@ -125,12 +123,4 @@ export class BucketRouter implements Router, EngineListener {
   async drain(): Promise<void> {
     await this.#forwarder?.channels.drain();
   }
-}
-
-/** Sums the lengths of the strings in the arguments of a call. */
-function measureText(value: unknown, depth = 0): number {
-  if (typeof value === 'string') return value.length;
-  if (typeof value !== 'object' || value === null) return 0;
-  if (depth > MAX_ARGUMENT_DEPTH) return 0;
-  return Object.values(value).reduce<number>((sum, item) => sum + measureText(item, depth + 1), 0);
 }

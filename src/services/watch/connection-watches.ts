@@ -32,11 +32,8 @@ type WatchClient = Caller<StreamService | 'pubsub'> & {
 /** Receives the events that the peer sends to one client. */
 export interface WatchListener {
   readonly backlog: Backlog;
-  change(body: object): void;
-  message(body: object): void;
-  gap(body: { id: string }): void;
-  failed(body: { event: string; id?: string; error: ErrorBody }): void;
-  /** Like `failed`, for an internal error. It also logs the error. */
+  emit(event: 'change' | 'message' | 'gap' | 'failed', body: object): void;
+  /** Emits `failed` for an internal error. It also logs the error. */
   internalError(thrown: unknown, event: string, id: string): void;
 }
 
@@ -113,7 +110,7 @@ export class ConnectionWatches {
     );
     const sendMarker = (cursor: string): void => {
       this.#markers.set(id, cursor);
-      this.#listener.change({ id, cursor });
+      this.#listener.emit('change', { id, cursor });
     };
     const updateMarker = (): void => {
       timer = undefined;
@@ -144,7 +141,7 @@ export class ConnectionWatches {
         const isCursor = since !== 'now' && since !== 'start';
         const { watch } = this.#client.services;
         const cursor = isCursor ? since : watch.cursor(bucket, prefix, since);
-        this.#listener.change({ id, cursor });
+        this.#listener.emit('change', { id, cursor });
       }
       this.#sendFeed(id, feed, raw).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
@@ -164,7 +161,7 @@ export class ConnectionWatches {
         const cursorField = isLastRow ? toCursorField(cursor) : {};
         this.#send(id, row, raw, cursorField);
       });
-      if (isUpToDate) this.#listener.change({ id, upToDate: true, cursor });
+      if (isUpToDate) this.#listener.emit('change', { id, upToDate: true, cursor });
       // Backpressure: stop reading from the store until the client has caught up.
       while (this.#stops.has(id) && this.#listener.backlog.bytes > maxBacklog) {
         await this.#listener.backlog.whenDrained();
@@ -179,11 +176,11 @@ export class ConnectionWatches {
       pubsub.subscribe(pattern, {
         onMessage: (event) => this.#deliverMessage(id, event, raw),
         getReader: () => (this.#client.auth.subjectGrants ? undefined : this.#listener.backlog),
-        onGap: () => this.#listener.gap({ id }),
+        onGap: () => this.#listener.emit('gap', { id }),
         onEnd: (error) => this.#fail(id, error),
       });
     const id = this.#add(startSubscription);
-    if (this.#client.isLibrary) this.#listener.message({ id });
+    if (this.#client.isLibrary) this.#listener.emit('message', { id });
     return id;
   }
 
@@ -194,7 +191,7 @@ export class ConnectionWatches {
     }
     try {
       const decoded = this.#client.codec.decode(message, { raw });
-      this.#listener.message({ id, topic, message: decoded, from });
+      this.#listener.emit('message', { id, topic, message: decoded, from });
     } catch (thrown) {
       this.#listener.internalError(thrown, 'subscribe', id);
     }
@@ -233,7 +230,7 @@ export class ConnectionWatches {
 
   #end(id: string, error: ErrorBody): void {
     this.stop(id);
-    this.#listener.failed({ event: 'watch', id, error });
+    this.#listener.emit('failed', { event: 'watch', id, error });
   }
 
   /** Returns whether the watch existed. */
@@ -267,7 +264,7 @@ export class ConnectionWatches {
   #send(id: string, change: RowChange, raw: boolean, extraFields: object): void {
     const format = (value: string): object => ({ value: this.#client.codec.decode(value, { raw }) });
     try {
-      this.#listener.change({ id, ...formatChange(change, format), ...extraFields });
+      this.#listener.emit('change', { id, ...formatChange(change, format), ...extraFields });
     } catch (thrown) {
       this.#listener.internalError(thrown, 'watch', id);
     }
