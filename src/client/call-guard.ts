@@ -178,7 +178,7 @@ export class CallGuard {
         next: () => readItem(source, onStatus),
         return: async () => {
           removeListener();
-          await source.return?.();
+          await source.return();
           return { done: true, value: undefined };
         },
       };

@@ -27,6 +27,7 @@ export type StreamItem = Readonly<Record<string, unknown>>;
 export interface StreamSource extends AsyncIterator<StreamItem, unknown> {
   /** Present if the stream starts later than its call. It resolves to the error, if the start has failed. */
   readonly started?: Promise<RumeurError | undefined>;
+  return(): Promise<IteratorResult<StreamItem, unknown>>;
   /** Ends the stream without an error. Buffered items can still be read. */
   end(): void;
 }

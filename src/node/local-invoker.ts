@@ -178,7 +178,7 @@ function deferSource(opening: Promise<StreamSource>): StreamSource {
     async return() {
       end();
       const source = await settled;
-      return source?.return?.() ?? { done: true, value: undefined };
+      return source?.return() ?? { done: true, value: undefined };
     },
     end,
   };

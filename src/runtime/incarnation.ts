@@ -48,13 +48,15 @@ export interface IncarnationOptions {
 }
 
 /** Creates an incarnation that serves only reads. Its replica never receives a `ReplicaInput`. */
-export const createReadOnlyIncarnation = (
+export function createReadOnlyIncarnation(
   options: IncarnationOptions,
   stored: StoredState,
   view: StoreView,
-  handle: StoreHandle,
   failure: RumeurError,
-): Incarnation => ({ replica: createReplica(options, stored, view), view, handle, loop: undefined, failure });
+): Incarnation {
+  const replica = createReplica(options, stored, view);
+  return { replica, view, handle: { closeReason: undefined }, loop: undefined, failure };
+}
 
 export function createReplica(
   { config, ownAddress, trustStore }: IncarnationOptions,

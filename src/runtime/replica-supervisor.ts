@@ -70,17 +70,16 @@ export class ReplicaSupervisor {
 
   constructor(first: InitialStore, options: ReplicaSupervisorOptions) {
     this.#options = options;
-    const handle: StoreHandle = { closeReason: undefined };
     if ('storage' in first) {
       this.#sizes = first.storage.sizes();
-      this.#running = this.#begin(first.storage, handle);
+      this.#running = this.#begin(first.storage, { closeReason: undefined });
       this.incarnation = this.#running;
       return;
     }
     const { store, stored, failure } = first;
     this.#sizes = store.sizes();
     this.#store = store;
-    this.incarnation = createReadOnlyIncarnation(options, stored, store.view, handle, failure);
+    this.incarnation = createReadOnlyIncarnation(options, stored, store.view, failure);
     options.onLog(buildFailureEvent(failure));
     this.#recovering = this.#run(this.#recovery.readOnly(failure, options.wallClock()));
   }
@@ -209,13 +208,7 @@ export class ReplicaSupervisor {
     const { stored, view } = store;
     // An empty store has nothing to read, so the placeholder stays until writes resume.
     if (!failure || !stored) return;
-    this.incarnation = createReadOnlyIncarnation(
-      this.#options,
-      stored,
-      view,
-      { closeReason: undefined },
-      failure,
-    );
+    this.incarnation = createReadOnlyIncarnation(this.#options, stored, view, failure);
   }
 
   #reportLoss(): void {

@@ -17,17 +17,7 @@ import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';
 
-type LoopHooks = Pick<
-  LoopOptions,
-  | 'wallClock'
-  | 'onChange'
-  | 'onAbsentDelete'
-  | 'onCopyChange'
-  | 'onRemovals'
-  | 'onDelivery'
-  | 'onLog'
-  | 'onFailure'
->;
+type LoopHooks = Omit<LoopOptions, 'durability' | 'pendingWrites' | 'memory'>;
 
 /** The options that all incarnations of a peer share. */
 export interface RunningReplicaOptions extends IncarnationOptions, LoopHooks {

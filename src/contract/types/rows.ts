@@ -1,26 +1,15 @@
 import type { IndexRange } from '../../model/key-range.js';
 import type { MaybePromise } from '../maybe-promise.js';
-import type { MutationResult } from './options.js';
+import type { KeyValue, MutationResult } from './options.js';
 
 /**
  * A key and its value. If the key has concurrent values, `value` is the latest one. A counter's value is its
  * sum, and a set's value is the sorted array of its members. The version and timestamp come from the latest
  * write that contributes to the value.
  */
-export interface Row {
-  readonly key: string;
+export interface Row extends Omit<KeyValue, 'value' | 'ackedBy'> {
   /** JSON text. */
   readonly value: string;
-  readonly version: string;
-  readonly timestamp: string;
-  /** The number of concurrent values; present only if there are several. */
-  readonly siblings?: number;
-  /** When the value expires, in milliseconds since 1970; absent without a TTL. */
-  readonly expiresAt?: number;
-  /** The tags of the value; only if it has any. */
-  readonly tags?: readonly string[];
-  /** Present if the value is ephemeral. */
-  readonly ephemeral?: true;
   /**
    * The size in bytes of a value that exceeds `maxValueBytes`. `value` is then empty. If the omitted value is
    * a set, the size, version and timestamp describe only the first members of the set, not the whole set.

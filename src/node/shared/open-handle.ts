@@ -131,10 +131,7 @@ function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Inv
         return {
           started: Promise.resolve(source.started).then((error) => error && toOwnError(error)),
           next: () => source.next().catch(rethrowAsOwn),
-          async return() {
-            if (source.return) return source.return();
-            return { done: true, value: undefined };
-          },
+          return: () => source.return(),
           end: () => source.end(),
         };
       } catch (error) {

@@ -9,7 +9,6 @@ import type {
   TransactionHeader,
   TransactionIdempotency,
   TransactionPart,
-  TransactionVerdict,
 } from '../../../model/transactions/transaction-types.js';
 import { readClusterTime } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn.js';
@@ -34,11 +33,7 @@ import { WaitingWriters } from './waiting-writers.js';
 
 type CommandOf<K> = Extract<TransactionCommand, { do: K }>;
 
-interface DecidedAttempt {
-  readonly id: string;
-  readonly verdict: TransactionVerdict;
-  readonly idempotency?: TransactionIdempotency;
-}
+type DecidedAttempt = Omit<CommandOf<'decide'>, 'do'>;
 
 /**
  * Executes the commands of transactions at a leader. Like every command, each one is evaluated against the
