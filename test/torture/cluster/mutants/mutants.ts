@@ -32,8 +32,8 @@ export const MUTANTS: readonly ClusterMutant[] = [
     name: 'cursor: a stream resumes from the present',
     patch: [
       'client/cluster/resuming-stream',
-      '...(options as object), since }',
-      "...(options as object), since: 'now' }",
+      '...(this.#options as object), since }',
+      "...(this.#options as object), since: 'now' }",
     ],
     expected: /^wrong (copy|connector target)/,
   },
