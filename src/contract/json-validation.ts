@@ -82,7 +82,7 @@ function unwrap(value: unknown, name: string): unknown {
 
 const BOXED_TAGS = new Set(['[object String]', '[object Number]', '[object Boolean]']);
 
-const hasToJson = (value: object): value is { toJSON(name: string): unknown } =>
+export const hasToJson = (value: object): value is { toJSON(name?: string): unknown } =>
   'toJSON' in value && typeof value.toJSON === 'function';
 
 /**

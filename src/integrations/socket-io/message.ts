@@ -2,7 +2,8 @@
 import { type BroadcastFlags, MessageType, type Session } from 'socket.io-adapter';
 import { type ErrorBody, RumeurError } from '../../model/base/errors.js';
 import { MAX_LINE_LENGTH } from './frames.js';
-import { hasToJson, isBinary, removeTags, tagAsJson, tagExactly } from './tagged-json.js';
+import { isBinary, removeTags, tagAsJson, tagExactly } from './tagged-json.js';
+import { hasToJson } from '../../contract/json-validation.js';
 
 /** A message of socket.io-adapter, or one of the control messages, whose types are strings. */
 export interface AdapterMessage {

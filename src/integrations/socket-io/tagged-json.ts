@@ -5,6 +5,7 @@
  * `v8.serialize` does not fit: it ignores `toJSON`, throws for a function, and differs between runtimes.
  */
 import { types } from 'node:util';
+import { hasToJson } from '../../contract/json-validation.js';
 
 type TaggedValue =
   | ['undefined']
@@ -32,9 +33,6 @@ const VIEWS: readonly (new (buffer: ArrayBuffer) => ArrayBufferView)[] = [
 
 export const isBinary = (value: unknown): value is ArrayBuffer | ArrayBufferView =>
   ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
-
-export const hasToJson = (value: object): value is { toJSON(): unknown } =>
-  typeof (value as Partial<Date>).toJSON === 'function';
 
 /**
  * Prepares a value for `JSON.stringify`. Built-in types survive. As in JSON, functions and symbols are

@@ -1,4 +1,4 @@
-import { RumeurError } from '../../model/base/errors.js';
+import type { RumeurError } from '../../model/base/errors.js';
 import { highest } from '../../model/base/intervals.js';
 import { activeLinks } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
