@@ -75,7 +75,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const { keyring, jwtKeys, secureChannels, admissions } = security ?? {};
   const status = new StatusService({ ...shared, pubsub, keyring, jwtKeys });
   const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
-  const queryPeers = () => diagnostics.monitor.queryPeers();
+  const queryPeers = () => diagnostics.monitor.loadQuery().then((query) => query.queryPeers());
   const cluster = createClusterService(environment, queryPeers);
   const onDrop = ({ message, hint }: RumeurError): void =>
     environment.onLog({ level: 'warn', event: 'session-token-full', message, fields: { hint } });

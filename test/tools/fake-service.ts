@@ -29,8 +29,7 @@ const WRITER_ID = 'fake-writer-000000000';
 /** An in-memory fake of all services, for testing the Socket.IO API without a disk or other peers. */
 export class FakeService {
   readonly monitor = {
-    clusterStatus: throwNoCluster,
-    trace: throwNoCluster,
+    loadQuery: throwNoCluster,
     nodeSummary: throwNoCluster,
     recentMetrics: throwNoCluster,
     injectFault: throwNoCluster,

@@ -99,7 +99,8 @@ async function collectVectors({ engine, diagnostics }: CatchUpDependencies) {
   let idleRounds = 0;
   for (let rounds = 1; ; rounds++) {
     const startedAt = performance.now();
-    const round = await diagnostics.monitor.queryVectors();
+    const query = await diagnostics.monitor.loadQuery();
+    const round = await query.queryVectors();
     const slowNeighbours = round.silent.filter((peer) => isConnected(engine, peer));
     if (slowNeighbours.length === 0) return round;
     const links = slowNeighbours.map(({ id }) => engine.inspector.findLinkActivity(id as PeerId));

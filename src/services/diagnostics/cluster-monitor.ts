@@ -4,15 +4,8 @@ import { readLocalMetrics, buildNodeSummary, type SummaryRequest } from './node-
 import { SAMPLE_INTERVAL_MS } from './metrics-recorder.js';
 import { Checkups } from './checkup.js';
 import type { Fault } from '../../contract/demo-fault.js';
-import type {
-  Checkup,
-  DemoTopology,
-  RecentMetrics,
-  ClusterStatus,
-  Trace,
-  WriteId,
-} from '../../contract/schemas/diagnostics.js';
-import type { ClusterQuery, MonitorContext, QueryResult } from './cluster-query.js';
+import type { Checkup, DemoTopology, RecentMetrics } from '../../contract/schemas/diagnostics.js';
+import type { ClusterQuery, MonitorContext } from './cluster-query.js';
 
 /** Queries the status of other peers, answers their status queries, and samples this peer's metrics. */
 export class ClusterMonitor {
@@ -29,24 +22,6 @@ export class ClusterMonitor {
       context.recorder.endInterval(metrics, performance.now());
     };
     this.#timer = setInterval(sample, SAMPLE_INTERVAL_MS).unref();
-  }
-
-  async clusterStatus(checkup = false): Promise<ClusterStatus> {
-    return (await this.#loadQuery()).clusterStatus(checkup);
-  }
-
-  /** Like `clusterStatus`, but also returns each peer's response. Its version vectors may be shortened. */
-  async queryPeers(): Promise<QueryResult> {
-    return (await this.#loadQuery()).queryPeers();
-  }
-
-  /** Like `queryPeers`, but with whole version vectors. */
-  async queryVectors(): Promise<QueryResult> {
-    return (await this.#loadQuery()).queryVectors();
-  }
-
-  async trace(write: WriteId): Promise<Trace> {
-    return (await this.#loadQuery()).trace(write);
   }
 
   recentMetrics(): RecentMetrics {
@@ -88,7 +63,7 @@ export class ClusterMonitor {
    * Loads the query code and its schemas on first use. A peer that only answers queries must not load them,
    * because all peers would do so at once.
    */
-  async #loadQuery(): Promise<ClusterQuery> {
+  async loadQuery(): Promise<ClusterQuery> {
     const { ClusterQuery } = await import('./cluster-query.js');
     this.#query ??= new ClusterQuery(this.#context, this.#checkups);
     return this.#query;

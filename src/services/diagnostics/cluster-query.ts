@@ -108,6 +108,7 @@ export class ClusterQuery {
     return (await this.queryPeers()).status;
   }
 
+  /** Like `clusterStatus`, but also returns each peer's response. Its version vectors may be shortened. */
   queryPeers(): Promise<QueryResult> {
     if (this.#next) return this.#next;
     this.#next = this.#last.then(() => this.#run());

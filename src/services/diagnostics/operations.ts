@@ -59,7 +59,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     uses: ['diagnostics', 'readConnectors'],
     handler: async ({ services }, _args, { checkup }) => {
       const [status, connectors] = await Promise.all([
-        services.diagnostics.monitor.clusterStatus(checkup),
+        services.diagnostics.monitor.loadQuery().then((query) => query.clusterStatus(checkup)),
         services.readConnectors(),
       ]);
       return { value: connectors?.length === 0 ? status : { ...status, connectors } };
@@ -105,7 +105,8 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
           '`explain` returns the shard of a key',
         );
       }
-      return { value: await services.diagnostics.monitor.trace({ bucket, version }) };
+      const query = await services.diagnostics.monitor.loadQuery();
+      return { value: await query.trace({ bucket, version }) };
     },
   }),
   defineOperation({
