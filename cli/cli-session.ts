@@ -19,6 +19,7 @@ import type { ArgsOf, OptionsOf, ReplyOf } from '../src/contract/operations/oper
 import type { OptionalFields } from '../src/contract/shared-arguments.js';
 import type { Options } from '../src/contract/shared-options.js';
 import { retry } from '../src/contract/retry.js';
+import type { EndpointPool } from '../src/client/cluster/endpoint-pool.js';
 
 /** Delay between attempts to reconnect. */
 const RECONNECT_DELAY_MS = 200;
@@ -196,7 +197,7 @@ export class CliSession {
    * As in any other command, the first attempt to connect must succeed.
    * @throws the errors of `connect`, and those of `work`
    */
-  async withInvoker<T>(work: (invoker: ClusterInvoker) => Promise<T>): Promise<T> {
+  async withInvoker<T>(work: (invoker: ClusterInvoker, pool: EndpointPool) => Promise<T>): Promise<T> {
     const target = await this.target();
     const { createRemoteClient } = await import('../src/client/cluster/remote-client.js');
     const { createConnection } = await import('./connection.js');
@@ -212,7 +213,7 @@ export class CliSession {
       });
       this.#invoker = invoker;
       await pool.open({ waitForReady: false });
-      return await work(invoker);
+      return await work(invoker, pool);
     } catch (error) {
       throw await this.#addHint(error, target);
     }

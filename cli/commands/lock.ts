@@ -6,6 +6,7 @@ import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-w
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
 import type { Invoker } from '../../src/contract/invoker.js';
 import type { GlobalOptions } from '../cli-session.js';
+import type { EndpointPool } from '../../src/client/cluster/endpoint-pool.js';
 
 /** The grace period between SIGTERM and SIGKILL is at most a fifth of the lock's TTL. */
 const GRACE_TTL_DIVISOR = 5;
@@ -45,7 +46,7 @@ export const command: CommandModule = {
     const waiting = new AbortController();
     const ttlMs = parseDurationOption(context, 'ttl') ?? LOCK_TTL_MS;
     const timeoutMs = parseDurationOption(context, 'wait');
-    return cliSession.withInvoker(async (invoker) => {
+    return cliSession.withInvoker(async (invoker, pool) => {
       const locks = createLockClient(invoker, name, cliSession.options);
       const holder = new LockAcquisition(locks, name, {
         ttlMs,
@@ -55,6 +56,7 @@ export const command: CommandModule = {
         ifAvailable: options['ifAvailable'] === true,
         signal: waiting.signal,
       });
+      void closeWhenRefused(pool, holder);
       for (const signal of FORWARDED_SIGNALS) {
         process.on(signal, () => waiting.abort(getSignalExitCode(signal)));
       }
@@ -71,6 +73,15 @@ export const command: CommandModule = {
     });
   },
 };
+
+/** A revoked token stops the program at once, and not only at the next renewal. */
+async function closeWhenRefused(pool: EndpointPool, holder: LockAcquisition): Promise<void> {
+  while (!pool.isRefusedForGood) {
+    if (pool.isClosed) return;
+    await pool.whenChanged();
+  }
+  holder.close(pool.explainOutage());
+}
 
 const createLockClient = (
   invoker: Invoker,

@@ -90,8 +90,7 @@ export class LockAcquisition {
    * Withdraws a request that still waits. A held lock is no longer renewed. It is not released, because the work
    * that it protects may still be running.
    */
-  close(): void {
-    const error = createClosedError();
+  close(error = createClosedError()): void {
     this.#isClosed = true;
     this.#waiting.abort(error);
     this.#lease?.lose(error.message);

@@ -94,7 +94,7 @@ describe('when the connection drops', () => {
   });
 
   test('a lock is kept across a reconnect, and lost if the peer stays unreachable', async () => {
-    const { proxy, db } = await openThroughProxy({ timeoutMs: 500 });
+    const { proxy, db } = await openThroughProxy({ failFast: true });
     await db.locks.request('job', { ttlMs: 3000 }, async (lock) => {
       proxy.partition();
       expect(await getCode(db.get('k'))).toBe('PEER_UNREACHABLE');

@@ -320,7 +320,7 @@ test('after the anchor is evicted, clients accept the other members and refuse i
   await b.removePeer(stolen.self, { evict: true });
 
   // A running client learns of the eviction from a member, and closes its connection to the evicted peer.
-  expect(await watched).toMatchObject({ code: 'PEER_UNREACHABLE' });
+  expect(await watched).toMatchObject({ code: 'PEER_REFUSED' });
   expect(await tryToConnect(a, running)).toMatch(/^PEER_REFUSED.*evicted/);
   expect(await atC.has('k')).toBe(false);
   await Promise.all([atA.close(), atC.close()]);
