@@ -50,13 +50,14 @@ async function printItems<N extends StreamName>(
     const result = await stream.next();
     if (result.done) return;
     const { status, url = '' } = result.value as { status?: StreamStatus; url?: string };
-    if (status) printDiagnostic(describeStatus(status, url, activity));
+    if (status) printDiagnostic(describeStatus(status, url));
     else await print(format(result.value as unknown as ItemOf<N, 'stored'>));
+    if (status === 'reconnected') printDiagnostic(`${activity} at ${url}`);
   }
 }
 
-function describeStatus(status: StreamStatus, url: string, activity: string): string {
+function describeStatus(status: StreamStatus, url: string): string {
   if (status === 'disconnected') return `lost the connection to ${url}; reconnecting`;
-  if (status === 'reconnected') return `reconnected to ${url}; ${activity} again`;
+  if (status === 'reconnected') return `reconnected to ${url}; resuming`;
   return 'messages may be missing here';
 }

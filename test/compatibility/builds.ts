@@ -36,7 +36,7 @@ export const NEXT_RELEASE: readonly Patch[] = [
     /JSON\.stringify\((buildNodeSummary\(.*\))\);/,
     'JSON.stringify($1, (_, one) => (one?.id || one?.role || one?.policy ? { ...one, added: 1 } : one));',
   ],
-  ['services/status/peer-reporter', 'identity: this.identity', '$&, added: 1'],
+  ['services/status/peer-reporter', 'identity: this.#engine.inspector.describeCluster()', '$&, added: 1'],
   ['storage/log/log', 'format: LOG_FORMAT,', '$& added: 1,'],
 ];
 

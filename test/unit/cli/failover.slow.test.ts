@@ -11,6 +11,8 @@ import { CLI, cli, type CliResult, Cluster, NODE, type TestPeer } from '../../to
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { Terminal } from '../../tools/terminal.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { FakePeer } from '../../tools/fake-peer.js';
 
 const cluster = new Cluster();
 const tokenFile = join(cluster.folder, 'token');
@@ -127,17 +129,14 @@ test('watch moves on from a peer that stops right after the handshake', async ()
   const healthy = await cluster.start('healthy', { port: 0 });
   const toHealthy = await startProxy(healthy);
   toHealthy.partition();
-  const http = createServer().listen(0, '127.0.0.1');
-  await once(http, 'listening');
-  const server = new Server(http, { path: '/rumeur/socket.io/' });
-  server.on('connection', (socket) => {
-    socket.onAny(() => {
-      toHealthy.heal();
-      void server.close();
-    });
-  });
-  const { port } = http.address() as AddressInfo;
-  const watch = new Terminal([NODE, CLI, '--url', `${port},${toHealthy.port}`, 'watch'], cluster.folder);
+  const stopping = new FakePeer();
+  stopping.report = { ...stopping.report, identity: { name: TEST_CLUSTER, peerIds: [] } };
+  stopping.onCalls = () => {
+    toHealthy.heal();
+    void stopping.close();
+  };
+  const address = await stopping.listen();
+  const watch = new Terminal([NODE, CLI, '--url', `${address},${toHealthy.port}`, 'watch'], cluster.folder);
   cleanups.push(() => watch.kill());
   await watch.waitForOutput(` at http://127.0.0.1:${toHealthy.port}`);
 });

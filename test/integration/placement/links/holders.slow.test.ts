@@ -141,6 +141,12 @@ test('lazy push and anti-entropy reach the one other holder among many neighbour
   const a = peers[0] as SimPeer;
   const b = peers[7] as SimPeer;
   const orders = createOrders(cluster, a);
+  // With views of two links, the overlay can be split for its first 40 seconds.
+  cluster.world.run(
+    cluster.world.now + 60_000,
+    () => findLink(a.replica.core, b.replica.peerId)?.shared.has(orders) === true,
+  );
+  cluster.run(20_000);
   const link = findLink(a.replica.core, b.replica.peerId);
   const { counters } = a.replica.core;
   // A full send window skips the push.
