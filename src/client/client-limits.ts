@@ -6,8 +6,8 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
 export const EPHEMERAL_SYNC_MS = 1_000;
 /** Minimum time between two attempts to connect, in milliseconds. */
 export const REDIAL_INTERVAL_MS = 250;
-/** How long `close` waits for any peer to respond, in milliseconds. It exceeds the longest supported round trip. */
-export const CLOSE_GRACE_MS = 2_000;
+/** How long `close` waits for the next pending call to end. It is half of the time that `docker stop` allows. */
+export const CLOSE_GRACE_MS = 5_000;
 
 /** A client starts a call while fewer calls and bytes than this are in flight. Both are below a peer's limits. */
 export const MAX_IN_FLIGHT = { calls: 1_000, bytes: 4_194_304 };

@@ -2,9 +2,10 @@ import { waitAtMost } from '../contract/abort.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
 import { DrainSignal } from '../contract/drain-signal.js';
+import { CLOSE_GRACE_MS } from './client-limits.js';
 
-/** A call without a time limit, or one that waits for a hung disk, must not keep a process from stopping. */
-const MAX_CLOSE_STALL_MS = 30_000;
+/** `close` counts its wait in steps, so that a pause of this process counts as one step at most. */
+const CLOSE_STEP_MS = 500;
 
 export const createClosedError = (): RumeurError =>
   new RumeurError('CLOSED', 'the database has been closed', { hint: 'open or connect again' });
@@ -89,10 +90,11 @@ export class Lifetime {
   }
 
   async #waitForCalls(): Promise<void> {
-    let before;
-    do {
-      before = this.#pendingCalls;
-      await waitAtMost(this.#idle.wait(), MAX_CLOSE_STALL_MS);
-    } while (this.#pendingCalls > 0 && this.#pendingCalls < before);
+    let stalledMs = 0;
+    while (this.#pendingCalls > 0 && stalledMs < CLOSE_GRACE_MS) {
+      const before = this.#pendingCalls;
+      await waitAtMost(this.#idle.wait(), CLOSE_STEP_MS);
+      stalledMs = this.#pendingCalls < before ? 0 : stalledMs + CLOSE_STEP_MS;
+    }
   }
 }

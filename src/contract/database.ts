@@ -560,7 +560,7 @@ export interface Database extends KeyValueStore, Admin {
    * `openShared` and a session. Calling it twice is safe.
    *
    * - It **finishes** the calls that were made before it, awaited or not, each within its own time limit. It stops
-   *   waiting if none ends for 30 seconds.
+   *   waiting if none ends for 5 seconds, as with a frozen peer. Await a call that may take longer.
    * - It **aborts** whatever could wait for ever. Streams end without an error. A request for a lock is withdrawn,
    *   and rejects with `CLOSED`. So does every later call, including the next step of a scan, a `transaction`, a
    *   `getOrSet` or a write with an asynchronous schema.
@@ -568,8 +568,8 @@ export interface Database extends KeyValueStore, Admin {
    *   their signals and stops renewing them. Release a lock first if a successor must not wait for its `ttlMs`.
    *
    * A client then disconnects, and a `Peer` stops. That removes the ephemeral keys, and rejects any remaining call.
-   * A client disconnects early if no peer responds for 2 seconds. A session leaves the connection of its parent
-   * open. The handles of `openShared` in a process share one connection, which the last of them closes.
+   * A session leaves the connection of its parent open. The handles of `openShared` in a process share one
+   * connection, which the last of them closes.
    * @throws `QUORUM_NOT_REACHED` if a temporary `Peer` could not hand over its writes within
    *   `handoverTimeoutMs`. The peer is closed anyway, and `details.atRisk` is the number of those writes.
    */

@@ -345,8 +345,8 @@ export class ClusterInvoker implements Invoker {
   }
 
   async close(pendingCalls?: Promise<void>): Promise<void> {
-    if (pendingCalls) await this.#pool.closeAfter(pendingCalls);
-    else this.#pool.close();
+    if (pendingCalls) await pendingCalls;
+    this.#pool.close();
   }
 }
 

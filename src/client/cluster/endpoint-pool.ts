@@ -44,7 +44,6 @@ import {
 import { isOnlyHolder, listHolders } from './holders.js';
 import type { ClusterSettings, EndpointInfo } from './options.js';
 import {
-  CLOSE_GRACE_MS,
   LISTING_INTERVAL_MS,
   MAX_QUOTED_FAILURES,
   MAX_STEP_DOWN_MS,
@@ -433,27 +432,6 @@ export class EndpointPool {
         ...(state === 'down' && error && { error }),
       };
     });
-  }
-
-  /**
-   * Closes the pool when the calls have settled, or when no peer has responded for `CLOSE_GRACE_MS`. It counts
-   * ticks, so a pause of this process does not count as silence.
-   */
-  async closeAfter(pendingCalls: Promise<void>): Promise<void> {
-    void pendingCalls.then(() => this.close());
-    let connectedTick = this.#ticks;
-    while (!this.isClosed) {
-      if (this.isConnected) connectedTick = this.#ticks;
-      const disconnectedMs = (this.#ticks - connectedTick) * TICK_MS;
-      const silencesMs = this.#endpoints
-        .filter(({ connection }) => connection)
-        .map(({ silentMs }) => silentMs);
-      const silentMs = silencesMs.length > 0 ? Math.min(...silencesMs) : disconnectedMs;
-      if (silentMs >= CLOSE_GRACE_MS) break;
-      for (const endpoint of this.#endpoints) endpoint.forceProbe();
-      await this.whenChanged();
-    }
-    this.close();
   }
 
   close(): void {

@@ -83,7 +83,7 @@ test('close does not take a pause of its own process for a silent peer', async (
 
 test('close waits for a slow call at a peer that responds', async () => {
   const { db } = await openThroughProxy();
-  const write = getOutcomeCode(db.set('k', 1, { acks: 2, timeoutMs: 1.5 * CLOSE_GRACE_MS }));
+  const write = getOutcomeCode(db.set('k', 1, { acks: 2, timeoutMs: CLOSE_GRACE_MS / 2 }));
   await db.close();
   expect(await write).toBe('QUORUM_NOT_REACHED');
 });
@@ -97,13 +97,6 @@ test('close gives up on a silent peer, and each call reports its outcome', async
   expect(await sent).toBe('OUTCOME_UNKNOWN');
   expect(await waiting).toBe('CLOSED');
 });
-
-test('close does not wait for a call that its caller has aborted', async () => {
-  const { db } = await openThroughProxy();
-  const options = { acks: 2, timeoutMs: 60_000, signal: AbortSignal.timeout(100) };
-  await expect(db.set('k', 1, options)).rejects.toMatchObject({ name: 'TimeoutError' });
-  await db.close();
-}, 20_000);
 
 test('a stream that starts after its deadline is stopped at the peer', async () => {
   const { proxy, db } = await openThroughProxy({ timeoutMs: 2_000 });

@@ -48,6 +48,8 @@ test('the first write of an unused client avoids a peer that has just frozen', a
   const endpoints = [`http://127.0.0.1:${proxy.port}`, healthyPeer.url];
   await using db = await connect({ endpoints, discover: false, balance: 'round-robin' });
   await eventually('the probes are rare', () => isLong(listGaps(frozenPeer).at(-1)), WAIT);
+  // The reply to that probe must reach the client before the peer freezes.
+  await fetch(`http://127.0.0.1:${proxy.port}/livez`);
 
   proxy.hold('both');
   await Promise.all([db.set('a', 1), db.set('b', 2)]);

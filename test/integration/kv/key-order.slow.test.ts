@@ -124,10 +124,12 @@ test('a snapshot hides writes made during the build, even if it is closed meanwh
   expect(first.value).toBe(KEYS[0]);
 });
 
-test('closing the peer stops the build and rejects the scan', async () => {
+test('closing the peer does not wait for an aborted scan, and stops the build', async () => {
   await fill(setKeys);
-  const scan = peer.keys().toArray();
+  const aborter = new AbortController();
+  const scan = peer.keys({ signal: aborter.signal }).toArray();
   while (countSteps() === 0) await nextTurn();
-  await Promise.all([expect(scan).rejects.toMatchObject({ code: 'CLOSED' }), peer.close()]);
+  aborter.abort();
+  await Promise.all([expect(scan).rejects.toMatchObject({ name: 'AbortError' }), peer.close()]);
   expect(countSteps()).toBeLessThan(STEPS_PER_BUILD);
 });

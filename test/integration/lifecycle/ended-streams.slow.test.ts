@@ -16,9 +16,20 @@ let client: Database;
 let clusterClient: Database;
 let streams: Record<'embedded' | 'remote' | 'cluster', ReturnType<typeof collect>[]>;
 
-function openStreams(db: Database): ReturnType<typeof collect>[] {
+const statuses: string[] = [];
+
+function openStreams(
+  db: Database,
+  onStatus: (status: string) => void = () => undefined,
+): ReturnType<typeof collect>[] {
   const placed = db.bucket('placed');
-  const opened = [db.watch(), db.changes(), db.subscribe('news'), placed.watch(), placed.changes()];
+  const opened = [
+    db.watch({ onStatus }),
+    db.changes({ onStatus }),
+    db.subscribe('news', { onStatus }),
+    placed.watch({ onStatus }),
+    placed.changes({ onStatus }),
+  ];
   return opened.map((stream) => collect<unknown>(stream));
 }
 
@@ -39,7 +50,7 @@ beforeAll(async () => {
   clusterClient = await connect({ endpoints: [retired.url, remaining.url], token, balance: 'round-robin' });
   streams = {
     embedded: openStreams(retired),
-    remote: openStreams(client),
+    remote: openStreams(client, (status) => statuses.push(status)),
     cluster: [...openStreams(clusterClient), ...openStreams(clusterClient)],
   };
   await sendUntilReceived('in service', Object.values(streams).flat());
@@ -53,9 +64,15 @@ afterAll(async () => {
 });
 
 describe('at a decommissioned peer', () => {
-  test.each(['embedded', 'remote'] as const)('the %s streams fail', async (kind) => {
-    await eventually('every stream has failed', () => streams[kind].every(({ error }) => error));
-    for (const { error } of streams[kind]) expect(error).toMatchObject(READ_ONLY);
+  test('the embedded streams fail', async () => {
+    await eventually('every stream has failed', () => streams.embedded.every(({ error }) => error));
+    for (const { error } of streams.embedded) expect(error).toMatchObject(READ_ONLY);
+  });
+
+  test('a client without another endpoint reports its streams as disconnected, and cannot start one', async () => {
+    const countDisconnected = (): number => statuses.filter((status) => status === 'disconnected').length;
+    await eventually('every stream is disconnected', () => countDisconnected() >= streams.remote.length);
+    await expect(client.watch().next()).rejects.toMatchObject(READ_ONLY);
   });
 
   test('the streams of a cluster client continue at another peer', async () => {

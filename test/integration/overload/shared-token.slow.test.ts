@@ -5,6 +5,7 @@ import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventuallyPasses } from '../../tools/eventually.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { call, connect as connectSocket } from '../../tools/socket-client.js';
+import { RelayLinks } from '../../../src/runtime/inspection/relay-links.js';
 
 const timeoutMs = 60_000;
 jest.setTimeout(timeoutMs);
@@ -74,6 +75,9 @@ test('large replies do not end a subscription of their connection', async () => 
 });
 
 test('large writes of many clients wait for room in the forwarding peer', async () => {
+  // Both peers share an event loop with eight clients, whose work can make the holder look frozen.
+  const isResponsive = jest.spyOn(RelayLinks.prototype, 'isResponsive').mockReturnValue(true);
+  fixture.track({ close: () => isResponsive.mockRestore() });
   const holder = await fixture.open('holder', { labels: { site: 'a' } });
   const front = await fixture.openInvited('front', holder);
   await holder.createBucket('pages', { on: ['site=a'], shards: 2, replicas: 1 });

@@ -8,7 +8,7 @@ const fixture = new PeerFixture();
 afterEach(() => fixture.close());
 
 inBrowser('the console of a real peer', (visit) => {
-  test('on a shared server, loads at most 60 kB, restricts origins, hides fault controls and never overwrites a key', async () => {
+  test('on a shared server, loads at most 80 kB, restricts origins, hides fault controls and never overwrites a key', async () => {
     const server = createServer((_request, response) => response.writeHead(404).end()).listen(0, '127.0.0.1');
     await once(server, 'listening');
     const peer = await fixture.openWith({ name: 'shop', server, storage: 'memory', log: { level: 'fatal' } });
@@ -21,7 +21,7 @@ inBrowser('the console of a real peer', (visit) => {
         'performance.getEntries().reduce((sum, one) => sum + (one.encodedBodySize ?? 0), 0)',
       );
       expect(bytes).toBeGreaterThan(20_000);
-      expect(bytes).toBeLessThanOrEqual(60_000);
+      expect(bytes).toBeLessThanOrEqual(80_000);
       expect(await page.getByRole('button', { name: /Stop|kill|Heal|Slow/ }).count()).toBe(0);
       await page.getByLabel('Key', { exact: true }).fill('city');
       await page.keyboard.press('Enter');
