@@ -56,6 +56,8 @@ export class ConnectionFlow {
   #requests = 0;
   /** The part of `#requests` that concerns locks. */
   #lockRequests = 0;
+  /** The part of `#lockRequests` that renews or releases a held lock. It has a reserve of its own. */
+  #holderRequests = 0;
   #bytes = 0;
   #backloggedRequests = 0;
 
@@ -127,7 +129,8 @@ export class ConnectionFlow {
     if (this.#outbox.size > this.#load.limits.clientBufferBytes && !mayExceedBacklog) {
       throw this.#createBacklogError();
     }
-    const usesReserve = isUrgent && this.#lockRequests < RESERVED_LOCK_REQUESTS;
+    const usedReserve = ignoresPendingLimit ? this.#holderRequests : this.#lockRequests;
+    const usesReserve = isUrgent && usedReserve < RESERVED_LOCK_REQUESTS;
     if (this.#requests >= this.#maxRequests && !usesReserve) {
       const message = `this client has ${this.#requests} pending requests, which is its current limit`;
       throw overloaded(message, WAIT_HINT);
@@ -172,16 +175,18 @@ export class ConnectionFlow {
     return this.#load.requests > 0 || this.#isFull();
   }
 
-  onStart({ name }: Operation): void {
+  onStart({ name, ignoresPendingLimit }: Operation): void {
     this.#requests++;
     this.#load.requests++;
     if (isLockCall(name)) this.#lockRequests++;
+    if (ignoresPendingLimit) this.#holderRequests++;
   }
 
-  onEnd({ name }: Operation): void {
+  onEnd({ name, ignoresPendingLimit }: Operation): void {
     this.#requests--;
     this.#load.requests--;
     if (isLockCall(name)) this.#lockRequests--;
+    if (ignoresPendingLimit) this.#holderRequests--;
     wakeWaiting(this.#load);
   }
 

@@ -13,6 +13,7 @@ import { createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
 import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
 import { WrittenChanges } from './written-changes.js';
+import { unlessAborted } from '../../contract/abort.js';
 
 /** How long a live watch waits before it sends a new cursor, so that many changes share one marker. */
 const MARKER_DELAY_MS = 1_000;
@@ -116,7 +117,7 @@ export class ConnectionWatches {
       timer = undefined;
       if (!this.#stops.has(id)) return;
       const cursor = watch.getCursor();
-      if (cursor === this.#markers.get(id) || this.#isOverflowing()) return;
+      if (cursor === this.#markers.get(id)) return;
       events.hold(() => {
         if (this.#stops.has(id)) sendMarker(cursor);
       });
@@ -143,7 +144,7 @@ export class ConnectionWatches {
         const cursor = isCursor ? since : watch.cursor(bucket, prefix, since);
         this.#listener.emit('change', { id, cursor });
       }
-      this.#sendFeed(id, feed, raw).catch((thrown: unknown) => {
+      this.#sendFeed(id, feed, raw, controller.signal).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         if (error.code === 'INTERNAL') this.#listener.internalError(error, 'watch', id);
         else this.#fail(id, error);
@@ -152,7 +153,12 @@ export class ConnectionWatches {
     }, since);
   }
 
-  async #sendFeed(id: string, feed: AsyncIterable<FeedBatch>, raw: boolean): Promise<void> {
+  async #sendFeed(
+    id: string,
+    feed: AsyncIterable<FeedBatch>,
+    raw: boolean,
+    stopped: AbortSignal,
+  ): Promise<void> {
     const maxBacklog = this.#client.limits.clientBufferBytes / 2;
     for await (const { rows, cursor, isUpToDate } of feed) {
       if (!this.#stops.has(id)) return;
@@ -164,7 +170,7 @@ export class ConnectionWatches {
       if (isUpToDate) this.#listener.emit('change', { id, upToDate: true, cursor });
       // Backpressure: stop reading from the store until the client has caught up.
       while (this.#stops.has(id) && this.#listener.backlog.bytes > maxBacklog) {
-        await this.#listener.backlog.whenDrained();
+        await unlessAborted(stopped, () => this.#listener.backlog.whenDrained()).catch(() => undefined);
       }
     }
   }

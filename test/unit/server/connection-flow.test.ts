@@ -42,3 +42,11 @@ test('a refused call is repeated only during a burst, and only if that is safe',
   expect(createFlow(200).isBurstRefusal(error, 'delete')).toBe(false);
   expect(createFlow(200).isBurstRefusal(error, 'publish')).toBe(false);
 });
+
+test('requests that wait for a lock leave room for the renewal of another', () => {
+  const flow = createFlow(0);
+  const lock = findOperation('lock');
+  for (let i = 0; i < DEFAULT_EVENT_LIMITS.requestsPerClient; i++) flow.onStart(lock);
+  expect(() => flow.admit(lock)).toThrow('pending requests');
+  expect(() => flow.admit(findOperation('renewLock'))).not.toThrow();
+});
