@@ -250,8 +250,9 @@ export class CliSession {
    */
   async #addHint(error: unknown, { isFromConfig }: TargetPeer): Promise<unknown> {
     if (!(error instanceof RumeurError)) return error;
-    if (error.code === 'CLUSTER_MISMATCH')
+    if (error.code === 'CLUSTER_MISMATCH') {
       return new RumeurError(error.code, error.message, { hint: MISMATCH_HINT });
+    }
     if (error.code !== 'PEER_UNREACHABLE') return error;
     // The config is loaded only to throw its error, if it is invalid.
     if (isFromConfig) await this.config();

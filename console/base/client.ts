@@ -86,8 +86,9 @@ export class ConsoleClient {
     } catch (error) {
       const { code, message } = toRumeurError(error);
       if (code === 'CLOSED') throw this.#createOutageError();
-      if (code === 'OUTCOME_UNKNOWN')
+      if (code === 'OUTCOME_UNKNOWN') {
         throw new RumeurError(code, message, { hint: 'check before you retry' });
+      }
       throw error;
     }
   }

@@ -33,7 +33,7 @@ export interface StreamSource extends AsyncIterator<StreamItem, unknown> {
 }
 
 /** The explicit session of a call. */
-export interface CallSession {
+interface CallSession {
   /** The same object for all calls of the session. */
   readonly owner: object;
   /**

@@ -4,7 +4,7 @@ import type { MaybePromise } from '../contract/maybe-promise.js';
 type Outcome = 'ok' | ErrorCode;
 
 /** Receives the outcome and duration of each operation that a network client requested. */
-export type OperationObserver = (operation: string, outcome: Outcome, seconds: number) => void;
+type OperationObserver = (operation: string, outcome: Outcome, seconds: number) => void;
 
 /** Operations are measured only once an observer is set. */
 export interface Meter {

@@ -41,8 +41,9 @@ export class FakePeer {
 
   #receive(calls: Call[], socket: Socket): void {
     const probes = calls.filter(([, event]) => event === PROBE_EVENT);
-    for (const [id] of probes)
+    for (const [id] of probes) {
       socket.emit(REPLIES_EVENT, { replies: [[id, { ok: true, value: this.report }]] });
+    }
     const others = calls.filter((call) => !probes.includes(call));
     if (others.length > 0) this.onCalls?.(others, socket);
   }

@@ -31,7 +31,7 @@ export const open = <T>(schema: z.ZodType<T>): Bucket<T> => db.bucket('name', { 
 export const openEither = <T>(schema?: z.ZodType<T>): Bucket<T> => db.bucket('name', { schema });
 
 const cacheExactly = <T>(compute: () => T): Promise<AfterJson<T>> => db.getOrSet('key', compute);
-expectType(cacheExactly(() => new Date())).toBe<Promise<string>>();
+expectType(await cacheExactly(() => new Date())).toBe<string>();
 
 export async function unwrap<T>(fallback: T): Promise<T> {
   const envelope = await db.get<{ data: T; savedAt: number }>('key');

@@ -66,7 +66,7 @@ export async function writeBackWhatWasRead(): Promise<void> {
 }
 
 export async function rejectWhatThePeerRefuses(text: string | undefined): Promise<void> {
-  // @ts-expect-error undefined
+  // @ts-expect-error JSON cannot store undefined
   await db.set('key', text);
   // @ts-expect-error undefined in an array
   await db.set('key', [text]);
@@ -74,20 +74,20 @@ export async function rejectWhatThePeerRefuses(text: string | undefined): Promis
   await db.set('key', db.get('other'));
   // @ts-expect-error a function
   await db.set('key', () => 1);
-  // @ts-expect-error a Map
+  // @ts-expect-error JSON cannot store a Map
   await db.set('key', new Map<string, number>());
   // @ts-expect-error a bigint beside an unknown value
   await db.set('key', { id: 1n, payload: values.unknown });
   // @ts-expect-error nested bytes
   await db.publish('topic', { file: Buffer.from('bytes') });
-  // @ts-expect-error a Set
+  // @ts-expect-error JSON cannot store a Set
   await db.setMany([['key', new Set<string>()]]);
-  // @ts-expect-error a bigint
+  // @ts-expect-error JSON cannot store a bigint
   await db.batch([
     { key: 'a', value: 1n },
     { key: 'b', deleted: true },
   ]);
-  // @ts-expect-error a bigint
+  // @ts-expect-error JSON cannot store a bigint
   db.atomic().set('key', [{ id: 1n }]);
   // @ts-expect-error a missing field
   await db.bucket<Todo>('todos').set('key', { text: 'tea' });

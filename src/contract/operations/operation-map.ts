@@ -41,7 +41,7 @@ interface Encodings {
 }
 
 export type Encoding = keyof Encodings;
-export type EncodedValue<E extends Encoding> = Encodings[E]['value'];
+type EncodedValue<E extends Encoding> = Encodings[E]['value'];
 export type ListedValue<E extends Encoding> = Encodings[E]['listed'] & { readonly omitted?: number };
 
 export type EntriesRow<E extends Encoding> = Omit<KeyValue, 'value'> &

@@ -21,8 +21,9 @@ test('the type tests compile against the built declarations', () => {
     const code = readFileSync(join(SAMPLES, file), 'utf8');
     writeFileSync(join(project, file), code.replaceAll('../../src/', './dist/types/'));
   }
-  for (const folder of ['dist', 'node_modules'])
+  for (const folder of ['dist', 'node_modules']) {
     symlinkSync(join(ROOT, folder), join(project, folder), 'junction');
+  }
   const compilerOptions = {
     noEmit: true,
     strict: true,

@@ -110,7 +110,7 @@ describe.each([1, 2, 3])('voters link to each other in a partial view (seed %i)'
   ])('if the config %s', (_name, listed) => {
     cluster = new LeaderCluster(seed);
     for (let i = 0; i < 13; i++) cluster.add(voters, { ...withSeeds(0), settings });
-    for (let i = 0; i < voters.length; i++) {
+    for (let missing = voters.length; missing > 0; missing--) {
       cluster.within(SETTLE_MS);
       cluster.add(listed, { ...withSeeds(...voters), settings });
     }

@@ -6,7 +6,7 @@ test('a database keeps no listener of a closed session', () => {
   const session = new Lifetime(new Lifetime(database));
   const endStream = jest.fn();
   session.onClose(endStream);
-  session.close();
-  database.close();
+  void session.close();
+  void database.close();
   expect(endStream).toHaveBeenCalledTimes(1);
 });

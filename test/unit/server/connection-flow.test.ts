@@ -10,7 +10,7 @@ function createFlow(size: number, isLibrary = true): ConnectionFlow {
   const sizes = { valueBytes: 10, clientBufferBytes: 100, unreadBytes: 1000 };
   const load: ServerLoad = {
     limits: { ...DEFAULT_EVENT_LIMITS, ...sizes, valueDepth: 1, clients: 1 },
-    outboxes: { size } as Outboxes,
+    outboxes: { size } as unknown as Outboxes,
     heldBytes: new FairShare(1000),
     waiting: new Set(),
     requests: 0,
@@ -18,7 +18,7 @@ function createFlow(size: number, isLibrary = true): ConnectionFlow {
     stopping: false,
   };
   const client = { isLibrary, callerId: 'caller', quota: undefined, run: () => undefined };
-  return new ConnectionFlow(load, { size } as Outbox, client);
+  return new ConnectionFlow(load, { size } as unknown as Outbox, client);
 }
 
 test('near the limit on unread bytes, only the reads of a library client lose their reply', () => {

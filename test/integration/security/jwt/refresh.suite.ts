@@ -104,9 +104,11 @@ describe('the token function of a client', () => {
     token.mockImplementation(() => broken(subject));
     // A function that fails may recover, so its streams wait. A token that is refused ends them.
     const mayRecover = reason === 'token-function';
-    if (mayRecover)
+    if (mayRecover) {
       await eventually('the token has expired', () => onStatus.mock.calls.length > 0, { withinMs: 30_000 });
-    else await expect(change).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
+    } else {
+      await expect(change).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
+    }
     await expect(db.get('motd')).rejects.toMatchObject(refusal(reason));
     await eventually('the key is released', async () => !(await peer.has(online)));
     const seconds = (Date.now() - startedAt) / 1000;
