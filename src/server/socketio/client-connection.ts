@@ -248,8 +248,8 @@ export class ClientConnection implements FullCaller {
       }
       // `#receivePacket` unpacks every valid list of calls, so this one is malformed, too long or nested.
       if (this.isLibrary && event === CALLS_EVENT) throw createCallListError();
+      this.#flow.admit(event);
       let operation = findOperation(event);
-      this.#flow.admit(operation);
       const header = parseHeader(rawHeader);
       const { args, options } = parseCall(operation, payload, header);
       this.expiry?.check(header);

@@ -10,7 +10,7 @@ import type { DrainSignal } from '../../contract/drain-signal.js';
 import { findTraits, namesKeys } from '../../contract/operations/operation-table.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { FairShare } from '../../model/base/fair-share.js';
-import { type AuthContext, HeldCalls, type Operation } from '../../services/dispatcher.js';
+import { type AuthContext, findOperation, HeldCalls, type Operation } from '../../services/dispatcher.js';
 import { type EventLimits, maxBacklogBytes, overloaded } from './limits.js';
 import type { Outbox, Outboxes } from './outbox.js';
 
@@ -122,14 +122,14 @@ export class ConnectionFlow {
   }
 
   /** @throws `OVERLOADED` */
-  admit({ name, ignoresPendingLimit }: Operation): void {
+  admit(event: unknown): void {
     const { isLibrary } = this.#client;
-    const isUrgent = isLibrary && isLockCall(name);
-    const mayExceedBacklog = isUrgent && ignoresPendingLimit;
-    if (this.#outbox.size > this.#load.limits.clientBufferBytes && !mayExceedBacklog) {
+    const isUrgent = isLibrary && isLockCall(event);
+    const isFromLockHolder = isUrgent && findOperation(event).ignoresPendingLimit;
+    if (this.#outbox.size > this.#load.limits.clientBufferBytes && !isFromLockHolder) {
       throw this.#createBacklogError();
     }
-    const usedReserve = ignoresPendingLimit ? this.#holderRequests : this.#lockRequests;
+    const usedReserve = isFromLockHolder ? this.#holderRequests : this.#lockRequests;
     const usesReserve = isUrgent && usedReserve < RESERVED_LOCK_REQUESTS;
     if (this.#requests >= this.#maxRequests && !usesReserve) {
       const message = `this client has ${this.#requests} pending requests, which is its current limit`;

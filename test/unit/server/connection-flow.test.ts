@@ -30,8 +30,8 @@ test('near the limit on unread bytes, only the reads of a library client lose th
 });
 
 test('unread replies do not stop the renewal of a lock', () => {
-  expect(() => createFlow(200).admit(findOperation('renewLock'))).not.toThrow();
-  expect(() => createFlow(200).admit(findOperation('locks'))).toThrow('unread responses');
+  expect(() => createFlow(200).admit('renewLock')).not.toThrow();
+  expect(() => createFlow(200).admit('locks')).toThrow('unread responses');
 });
 
 test('a refused call is repeated only during a burst, and only if that is safe', () => {
@@ -47,6 +47,6 @@ test('requests that wait for a lock leave room for the renewal of another', () =
   const flow = createFlow(0);
   const lock = findOperation('lock');
   for (let i = 0; i < DEFAULT_EVENT_LIMITS.requestsPerClient; i++) flow.onStart(lock);
-  expect(() => flow.admit(lock)).toThrow('pending requests');
-  expect(() => flow.admit(findOperation('renewLock'))).not.toThrow();
+  expect(() => flow.admit('lock')).toThrow('pending requests');
+  expect(() => flow.admit('renewLock')).not.toThrow();
 });

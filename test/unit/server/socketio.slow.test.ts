@@ -321,6 +321,7 @@ describe('close', () => {
       code: 'OVERLOADED',
       message: 'this peer is stopping',
     });
+    expect(await callForError(socket, 'unknown')).toMatchObject({ code: 'OVERLOADED' });
     await expect(connect(server.url, WEBSOCKET)).rejects.toThrow();
     release();
     expect(await write).toMatchObject({ ok: true });
