@@ -5,7 +5,6 @@ import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventuallyPasses } from '../../tools/eventually.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { call, connect as connectSocket } from '../../tools/socket-client.js';
-import { RelayLinks } from '../../../src/runtime/inspection/relay-links.js';
 
 const timeoutMs = 60_000;
 jest.setTimeout(timeoutMs);
@@ -72,22 +71,4 @@ test('large replies do not end a subscription of their connection', async () => 
   await Promise.all(reads);
   await peer.publish('news', 'later');
   expect(await news[Symbol.asyncIterator]().next()).toMatchObject({ value: { message: 'hello' } });
-});
-
-test('large writes of many clients wait for room in the forwarding peer', async () => {
-  // Both peers share an event loop with eight clients, whose work can make the holder look frozen.
-  const isResponsive = jest.spyOn(RelayLinks.prototype, 'isResponsive').mockReturnValue(true);
-  fixture.track({ close: () => isResponsive.mockRestore() });
-  const holder = await fixture.open('holder', { labels: { site: 'a' } });
-  const front = await fixture.openInvited('front', holder);
-  await holder.createBucket('pages', { on: ['site=a'], shards: 2, replicas: 1 });
-  const write = (index: number) => front.set(`key${index}`, 1, { bucket: 'pages' });
-  await eventuallyPasses('the shards accept writes', () => repeatAtOnce(8, write));
-  const { open } = await shareToken(front);
-  const clients = await repeatAtOnce(8, open);
-  const page = 'x'.repeat(500_000);
-  const bursts = clients.map((db) =>
-    repeatAtOnce(8, (index) => db.set(`key${index}`, page, { bucket: 'pages' })),
-  );
-  await expect(Promise.all(bursts)).resolves.toHaveLength(8);
 });

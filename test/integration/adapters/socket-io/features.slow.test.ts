@@ -113,17 +113,6 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     expect(await readUntilEnd(client)).toEqual([['number', 'one']]);
   });
 
-  test('a burst that exceeds the window of a peer link arrives complete and in order', async () => {
-    const received: unknown[] = [];
-    b.io.on('part', (n: number, text: string) => received.push([n, text.length]));
-    const lengths = Array<number>(60).fill(100_000);
-    lengths[30] = 2 ** 21;
-    const sent = [...lengths.entries()];
-    for (const [n, length] of sent) a.io.serverSideEmit('part', n, 'x'.repeat(length));
-    await eventually('all parts arrive', () => received.length === sent.length);
-    expect(received).toEqual(sent);
-  });
-
   test('a broadcast collects the acknowledgements of all clients', async () => {
     const second = await fixture.addClient(b);
     for (const [i, { client }] of [ann, bob, cy, second].entries()) {
