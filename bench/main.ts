@@ -1,9 +1,5 @@
-import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rm, statfs } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { checkRows, formatCheckTable, judgeRounds, toExitCode } from './report/regression-check.js';
-import { buildBase, findCommit, resolveBase } from './harness/base-commit.js';
+import { HELP } from './harness/options.js';
+import { runSuite } from './harness/run-suite.js';
 import {
   formatConditions,
   formatPromiseTable,
@@ -12,19 +8,8 @@ import {
   formatValueTable,
 } from './report/comparison-tables.js';
 import { writeDocs } from './report/docs-report.js';
-import { describeMachine, BackgroundLoad, getInstalledVersion } from './harness/machine-info.js';
-import { HELP, parseOptions, type BenchOptions } from './harness/options.js';
-import type { Variant } from './systems/bench-peer.js';
-import { findLibraryEntry, THIS_CHECKOUT } from './systems/rumeur-peer.js';
-import { planRun, selectRows } from './harness/plan.js';
 import { ROWS, formatResultTable, type RowSpec } from './report/result-table.js';
-import {
-  evaluateAll,
-  readResultFile,
-  saveResultFile,
-  type BenchResults,
-  type ScenarioResult,
-} from './report/results.js';
+import { evaluateAll, type BenchResults } from './report/results.js';
 import { calls, leaderCalls, shapes } from './scenarios/core/calls.js';
 import { catchUp, joinManyWriters } from './scenarios/core/catch-up.js';
 import { churn } from './scenarios/core/churn.js';
@@ -38,10 +23,8 @@ import { leader } from './scenarios/core/leader.js';
 import { limits } from './scenarios/core/machine-limits.js';
 import { read, ycsb } from './scenarios/core/read.js';
 import { scale } from './scenarios/core/scale.js';
-import type { BenchScenario, BenchVerdict } from './scenarios/core/scenario.js';
+import type { BenchScenario } from './scenarios/core/scenario.js';
 import { overwrite, threeWriters, write, writeTtl } from './scenarios/core/write.js';
-import { getServerVersion, isRival, RIVALS } from './systems/servers/rivals.js';
-import { SYSTEM_NAMES } from './systems/system-names.js';
 
 const SCENARIOS: readonly BenchScenario[] = [
   write,
@@ -66,179 +49,11 @@ const SCENARIOS: readonly BenchScenario[] = [
   events,
   churn,
 ];
-const CLIENT_PACKAGES: Partial<Record<Variant, string>> = {
-  redis: 'ioredis',
-  'redis-default': 'ioredis',
-  'redis-auto': 'ioredis',
-  nats: '@nats-io/kv',
-};
-/** The `statfs` type of Linux's tmpfs. */
-const TMPFS = 0x01021994;
-/** By shell convention, 128 plus the signal number. */
-const SIGTERM_EXIT_CODE = 143;
-
-const printNote = (text: string): void => void process.stderr.write(`bench: ${text}\n`);
+const CLIENTS = { 'redis-server': 'ioredis', 'nats-server': '@nats-io/kv' };
 
 /** @returns the exit code */
-export async function main(argv: readonly string[]): Promise<number> {
-  let options: BenchOptions;
-  try {
-    options = parseOptions(argv);
-    validate(options);
-    if (needsBuild(options)) options = { ...options, base: resolveBase(THIS_CHECKOUT, options.base) };
-  } catch (error) {
-    printNote(`${(error as Error).message}\n\n${HELP}`);
-    return 2;
-  }
-  if (options.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
-  const failures: string[] = [];
-  const results =
-    options.from === undefined ? await measure(options, failures) : readResultFile(options.from);
-  const exitCode = options.check ? printCheck(options, results) : printReport(options, results);
-  failures.forEach(printNote);
-  return failures.length > 0 ? 1 : exitCode;
-}
-
-const needsBuild = ({ systems, before, from }: BenchOptions): boolean =>
-  systems.includes('before') && before === undefined && from === undefined;
-
-/** @returns the exit code */
-function printCheck(options: BenchOptions, results: BenchResults): number {
-  const wanted = planRun(SCENARIOS, options).flatMap(({ rows }) => rows);
-  const check = checkRows(wanted, results);
-  const rows = evaluateAll(wanted, results);
-  if (options.json) process.stdout.write(`${JSON.stringify({ ...results, rows, check })}\n`);
-  else process.stdout.write(`\n${formatCheckTable(check, results)}\n${formatConditions(results)}`);
-  if (check.some(({ verdict }) => verdict === 'undecided')) {
-    printNote('repeat the undecided rows with --rows, on a quieter machine or with more --rounds');
-  }
-  return toExitCode(check);
-}
-
-/** @returns the exit code */
-function printReport(options: BenchOptions, results: BenchResults): number {
-  const wanted = selectRows(options);
-  const rows = evaluateAll(wanted, results);
-  const verdicts = listVerdicts(results);
-  const notes = verdicts.flatMap(({ lines }) => lines);
-  if (options.json) process.stdout.write(`${JSON.stringify({ ...results, rows })}\n`);
-  else process.stdout.write(formatReport(results, wanted, notes));
-  if (options.report) writeDocs(results, notes);
-  return verdicts.every(({ passed }) => passed) ? 0 : 1;
-}
-
-function validate(options: BenchOptions): void {
-  const { only, before, from } = options;
-  const knownNames = SCENARIOS.map(({ name }) => name);
-  const unknown = only.find((name) => !knownNames.includes(name));
-  if (unknown !== undefined) throw new Error(`unknown scenario '${unknown}'`);
-  if (planRun(SCENARIOS, options).length === 0) throw new Error('these options select no row');
-  if (options.check && options.report) throw new Error('pass either --check or --report');
-  if (from !== undefined && !existsSync(from)) throw new Error(`the result file ${from} does not exist`);
-  if (before === undefined) return;
-  if (!existsSync(join(before, 'package.json')) || !existsSync(findLibraryEntry(before))) {
-    throw new Error(`--before must be a built checkout of Rumeur: run 'npm ci' in ${before}`);
-  }
-}
-
-/** Returns the wanted systems that are installed, and their versions. */
-function findSystems({ systems, base, before }: BenchOptions): {
-  systems: Variant[];
-  versions: Record<string, string>;
-} {
-  const versions: Record<string, string> = {};
-  if (before !== undefined) versions['before'] = base ?? findCommit(before, 'HEAD') ?? 'unknown';
-  const installed: Variant[] = [];
-  for (const variant of systems) {
-    if (!isRival(variant)) {
-      installed.push(variant);
-      continue;
-    }
-    const name = SYSTEM_NAMES[variant];
-    const version = getServerVersion(variant);
-    const client = CLIENT_PACKAGES[variant];
-    if (version === undefined) {
-      printNote(`${name} skipped: install ${RIVALS[variant].debianPackage}`);
-      continue;
-    }
-    versions[RIVALS[variant].program] = version;
-    if (client !== undefined) versions[client] = getInstalledVersion(client);
-    installed.push(variant);
-  }
-  return { systems: installed, versions };
-}
-
-async function measure(options: BenchOptions, failures: string[]): Promise<BenchResults> {
-  const folder = await mkdtemp(join(resolve(options.data ?? tmpdir()), 'rumeur-bench-'));
-  if (options.profile !== undefined) await mkdir(options.profile, { recursive: true });
-  // Without a handler, SIGTERM would skip the exit handler that kills the servers.
-  process.once('SIGTERM', () => process.exit(SIGTERM_EXIT_CODE));
-  try {
-    await warnIfTmpfs(folder);
-    if (options.base === undefined) return await runAll(options, folder, failures);
-    const before = join(folder, 'base');
-    printNote(`building the base, commit ${options.base}`);
-    buildBase(THIS_CHECKOUT, options.base, before);
-    return await runAll({ ...options, before }, folder, failures);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
-}
-
-async function runAll(options: BenchOptions, folder: string, failures: string[]): Promise<BenchResults> {
-  const { systems, versions } = findSystems(options);
-  const { sizes, rounds } = options;
-  const scenarios: Record<string, ScenarioResult> = {};
-  const date = new Date().toISOString().slice(0, 10);
-  const results = { date, machine: describeMachine(versions), sizes, scenarios };
-  const plan = planRun(SCENARIOS, { ...options, systems });
-  const start = performance.now();
-  const secondsSince = (time: number): number => Math.round((performance.now() - time) / 1000);
-  for (const [i, { scenario, variants, rows }] of plan.entries()) {
-    const load = new BackgroundLoad();
-    const begin = performance.now();
-    const measured = await scenario.run({
-      sizes,
-      rounds,
-      variants,
-      figures: rows.map(({ figure }) => figure),
-      isDecided(figure, finished) {
-        if (!options.check) return false;
-        return rows.some((row) => row.figure === figure && judgeRounds(row, finished) !== 'undecided');
-      },
-      beforeDir: options.before === undefined ? undefined : resolve(options.before),
-      profileDir: options.profile,
-      freshDir: () => mkdtemp(join(folder, 'round-')),
-      progress: (text) => printNote(`[${i + 1}/${plan.length}, ${secondsSince(start)} s] ${text}`),
-      reportFailure(text) {
-        failures.push(`FAILED: ${text}`);
-        printNote(`FAILED: ${text}`);
-      },
-    });
-    const seconds = secondsSince(begin);
-    results.scenarios[scenario.name] = { seconds, foreign: load.share(), rounds: measured };
-    // Save after each scenario, so that an interrupted run keeps what it has measured.
-    if (options.save !== undefined) saveResultFile(options.save, results);
-  }
-  return results;
-}
-
-async function warnIfTmpfs(folder: string): Promise<void> {
-  const { type } = await statfs(folder);
-  if (process.platform !== 'linux' || type !== TMPFS) return;
-  printNote(`${folder} is on tmpfs: pass a directory on a real disk with --data`);
-}
-
-/** Returns the verdicts of the scenarios that were run. */
-const listVerdicts = ({ scenarios }: BenchResults): BenchVerdict[] =>
-  SCENARIOS.flatMap(({ name, judge }) => {
-    const result = scenarios[name];
-    if (!result || !judge) return [];
-    return [judge(result.rounds)];
-  });
+export const main = (argv: readonly string[]): Promise<number> =>
+  runSuite({ scenarios: SCENARIOS, help: HELP, clients: CLIENTS, formatReport, writeDocs }, argv);
 
 function formatReport(results: BenchResults, wanted: readonly RowSpec[], notes: readonly string[]): string {
   const others = [

@@ -9,6 +9,7 @@ import { installAndBuild } from './setup.mjs';
 const PROGRAMS = {
   bench: {
     core: ['dist/bench/main.js', 'writes, latency and catch-up, compared with a plain flooding peer'],
+    app: ['dist/bench/scenarios/app/main.js', 'a whole Express application, compared with the same on Redis'],
     gossip: ['dist/bench/scenarios/gossip/main.js', 'broadcast among 1,000 and 10,000 simulated peers'],
     fleet: [
       'dist/bench/scenarios/fleet/main.js',

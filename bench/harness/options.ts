@@ -98,7 +98,7 @@ const QUICK: BenchSizes = {
 };
 
 /** @throws Error if an argument is invalid */
-export function parseOptions(argv: readonly string[]): BenchOptions {
+export function parseOptions(argv: readonly string[], defaultRounds = DEFAULT_ROUNDS.full): BenchOptions {
   const { values } = parseArgs({
     args: [...argv],
     options: {
@@ -124,7 +124,7 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
   });
   let sizes = values.quick ? QUICK : FULL;
   if (values.keys !== undefined) sizes = resize(sizes, parsePositive('--keys', values.keys));
-  let rounds = DEFAULT_ROUNDS.full;
+  let rounds = defaultRounds;
   if (values.rounds !== undefined) rounds = parsePositive('--rounds', values.rounds);
   else if (values.check) rounds = DEFAULT_ROUNDS.check;
   else if (values.quick) rounds = DEFAULT_ROUNDS.quick;

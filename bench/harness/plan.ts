@@ -2,9 +2,10 @@ import { COMPARED_ROWS, fillSizes } from '../report/figures.js';
 import type { BenchOptions } from './options.js';
 import type { Variant } from '../systems/bench-peer.js';
 import { ROWS, type RowSpec } from '../report/result-table.js';
+import { APP_ROWS } from '../scenarios/app/figures.js';
 import type { BenchScenario } from '../scenarios/core/scenario.js';
 
-export const ALL_ROWS: readonly RowSpec[] = [...ROWS, ...COMPARED_ROWS];
+export const ALL_ROWS: readonly RowSpec[] = [...ROWS, ...COMPARED_ROWS, ...APP_ROWS];
 
 export interface PlannedScenario {
   readonly scenario: BenchScenario;

@@ -10,7 +10,7 @@ const COLUMNS = 2;
 const PANEL_WIDTH = 360;
 const MARGIN = 12;
 const NAME_WIDTH = 66;
-const BAR_WIDTH = 220;
+const VALUE_WIDTH = 74;
 const BAR_HEIGHT = 15;
 const TEXT_BASELINE = 12;
 const VALUE_GAP = 5;
@@ -24,13 +24,15 @@ const STYLE = [
 ].join('');
 
 /** Draws panels of bars as SVG. A bar shows the median, and a line the lowest and highest round. */
-export function formatBarChart(title: string, panels: readonly ChartPanel[]): string {
+export function formatBarChart(title: string, panels: readonly ChartPanel[], nameWidth = NAME_WIDTH): string {
   const shapes: string[] = [];
   let top = MARGIN;
   for (let first = 0; first < panels.length; first += COLUMNS) {
     const row = panels.slice(first, first + COLUMNS);
     for (const [i, panel] of row.entries()) {
-      shapes.push(`<g transform="translate(${MARGIN + i * PANEL_WIDTH} ${top})">${drawPanel(panel)}</g>`);
+      shapes.push(
+        `<g transform="translate(${MARGIN + i * PANEL_WIDTH} ${top})">${drawPanel(panel, nameWidth)}</g>`,
+      );
     }
     const barCount = Math.max(...row.map(({ bars }) => bars.length));
     top += TITLE_HEIGHT + BAR_PITCH * barCount + MARGIN;
@@ -45,17 +47,18 @@ export function formatBarChart(title: string, panels: readonly ChartPanel[]): st
   ].join('\n');
 }
 
-function drawPanel({ title, bars }: ChartPanel): string {
+function drawPanel({ title, bars }: ChartPanel, nameWidth: number): string {
+  const barWidth = PANEL_WIDTH - nameWidth - VALUE_WIDTH;
   const highest = Math.max(...bars.map(({ max }) => max));
-  const toWidth = (value: number): number => (value > 0 ? Math.ceil((BAR_WIDTH * value) / highest) : 0);
+  const toWidth = (value: number): number => (value > 0 ? Math.ceil((barWidth * value) / highest) : 0);
   const shapes = bars.map(({ name, median, min, max, isHighlighted }, i) => {
     const y = TITLE_HEIGHT + i * BAR_PITCH;
     const style = (isHighlighted ?? i === 0) ? 'a' : 'b';
     return [
       `<text y="${y + TEXT_BASELINE}">${name}</text>`,
-      `<rect class="${style}" x="${NAME_WIDTH}" y="${y}" width="${toWidth(median)}" height="${BAR_HEIGHT}"/>`,
-      `<path d="M${NAME_WIDTH + toWidth(min)} ${y + BAR_HEIGHT / 2}H${NAME_WIDTH + toWidth(max)}"/>`,
-      `<text x="${NAME_WIDTH + toWidth(max) + VALUE_GAP}" y="${y + TEXT_BASELINE}">${formatNumber(median)}</text>`,
+      `<rect class="${style}" x="${nameWidth}" y="${y}" width="${toWidth(median)}" height="${BAR_HEIGHT}"/>`,
+      `<path d="M${nameWidth + toWidth(min)} ${y + BAR_HEIGHT / 2}H${nameWidth + toWidth(max)}"/>`,
+      `<text x="${nameWidth + toWidth(max) + VALUE_GAP}" y="${y + TEXT_BASELINE}">${formatNumber(median)}</text>`,
     ].join('');
   });
   return `<text class="t" y="14">${title}</text>${shapes.join('')}`;

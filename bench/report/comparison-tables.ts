@@ -56,7 +56,11 @@ export function formatValueTable(
 }
 
 /** Formats the ratios of Rumeur to the other systems. */
-export function formatRatioTable(results: BenchResults, others: readonly Variant[]): string {
+export function formatRatioTable(
+  results: BenchResults,
+  others: readonly Variant[],
+  figures = FIGURES,
+): string {
   const columns = others.map((variant): MatrixColumn => ({
     title: `Rumeur / ${SYSTEM_NAMES[variant]}`,
     getCell(figure) {
@@ -65,7 +69,7 @@ export function formatRatioTable(results: BenchResults, others: readonly Variant
       return row?.ratio;
     },
   }));
-  return formatMatrix(results, FIGURES, columns);
+  return formatMatrix(results, figures, columns);
 }
 
 /** Formats what an acknowledgement promises, for Rumeur and each rival that was measured. */
@@ -98,9 +102,13 @@ export function formatTargetTable(results: BenchResults, wanted = COMPARED_ROWS)
 
 /** Results are unreliable if other programs use more than this fraction of the CPU. */
 const MAX_BACKGROUND_LOAD = 0.05;
+const CORE_SIZES = 'Writes: up to {writes} sets. YCSB: {records} records. Timed runs: {durationMs} ms.';
 
 /** Describes the sizes, the machine, and the scenarios that other programs disturbed. */
-export function formatConditions({ date, firstDate, machine, sizes, scenarios }: BenchResults): string {
+export function formatConditions(
+  { date, firstDate, machine, sizes, scenarios }: BenchResults,
+  sizeNote = CORE_SIZES,
+): string {
   const { cpu, cores, memoryGiB, system, node, versions } = machine;
   const software = [system, `Node ${node}`, ...Object.entries(versions).map((entry) => entry.join(' '))];
   const all = Object.entries(scenarios);
@@ -112,7 +120,7 @@ export function formatConditions({ date, firstDate, machine, sizes, scenarios }:
   const dates = firstDate === undefined ? date : `${firstDate} to ${date}`;
   const lines = [
     `Median (lowest-highest) of ${rounds} round${rounds === '1' ? '' : 's'}. Ratios are computed per round.`,
-    fillSizes('Writes: up to {writes} sets. YCSB: {records} records. Timed runs: {durationMs} ms.', sizes),
+    fillSizes(sizeNote, sizes),
     `${cores} x ${cpu}, ${memoryGiB} GiB, ${software.join(', ')}; ${seconds} s, ${dates}.`,
   ];
   for (const [name, { foreign = 0 }] of all) {

@@ -1,4 +1,3 @@
-import { readFileSync, writeFileSync } from 'node:fs';
 import { formatBarChart, type ChartPanel } from './chart.js';
 import {
   formatConditions,
@@ -9,6 +8,7 @@ import {
   summarizeFigure,
 } from './comparison-tables.js';
 import { FIGURES, fillSizes, type ComparedFigure } from './figures.js';
+import { readRepositoryFile, replaceSection, writeRepositoryFiles } from './pages.js';
 import { formatResultTable, ROWS } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
 import { formatNumber } from '../harness/stats.js';
@@ -89,15 +89,6 @@ const buildPanel = (results: BenchResults, figure: ComparedFigure): ChartPanel =
   }),
 });
 
-/** Replaces the text between the markers `<!-- bench:name -->` and `<!-- /bench:name -->`. */
-function replaceSection(page: string, name: string, text: string): string {
-  const begin = `<!-- bench:${name} -->`;
-  const from = page.indexOf(begin);
-  const to = page.indexOf(`<!-- /bench:${name} -->`);
-  if (from < 0 || to < from) throw new Error(`the page has no bench:${name} markers`);
-  return `${page.slice(0, from)}${begin}\n\n${text.trim()}\n\n${page.slice(to)}`;
-}
-
 /**
  * Returns the new content of every file that shows results, by its path in the repository.
  * @param notes the lines that the scenarios add to the report
@@ -128,7 +119,7 @@ export function renderDocs(
   const page = 'docs/internals/benchmarks.md';
   let text = readPage(page);
   for (const [name, section] of Object.entries(sections)) {
-    text = replaceSection(text, name, removePadding(section));
+    text = replaceSection(text, name, section);
   }
   return {
     [page]: text,
@@ -137,13 +128,7 @@ export function renderDocs(
   };
 }
 
-/** Without padding, a new figure changes only its own line. */
-const removePadding = (tables: string): string =>
-  tables.replaceAll(/ {2,}\|/g, ' |').replaceAll(/-{4,}/g, '---');
-
 /** Writes the tables and charts of the benchmarks page and the README. */
 export function writeDocs(results: BenchResults, notes: readonly string[]): void {
-  const locate = (path: string): URL => new URL(`../../../${path}`, import.meta.url);
-  const files = renderDocs(results, notes, (path) => readFileSync(locate(path), 'utf8'));
-  for (const [path, text] of Object.entries(files)) writeFileSync(locate(path), text);
+  writeRepositoryFiles(renderDocs(results, notes, readRepositoryFile));
 }

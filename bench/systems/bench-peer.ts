@@ -4,13 +4,16 @@ import type { BenchValue } from '../harness/test-data.js';
 /**
  * A database server that the benchmark compares with Rumeur. `redis-default` is Redis with the defaults of
  * ioredis, and `redis-auto` with its automatic pipelining. `redis-everysec` also has the default flush interval.
+ * `redis-tuned` serves the web application with a client-side cache, and renews no session.
  */
-export type Rival = 'redis' | 'redis-default' | 'redis-auto' | 'redis-everysec' | 'nats' | 'etcd';
+export type Rival =
+  'redis' | 'redis-default' | 'redis-auto' | 'redis-everysec' | 'redis-tuned' | 'nats' | 'etcd';
 /**
  * The system under test. `fsync` is Rumeur with its defaults, and `buffered` and `memory` are its other
  * storage modes. `before` is another build of Rumeur with its defaults. `plain` is the baseline peer.
+ * `none` is the web application without a database.
  */
-export type Variant = 'plain' | 'fsync' | 'buffered' | 'memory' | 'before' | Rival;
+export type Variant = 'none' | 'plain' | 'fsync' | 'buffered' | 'memory' | 'before' | Rival;
 
 export interface ServerAddress {
   readonly port: number;

@@ -5,6 +5,7 @@ const REDIS_BATCHING = {
   'redis-default': 'none',
   'redis-auto': 'auto',
   'redis-everysec': 'auto',
+  'redis-tuned': 'none',
 } as const;
 
 /**
@@ -14,6 +15,8 @@ const REDIS_BATCHING = {
 export async function importSystem(settings: BenchPeerSettings): Promise<() => Promise<BenchPeer>> {
   const { variant, peers, server = { port: 0 } } = settings;
   switch (variant) {
+    case 'none':
+      throw new Error("the system 'none' has no peers");
     case 'plain': {
       const { BaselinePeer } = await import('./baseline-peer.js');
       return () => BaselinePeer.open(peers);
@@ -21,6 +24,7 @@ export async function importSystem(settings: BenchPeerSettings): Promise<() => P
     case 'redis':
     case 'redis-default':
     case 'redis-everysec':
+    case 'redis-tuned':
     case 'redis-auto': {
       const { RedisPeer } = await import('./redis-peer.js');
       const [primary] = peers;

@@ -8,10 +8,11 @@ import type { BenchPeer, BenchPeerSettings } from './bench-peer.js';
 
 export const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
 
-interface PackageExports {
-  readonly '.': { readonly import: string };
-  readonly './client': { readonly import: string; readonly node?: { readonly import: string } };
-}
+type Subpath = '.' | './client' | './express-session' | './rate-limit';
+type PackageExports = Record<
+  Subpath,
+  { readonly import: string; readonly node?: { readonly import: string } }
+>;
 
 /** Returns the checkout whose build a variant of Rumeur runs. */
 export const findCheckout = ({
@@ -26,23 +27,25 @@ function readExports(checkout: string): PackageExports {
   return manifest.exports;
 }
 
-/** Returns the file that `import 'rumeur'` loads from a checkout. */
-export const findLibraryEntry = (checkout: string): string =>
-  join(checkout, readExports(checkout)['.'].import);
-
-/** Connects with the `rumeur/client` of a checkout. A list of endpoints selects the cluster client. */
-export async function connectClient(checkout: string, endpoints: string | string[]): Promise<Database> {
-  const conditions = readExports(checkout)['./client'];
-  const file = conditions.node?.import ?? conditions.import;
-  const entry = pathToFileURL(join(checkout, file));
-  const client = (await import(entry.href)) as { connect: typeof connect };
-  return typeof endpoints === 'string' ? client.connect(endpoints) : client.connect({ endpoints });
+/** Returns the file that Node.js loads from a checkout for `import 'rumeur'`, or for one of its subpaths. */
+export function findLibraryEntry(checkout: string, subpath: Subpath = '.'): string {
+  const conditions = readExports(checkout)[subpath];
+  return join(checkout, conditions.node?.import ?? conditions.import);
 }
 
 /** Imports the library as an application does, so that two builds are loaded in the same way. */
-export function importLibrary(checkout: string): Promise<{ Peer: typeof Peer }> {
-  const entry = pathToFileURL(findLibraryEntry(checkout));
-  return import(entry.href) as Promise<{ Peer: typeof Peer }>;
+export function importLibrary<Module = { Peer: typeof Peer }>(
+  checkout: string,
+  subpath?: Subpath,
+): Promise<Module> {
+  const entry = pathToFileURL(findLibraryEntry(checkout, subpath));
+  return import(entry.href) as Promise<Module>;
+}
+
+/** Connects with the `rumeur/client` of a checkout. A list of endpoints selects the cluster client. */
+export async function connectClient(checkout: string, endpoints: string | string[]): Promise<Database> {
+  const client = await importLibrary<{ connect: typeof connect }>(checkout, './client');
+  return typeof endpoints === 'string' ? client.connect(endpoints) : client.connect({ endpoints });
 }
 
 /** Drives Rumeur through its public library API. */

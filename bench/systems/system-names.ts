@@ -8,6 +8,8 @@ export const SYSTEM_NAMES: Readonly<Record<Variant, string>> = {
   'redis-default': 'Redis, default client',
   'redis-auto': 'Redis, auto-pipelined',
   'redis-everysec': 'Redis, everysec',
+  'redis-tuned': 'Redis, tuned',
+  none: 'no database',
   plain: 'plain peer',
   buffered: 'Rumeur, buffered',
   memory: 'Rumeur, in memory',

@@ -17,6 +17,7 @@ export const RIVALS: Readonly<Record<Rival, RivalServer>> = {
   redis: REDIS,
   'redis-default': REDIS,
   'redis-auto': REDIS,
+  'redis-tuned': REDIS,
   'redis-everysec': { ...REDIS, start: (program, folder) => createRedisGroup(program, folder, 'everysec') },
   nats: {
     program: 'nats-server',

@@ -25,3 +25,16 @@ test('npm run bench compares replicated writes with Redis, and removes its data'
   expect(stderr).toContain('write, round 1 of 1: Redis');
   expect(await readdir(folder)).toEqual([]);
 }, 120_000);
+
+test('npm run bench -- app serves the application on Rumeur and on Redis, and removes its data', async () => {
+  requireProgram('redis-server');
+  const options = '--rows openShared:.requests --systems redis-everysec --duration 20 --json --data'.split(
+    ' ',
+  );
+  const argv = [join(ROOT, 'scripts/run.mjs'), 'bench', 'app', ...options, folder];
+  const { stdout } = await promisify(execFile)(process.execPath, argv);
+  const { rows } = JSON.parse(stdout) as { rows: ResultRow[] };
+  expect(rows.map(({ label }) => label)).toEqual(['640 users, openShared: requests/s, to Redis, everysec']);
+  expect(rows[0]?.ratio.median).toBeGreaterThan(0);
+  expect(await readdir(folder)).toEqual([]);
+}, 120_000);

@@ -1,0 +1,23 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+
+/** Without padding, a new figure changes only its own line. */
+const removePadding = (tables: string): string =>
+  tables.replaceAll(/ {2,}\|/g, ' |').replaceAll(/-{4,}/g, '---');
+
+/** Replaces the text between the markers `<!-- bench:name -->` and `<!-- /bench:name -->`. */
+export function replaceSection(page: string, name: string, text: string): string {
+  const begin = `<!-- bench:${name} -->`;
+  const from = page.indexOf(begin);
+  const to = page.indexOf(`<!-- /bench:${name} -->`);
+  if (from < 0 || to < from) throw new Error(`the page has no bench:${name} markers`);
+  return `${page.slice(0, from)}${begin}\n\n${removePadding(text).trim()}\n\n${page.slice(to)}`;
+}
+
+const locate = (path: string): URL => new URL(`../../../${path}`, import.meta.url);
+
+export const readRepositoryFile = (path: string): string => readFileSync(locate(path), 'utf8');
+
+/** @param files the content of each file, by its path in the repository */
+export function writeRepositoryFiles(files: Readonly<Record<string, string>>): void {
+  for (const [path, text] of Object.entries(files)) writeFileSync(locate(path), text);
+}

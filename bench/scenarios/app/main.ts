@@ -1,0 +1,37 @@
+import { runSuite } from '../../harness/run-suite.js';
+import { readRepositoryFile, writeRepositoryFiles } from '../../report/pages.js';
+import type { BenchResults } from '../../report/results.js';
+import { defineScenario } from './define-scenario.js';
+import { PHASES, WORKLOADS } from './figures.js';
+import { formatAppReport, renderAppDocs } from './report.js';
+
+const HELP = `npm run bench -- app [options]
+
+Compares an Express application on Rumeur with the same one on Redis. A setup takes about 40 s per round.
+
+  --only <names>      comma-separated scenarios (default app):
+                        app (640 users), app-users (20,000 users),
+                        app-writes (the cache is written as often as it is read)
+  --rows <pattern>    only the rows whose label matches, such as 'embedded|cluster client|openShared'
+  --systems <names>   comma-separated systems to run beside Rumeur (default all):
+                        redis and redis-tuned (three copies), redis-everysec (one copy), none (no database);
+                        rumeur runs Rumeur alone
+  --rounds <n>        rounds per scenario (default 1; at most 24 with --check)
+  --duration <ms>     the unit of time (default 2000; 500 with --quick). The warm-up takes ${PHASES.warmUp} units,
+                        the concurrent requests ${PHASES.busy}, and the lone requests ${PHASES.lone}
+
+These options work as in 'npm run bench -- --help':
+  --base, --before, --check, --quick, --data, --profile, --json, --save, --from, --report
+`;
+
+const SUITE = {
+  scenarios: WORKLOADS.map(defineScenario),
+  help: HELP,
+  rounds: 1,
+  clients: { 'redis-server': 'redis' },
+  formatReport: formatAppReport,
+  writeDocs: (results: BenchResults) => writeRepositoryFiles(renderAppDocs(results, readRepositoryFile)),
+};
+
+/** @returns the exit code */
+export const main = (argv: readonly string[]): Promise<number> => runSuite(SUITE, argv);

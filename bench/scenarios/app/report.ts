@@ -1,0 +1,90 @@
+import { type ChartPanel, formatBarChart } from '../../report/chart.js';
+import {
+  formatConditions,
+  formatRatioTable,
+  formatValueTable,
+  summarizeFigure,
+} from '../../report/comparison-tables.js';
+import { replaceSection } from '../../report/pages.js';
+import type { BenchResults } from '../../report/results.js';
+import type { Variant } from '../../systems/bench-peer.js';
+import { SYSTEM_NAMES } from '../../systems/system-names.js';
+import {
+  APP_FIGURES,
+  type AppMetric,
+  type AppSetup,
+  BUSY_CALLERS,
+  CLIENT,
+  DEFAULT_WORKLOAD,
+  defineFigure,
+  EMBEDDED,
+  listRivals,
+  METRICS,
+  PHASES,
+  SHARED,
+} from './figures.js';
+
+const COMPARED = ['before', 'redis', 'redis-tuned', 'redis-everysec'] as const;
+const PAGE = 'docs/internals/benchmarks.md';
+/** The chart is directly in `docs`, because the package does not include `docs/internals`. */
+const CHART_FILE = 'bench-app.svg';
+const CHART_TITLE = 'Requests per second and response times of an Express application on Rumeur and on Redis';
+const CHART_NAME_WIDTH = 170;
+const CHART_COLUMNS = [
+  { heading: '3 copies', setups: [EMBEDDED, CLIENT] },
+  { heading: '1 copy', setups: [SHARED] },
+] as const;
+const PANEL_TITLES: Record<AppMetric, string> = {
+  'requests/s': 'requests/s (more is better)',
+  'p99 ms': 'p99 in ms (less is better)',
+  'lone request, p50 ms': 'lone request in ms (less is better)',
+};
+
+export function formatAppReport(results: BenchResults): string {
+  const formatPhase = (multiple: number): string => `${(multiple * results.sizes.durationMs) / 1000} s`;
+  const phases = [
+    `Warm-up: ${formatPhase(PHASES.warmUp)}.`,
+    `${BUSY_CALLERS} callers: ${formatPhase(PHASES.busy)}.`,
+    `One caller: ${formatPhase(PHASES.lone)}.`,
+  ];
+  const parts = [
+    formatValueTable(results, [...COMPARED, 'none'], APP_FIGURES),
+    formatRatioTable(results, COMPARED, APP_FIGURES),
+    formatConditions(results, phases.join(' ')),
+  ];
+  return parts.filter((part) => part !== '').join('\n');
+}
+
+function buildPanel(
+  results: BenchResults,
+  metric: AppMetric,
+  { heading, setups }: (typeof CHART_COLUMNS)[number],
+): ChartPanel {
+  const buildBar = (name: string, setup: AppSetup, variant: Variant): ChartPanel['bars'][number] => {
+    const summary = summarizeFigure(results, defineFigure(DEFAULT_WORKLOAD, setup, metric), variant);
+    if (!summary) throw new Error(`the chart needs '${name}': record the scenario app with every setup`);
+    return { name, isHighlighted: variant === 'fsync', ...summary };
+  };
+  const [first] = setups;
+  const ours = setups.map((setup) => buildBar(`Rumeur, ${setup.name}`, setup, 'fsync'));
+  const theirs = listRivals(first).map((rival) => buildBar(SYSTEM_NAMES[rival], first, rival));
+  return { title: `${heading}: ${PANEL_TITLES[metric]}`, bars: [...ours, ...theirs] };
+}
+
+/**
+ * Returns the new content of every file that shows these results, by its path in the repository.
+ * @throws Error if the results lack a setup of the chart
+ */
+export function renderAppDocs(
+  results: BenchResults,
+  readPage: (path: string) => string,
+): Record<string, string> {
+  const panels = METRICS.flatMap((metric) =>
+    CHART_COLUMNS.map((column) => buildPanel(results, metric, column)),
+  );
+  const section = `![${CHART_TITLE}](../${CHART_FILE})\n\n${formatAppReport(results)}`;
+  return {
+    [`docs/${CHART_FILE}`]: formatBarChart(CHART_TITLE, panels, CHART_NAME_WIDTH),
+    [PAGE]: replaceSection(readPage(PAGE), 'app', section),
+  };
+}
