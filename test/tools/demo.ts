@@ -25,13 +25,20 @@ export const startDemo = (n: number, ...options: readonly string[]): Promise<Dem
   runDemo(String(n), ...options);
 
 /** Like `startDemo`, with any arguments. */
-export async function runDemo(...options: readonly string[]): Promise<Demo> {
+export const runDemo = (...options: readonly string[]): Promise<Demo> => runDemoWith({}, ...options);
+
+/** Like `runDemo`, with additional environment variables. */
+export async function runDemoWith(
+  variables: NodeJS.ProcessEnv,
+  ...options: readonly string[]
+): Promise<Demo> {
   return new Promise((resolve, reject) => {
     const log: string[] = [];
     let onExit: (exit: ProcessExit) => void = () => undefined;
     const ended = new Promise<ProcessExit>((resolveExit) => (onExit = resolveExit));
     const demo = new DemoProcess('demo', {
       args: ['demo', '--port', '0', '--json', ...options],
+      env: { ...process.env, ...variables },
       onLog: (line) => log.push(line),
       onExit,
       onOutput(line) {

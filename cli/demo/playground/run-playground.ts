@@ -1,3 +1,4 @@
+import { configFromEnv } from '../../../src/config/load-config.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { pc } from '../../format/colors.js';
 import { print } from '../../output.js';
@@ -22,7 +23,7 @@ export interface PlaygroundOptions {
  */
 export function runPlayground(cluster: DemoCluster, options: PlaygroundOptions): Promise<number> {
   const scenario = async (onError: (error: Error) => void): Promise<void> => {
-    const basicPlan = buildPlan(options.ports, cluster.folder);
+    const basicPlan = buildPlan(options.ports, cluster.folder, readAllowedOrigins());
     const plan = options.hasOperations ? addOperations(basicPlan, cluster.folder) : basicPlan;
     const onAllExited = (): void => {
       const hint = 'restart the demo';
@@ -41,6 +42,18 @@ export function runPlayground(cluster: DemoCluster, options: PlaygroundOptions):
       scenario(reject).catch(reject);
     });
   return cluster.run(runUntilFailure);
+}
+
+/**
+ * The playground has no authentication, so it allows only the pages that the user names. It ignores the
+ * other config variables, which could expose it to the network or change its layout.
+ * @throws RumeurError `CONFIG_INVALID` if an entry is not an origin
+ */
+function readAllowedOrigins(): readonly string[] {
+  const { RUMEUR_ALLOWED_ORIGINS } = process.env;
+  // A config is valid only with a port.
+  const config = configFromEnv({ RUMEUR_PORT: '0', RUMEUR_ALLOWED_ORIGINS });
+  return config.allowedOrigins ?? [];
 }
 
 function formatInstructions(
@@ -63,6 +76,7 @@ or type in another terminal:
   ${PROGRAM_NAME} help fault
 
 ${operations}
+To connect from your own web page, restart with its origin in RUMEUR_ALLOWED_ORIGINS.
 Ctrl-C ends the demo${dataNote}.
 `;
 }

@@ -54,11 +54,17 @@ export function buildLinks(count: number): LinkEnds[] {
 export const isSameLink = ([from, to]: LinkEnds, [a, b]: LinkEnds): boolean =>
   (from === a && to === b) || (from === b && to === a);
 
-export function buildPlan(ports: readonly number[], folder: string): PlaygroundPlan {
+/** @param pageOrigins the origins of other web pages that may use the peers */
+export function buildPlan(
+  ports: readonly number[],
+  folder: string,
+  pageOrigins: readonly string[],
+): PlaygroundPlan {
   const pairs = buildLinks(ports.length);
   const addresses = ports.map((port, i) => ({ name: formatName(i), port, url: `http://127.0.0.1:${port}` }));
   const voterCount = addresses.length < VOTERS ? 1 : VOTERS;
   const voters = addresses.slice(0, voterCount).map(({ url }) => url);
+  const consoleOrigins = addresses.flatMap(({ url, port }) => [url, `http://localhost:${port}`]);
   const plans = addresses.map(({ name, port, url }): PeerPlan => {
     const isLinkedTo = (remote: string): boolean => pairs.some((pair) => isSameLink(pair, [name, remote]));
     const peers = addresses.filter((remote) => isLinkedTo(remote.name)).map((remote) => remote.url);
@@ -72,7 +78,7 @@ export function buildPlan(ports: readonly number[], folder: string): PlaygroundP
       // Use a separate folder for each cluster size. If a small demo reused the data of a larger one, it
       // would wait for members that no longer exist.
       dataDir: join(folder, `demo-of-${addresses.length}`, name),
-      allowedOrigins: addresses.flatMap((address) => [address.url, `http://localhost:${address.port}`]),
+      allowedOrigins: [...consoleOrigins, ...pageOrigins],
       buckets: {
         carts: { policy: 'siblings' },
         visits: { policy: 'counter' },

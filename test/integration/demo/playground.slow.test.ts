@@ -6,7 +6,7 @@ import type { Socket } from 'socket.io-client';
 import type { PeerInfo } from '../../../src/contract/schemas/status.js';
 import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.js';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
-import { type Demo, startDemo } from '../../tools/demo.js';
+import { type Demo, runDemoWith, startDemo } from '../../tools/demo.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster } from '../../tools/test-peer.js';
 import { call, connect } from '../../tools/socket-client.js';
@@ -170,6 +170,33 @@ describe('rumeur demo', () => {
       expect((await cli(['--url', ...demo.urls, 'get', 'city'])).stdout).toBe('Lyon\n');
       await demo.stop();
       expect((await demo.ended).code).toBe(0);
+    },
+    SLOW_MS,
+  );
+
+  test(
+    'adds the origins in RUMEUR_ALLOWED_ORIGINS to its own, and allows no other',
+    async () => {
+      const page = 'http://localhost:5173';
+      demo = await runDemoWith({ RUMEUR_ALLOWED_ORIGINS: `https://app.example, ${page}` }, '2');
+      const [first = '', second = ''] = demo.urls;
+      const requestFrom = (origin: string) => fetch(`${second}/keys`, { headers: { origin } });
+      const response = await requestFrom(page);
+      expect(response.status).toBe(200);
+      expect(response.headers.get('access-control-allow-origin')).toBe(page);
+      expect((await requestFrom(first)).status).toBe(200);
+      expect((await requestFrom('http://localhost:1')).status).toBe(403);
+    },
+    SLOW_MS,
+  );
+
+  test(
+    'rejects a wildcard in RUMEUR_ALLOWED_ORIGINS',
+    async () => {
+      const start = async (): Promise<void> => {
+        demo = await runDemoWith({ RUMEUR_ALLOWED_ORIGINS: '*' }, '1');
+      };
+      await expect(start()).rejects.toThrow(/RUMEUR_ALLOWED_ORIGINS.*CONFIG_INVALID/);
     },
     SLOW_MS,
   );
