@@ -53,7 +53,10 @@ const CLIENTS = { 'redis-server': 'ioredis', 'nats-server': '@nats-io/kv' };
 
 /** @returns the exit code */
 export const main = (argv: readonly string[]): Promise<number> =>
-  runSuite({ scenarios: SCENARIOS, help: HELP, clients: CLIENTS, formatReport, writeDocs }, argv);
+  runSuite(
+    { scenarios: SCENARIOS, help: HELP, clients: CLIENTS, formatConditions, formatReport, writeDocs },
+    argv,
+  );
 
 function formatReport(results: BenchResults, wanted: readonly RowSpec[], notes: readonly string[]): string {
   const others = [

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { checkRows, formatCheckTable, judgeRounds, toExitCode } from '../report/regression-check.js';
 import { buildBase, findCommit, resolveBase } from './base-commit.js';
-import { formatConditions } from '../report/comparison-tables.js';
 import { describeMachine, BackgroundLoad, getInstalledVersion } from './machine-info.js';
 import { parseOptions, type BenchOptions } from './options.js';
 import type { Variant } from '../systems/bench-peer.js';
@@ -31,6 +30,7 @@ interface BenchSuite {
   readonly rounds?: number;
   /** The client package of each server program, whose version the results record. */
   readonly clients: Readonly<Record<string, string>>;
+  formatConditions(results: BenchResults): string;
   formatReport(results: BenchResults, wanted: readonly RowSpec[], notes: readonly string[]): string;
   writeDocs(results: BenchResults, notes: readonly string[]): void;
 }
@@ -77,7 +77,7 @@ function printCheck(suite: BenchSuite, options: BenchOptions, results: BenchResu
   const check = checkRows(wanted, results);
   const rows = evaluateAll(wanted, results);
   if (options.json) process.stdout.write(`${JSON.stringify({ ...results, rows, check })}\n`);
-  else process.stdout.write(`\n${formatCheckTable(check, results)}\n${formatConditions(results)}`);
+  else process.stdout.write(`\n${formatCheckTable(check, results)}\n${suite.formatConditions(results)}`);
   if (check.some(({ verdict }) => verdict === 'undecided')) {
     printNote('repeat the undecided rows with --rows, on a quieter machine or with more --rounds');
   }

@@ -3,7 +3,7 @@ import { readRepositoryFile, writeRepositoryFiles } from '../../report/pages.js'
 import type { BenchResults } from '../../report/results.js';
 import { defineScenario } from './define-scenario.js';
 import { PHASES, WORKLOADS } from './figures.js';
-import { formatAppReport, renderAppDocs } from './report.js';
+import { formatAppConditions, formatAppReport, renderAppDocs } from './report.js';
 
 const HELP = `npm run bench -- app [options]
 
@@ -29,6 +29,7 @@ const SUITE = {
   help: HELP,
   rounds: 1,
   clients: { 'redis-server': 'redis' },
+  formatConditions: formatAppConditions,
   formatReport: formatAppReport,
   writeDocs: (results: BenchResults) => writeRepositoryFiles(renderAppDocs(results, readRepositoryFile)),
 };

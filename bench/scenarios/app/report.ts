@@ -29,7 +29,7 @@ const PAGE = 'docs/internals/benchmarks.md';
 /** The chart is directly in `docs`, because the package does not include `docs/internals`. */
 const CHART_FILE = 'bench-app.svg';
 const CHART_TITLE = 'Requests per second and response times of an Express application on Rumeur and on Redis';
-const CHART_NAME_WIDTH = 170;
+const CHART_NAME_WIDTH = 178;
 const CHART_COLUMNS = [
   { heading: '3 copies', setups: [EMBEDDED, CLIENT] },
   { heading: '1 copy', setups: [SHARED] },
@@ -40,17 +40,21 @@ const PANEL_TITLES: Record<AppMetric, string> = {
   'lone request, p50 ms': 'lone request in ms (less is better)',
 };
 
-export function formatAppReport(results: BenchResults): string {
+export function formatAppConditions(results: BenchResults): string {
   const formatPhase = (multiple: number): string => `${(multiple * results.sizes.durationMs) / 1000} s`;
   const phases = [
     `Warm-up: ${formatPhase(PHASES.warmUp)}.`,
     `${BUSY_CALLERS} callers: ${formatPhase(PHASES.busy)}.`,
     `One caller: ${formatPhase(PHASES.lone)}.`,
   ];
+  return formatConditions(results, phases.join(' '));
+}
+
+export function formatAppReport(results: BenchResults): string {
   const parts = [
     formatValueTable(results, [...COMPARED, 'none'], APP_FIGURES),
     formatRatioTable(results, COMPARED, APP_FIGURES),
-    formatConditions(results, phases.join(' ')),
+    formatAppConditions(results),
   ];
   return parts.filter((part) => part !== '').join('\n');
 }
