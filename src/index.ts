@@ -81,6 +81,8 @@ export type {
   VoterState,
 } from './model/consensus/leadership.js';
 export type * from './contract/types/locks.js';
+export type * from './contract/types/cache.js';
+export type * from './contract/types/view.js';
 export type * from './contract/types/transaction-builders.js';
 export type * from './contract/types/transactions.js';
 export { VERSION } from './model/base/package-version.js';

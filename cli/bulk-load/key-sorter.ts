@@ -3,7 +3,7 @@ import { appendFileSync, closeSync, openSync, readSync, unlinkSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import TinyQueue from 'tinyqueue';
-import { compareUtf8 } from '../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../src/model/base/compare-utf8.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 
 const MAX_RUN_BYTES = 16 * 2 ** 20;

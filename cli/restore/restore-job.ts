@@ -7,7 +7,7 @@
  */
 import { readBackup } from '../../src/backup/format/read-backup.js';
 import type { BackupBucket } from '../../src/backup/format/header.js';
-import { compareUtf8 } from '../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../src/model/base/compare-utf8.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { MAX_KEY_BYTES } from '../../src/model/base/ids.js';

@@ -38,6 +38,7 @@ const RESERVED_OPTIONS = new Set([
   'id',
   'waitedMs',
   'restores',
+  'purpose',
   'session',
 ]);
 

@@ -47,6 +47,7 @@ const OPTIONS_POSITION: Readonly<Record<string, number>> = {
   explain: 1,
   watch: 0,
   changes: 0,
+  view: 0,
 } satisfies Record<keyof KeyValueStore, number>;
 
 type AsyncMethod = (...args: never) => Promise<unknown>;
@@ -70,6 +71,8 @@ const METHOD_KINDS: Readonly<Record<string, 'scan' | 'factory' | 'untraced'>> = 
   session: 'factory',
   watch: 'untraced',
   changes: 'untraced',
+  view: 'untraced',
+  cacheStats: 'untraced',
   subscribe: 'untraced',
   backup: 'untraced',
   sessionToken: 'untraced',

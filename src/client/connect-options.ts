@@ -4,6 +4,8 @@ import { checkString } from '../contract/key-value-validation.js';
 import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import { MAX_TIMER_MS } from '../contract/limits.js';
 import { DEFAULT_TIMEOUT_MS } from './client-limits.js';
+import type { CacheRule } from '../contract/types/cache.js';
+import { parseCacheRules } from './cache/cache-rules.js';
 
 const TLS_FIELDS = ['ca', 'cert', 'key', 'agent'];
 /** Matches an unencrypted URL of this machine. */
@@ -41,10 +43,17 @@ export interface ConnectOptions {
    */
   readonly failFast?: boolean | undefined;
   /**
+   * The keys whose `get`, `entry` and `has` are served from this process's memory, such as `[{ prefix: 'page:' }]`.
+   * Default: none. The client reads its own writes at once, and those of others shortly afterwards. Opening fails
+   * with `FORBIDDEN`, `BUCKET_UNKNOWN` or `UNSUPPORTED_BY_POLICY` if a rule cannot work. See docs/guides/caching.md.
+   */
+  readonly cache?: readonly CacheRule[] | undefined;
+  /**
    * Receives the problems that fail no call. The code is `SESSION_BEHIND` if no peer has had the client's writes
    * for `timeoutMs`, so that the client continues without them. It is `PRECONDITION_FAILED` if the ephemeral key
    * in `details.key` was lost during a disconnection, and `UNAUTHENTICATED` if the `token` function failed
-   * to refresh a token. It is `LIMIT_REACHED` if a session token has no room for a write. Default: `console.warn`.
+   * to refresh a token. It is `LIMIT_REACHED` if a session token has no room for a write. It also receives the error
+   * that stops a cache or a view. Default: `console.warn`.
    */
   readonly onWarning?: ((error: RumeurError) => void) | undefined;
 }
@@ -76,6 +85,7 @@ export function checkOptions(
     timeoutMs = DEFAULT_TIMEOUT_MS,
     waitForReady = true,
     failFast = false,
+    cache,
     onWarning,
     ...unknown
   }: ConnectOptions,
@@ -86,7 +96,7 @@ export function checkOptions(
   if (name !== undefined) {
     throw invalidArgument(
       `unknown option "${name}"`,
-      `valid options: ${others}token, tls, timeoutMs, waitForReady, failFast, onWarning`,
+      `valid options: ${others}token, tls, timeoutMs, waitForReady, failFast, cache, onWarning`,
     );
   }
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMER_MS) {
@@ -102,6 +112,7 @@ export function checkOptions(
     throw invalidArgument('option "onWarning" must be a function', 'it receives a RumeurError');
   }
   if (token !== undefined && typeof token !== 'function') checkString(token, 'a token');
+  parseCacheRules(cache);
   return timeoutMs;
 }
 

@@ -4,6 +4,8 @@
  * @packageDocumentation
  */
 import { io } from 'socket.io-client';
+import { addCache } from './cache/add-cache.js';
+import { parseCacheRules } from './cache/cache-rules.js';
 import { CallGuard } from './call-guard.js';
 import { type ClusterDatabase, type EndpointOptions, parseEndpointOptions } from './cluster/options.js';
 import { createRemoteClient } from './cluster/remote-client.js';
@@ -24,6 +26,8 @@ export type { ConnectOptions, TlsOptions, TokenFunction } from './connect-option
 export type * from '../contract/database.js';
 export type * from '../contract/types/options.js';
 export type * from '../contract/types/locks.js';
+export type * from '../contract/types/cache.js';
+export type * from '../contract/types/view.js';
 export type * from '../contract/types/transaction-builders.js';
 export type * from '../contract/types/transactions.js';
 export type * from '../contract/types/buckets.js';
@@ -92,10 +96,9 @@ async function openDatabase(
     createConnection: await prepareConnections(options, timeoutMs),
   });
   await pool.open(options);
-  const guard = new CallGuard(
-    new EphemeralKeys(invoker, session.onWarning),
-    new Lifetime(undefined, session),
-  );
+  const cacheSettings = { cache: parseCacheRules(options.cache), timeoutMs, onWarning: session.onWarning };
+  const cached = await addCache(new EphemeralKeys(invoker, session.onWarning), cacheSettings);
+  const guard = new CallGuard(cached, new Lifetime(undefined, session));
   return { ...createDatabase(guard), endpoints: () => Promise.resolve(pool.describe()) };
 }
 

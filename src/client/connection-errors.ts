@@ -39,10 +39,6 @@ export function parseErrorBody(body: unknown, hints: Hints): RumeurError {
 export const isPeerNotReady = ({ code }: RumeurError): boolean =>
   code === 'PEER_UNREACHABLE' || code === 'OVERLOADED';
 
-/** Whether the application's own token function has failed. No peer has refused anything, so a retry may succeed. */
-export const isTokenFunctionError = ({ details }: RumeurError): boolean =>
-  details?.['reason'] === 'token-function';
-
 export async function toConnectError(
   url: string,
   failure: ConnectFailure,

@@ -56,6 +56,7 @@ export function createDatabase(guard: CallGuard): Database {
       return createDatabase(new CallGuard(child, childLifetime));
     },
     resetSession: () => session?.reset(),
+    cacheStats: () => invoker.cacheStats?.() ?? [],
     close,
     [Symbol.asyncDispose]: close,
   };

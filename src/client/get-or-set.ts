@@ -45,6 +45,7 @@ type JoinLoad = (
 const LOADS = new WeakMap<Lifetime, Map<string, Load>>();
 
 const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? value : undefined);
+const toFirstText = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => rows[0]?.value ?? undefined;
 
 /** `encode` and `decode` convert between the values of a bucket and their stored text. */
 export function createGetOrSet(
@@ -84,8 +85,9 @@ function createJoinLoad(guard: CallGuard, encode: Encode): JoinLoad {
       if (isCurrent()) loads.delete(id);
     };
     const consistency = lockBucket === bucket ? 'linearizable' : undefined;
+    // `getMany` bypasses the client-side cache, which may not know yet that another process has stored the key.
     const read = () =>
-      shared.call('get', [key], { bucket, consistency, signal: load.controller.signal }, toText);
+      shared.call('getMany', [[key]], { bucket, consistency, signal: load.controller.signal }, toFirstText);
     const loadAndStore = async (): Promise<string | undefined> => {
       const lease = shared.call('lease', [key], { bucket, tags });
       // A refused lease matters only if there is a value to store.

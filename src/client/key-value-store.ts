@@ -33,6 +33,8 @@ import type {
   ValueOf,
 } from '../contract/operations/operation-map.js';
 import { isRecord } from '../model/base/is-json.js';
+import type { ViewOptions } from '../contract/types/view.js';
+import { View } from './live-view.js';
 
 /**
  * A row of a reply or a stream. `value` is the stored text. It is absent if the row describes a delete or a
@@ -143,6 +145,7 @@ export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): Ke
         return andThen(waitForAll(rows), (writes) => ({ ...value, writes }));
       }),
     watch,
+    view: <T>(options?: ViewOptions) => new View(guard, (key, text) => decode<T>(schema, key, text), options),
     changes<T>(options?: FeedOptions) {
       const start = options?.since === undefined ? { since: 'now' } : undefined;
       return guard.stream('watch', [], options, toChange<T>, start);
@@ -152,7 +155,7 @@ export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): Ke
 
 type Pair = readonly [key: string, value: unknown];
 
-type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'watch' | 'changes'>;
+type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'watch' | 'changes' | 'view'>;
 
 function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Writer {
   const toStoredText = schema?.['~stored'] ?? encodeValue;

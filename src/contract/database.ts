@@ -53,6 +53,8 @@ import type {
 import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.js';
 import type { TokenOptions } from './types/tokens.js';
 import type { AtomicOperation, Transaction, TransactionOptions } from './types/transaction-builders.js';
+import type { CacheStats } from './types/cache.js';
+import type { LiveView, ViewOptions } from './types/view.js';
 
 /** The messages of the topics that match a pattern. */
 export interface Subscription<T> extends AsyncStream<Message<T>> {
@@ -240,6 +242,20 @@ export interface KeyValueStore extends KeyReader {
    *   writes that precede the cursor, so a later attempt may succeed), `rollback` or `otherBucket`.
    */
   changes<T = Json>(options?: FeedOptions): AsyncStream<FeedItem<AfterJson<T>>>;
+  /**
+   * Keeps all entries of a prefix in memory, and follows their changes. A write appears in the view shortly after
+   * it resolves. See docs/guides/views.md.
+   *
+   * ```ts
+   * const flags = db.view<boolean>({ prefix: 'flag:' });
+   * await flags.ready;
+   * flags.get('flag:dark-mode');
+   * ```
+   *
+   * It never throws. `ready` and the snapshot report `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `FORBIDDEN`,
+   * `LIMIT_REACHED`, and `UNSUPPORTED_BY_POLICY` for a bucket of sets.
+   */
+  view<T = Json>(options?: ViewOptions): LiveView<AfterJson<T>>;
 }
 
 /** The options of `sadd` and `srem`. */
@@ -325,6 +341,8 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
   watch(options: WithoutBucket<FeedOptions>): AsyncStream<FeedItem<T>>;
   /** See {@link KeyValueStore.changes}. */
   changes(options?: WithoutBucket<FeedOptions>): AsyncStream<FeedItem<T>>;
+  /** See {@link KeyValueStore.view}. */
+  view(options?: WithoutBucket<ViewOptions>): LiveView<T>;
 }
 
 /**
@@ -555,13 +573,15 @@ export interface Database extends KeyValueStore, Admin {
    * its own. It has no effect on a `Peer`.
    */
   resetSession(): void;
+  /** Returns the hits and misses for each rule of the option `cache`. A `Peer` has no such cache, and returns `[]`. */
+  cacheStats(): CacheStats[];
   /**
    * Closes this handle and the sessions that it has started. It means the same for a `Peer`, a client, a handle of
    * `openShared` and a session. Calling it twice is safe.
    *
    * - It **finishes** the calls that were made before it, awaited or not, each within its own time limit. It stops
    *   waiting if none ends for 5 seconds, as with a frozen peer. Await a call that may take longer.
-   * - It **aborts** whatever could wait for ever. Streams end without an error. A request for a lock is withdrawn,
+   * - It **aborts** whatever could wait for ever. Streams and views end without an error. A request for a lock is withdrawn,
    *   and rejects with `CLOSED`. So does every later call, including the next step of a scan, a `transaction`, a
    *   `getOrSet` or a write with an asynchronous schema.
    * - It **leaves to expire** the locks that it holds, because the work under them may still be running. It aborts

@@ -9,6 +9,7 @@ import type { RumeurError } from '../model/base/errors.js';
 import type { ValueLimits } from './json-validation.js';
 import type { MaybePromise } from './maybe-promise.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from './operations/operation-map.js';
+import type { CacheStats } from './types/cache.js';
 
 /** What an invoker knows about a call besides its arguments and the caller's options. */
 export interface CallContext {
@@ -48,6 +49,8 @@ export interface Invoker {
   readonly limits: ValueLimits;
   /** Replaces `decodeValue` for the result of a `get`. An embedded peer uses its value cache for that. */
   readonly decode?: (text: string) => unknown;
+  /** Present if the client has a cache. */
+  readonly cacheStats?: (() => CacheStats[]) | undefined;
   /**
    * Runs an operation. It may return or throw synchronously.
    * @param options as the user passed them. The peer validates them.

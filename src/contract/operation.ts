@@ -59,6 +59,8 @@ export interface Reply<Value = unknown> {
   readonly context?: string | null;
   /** The new session token. Set if the call had the `session` option, and the token has changed. */
   readonly session?: string;
+  /** Set if a client-side cache must not store the value, because the peer is behind the cache's feed. */
+  readonly isBehind?: true;
 }
 
 /** The input of an operation: positional arguments, followed by an options object. */

@@ -46,3 +46,7 @@ export function shouldRetryIdempotent({ code, retryable }: RumeurError): boolean
 
 /** Returns between half and all of a delay, so that clients that failed together do not retry together. */
 export const addJitter = (delayMs: number): number => (delayMs * (1 + Math.random())) / 2;
+
+/** Whether the application's own token function has failed. No peer has refused anything, so a retry may succeed. */
+export const isTokenFunctionError = ({ details }: RumeurError): boolean =>
+  details?.['reason'] === 'token-function';

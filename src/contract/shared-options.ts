@@ -84,6 +84,10 @@ export const OPTIONS = {
     'where to start: `now`, `start` to get the current values first, or a cursor from any peer',
     'start',
   ),
+  purpose: defineOption(
+    'with `since`, for the library. A feed refuses a policy that a cache or a view does not support, and reports when it waits for a holder. A cache gets changes with only a key, and its reads get `isBehind` instead of `CATCHING_UP`',
+    () => z.enum(['cache', 'view']),
+  ),
   timeoutMs: integerOption('how long to wait, in milliseconds', 1, MAX_TIMER_MS),
   idempotencyKey: defineOption(
     'an idempotency key. For ten minutes, a retry with the same key returns the original outcome, even if that was a rejection. This works at every peer that has received the write. Any other peer executes the retry as a new write, except in a leader bucket',

@@ -26,6 +26,7 @@ import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-tab
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 import { DrainSignal } from '../contract/drain-signal.js';
 import { measureArguments } from '../contract/measure-arguments.js';
+import type { Options } from '../contract/shared-options.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap
@@ -145,8 +146,8 @@ class LocalSubscription implements Subscriptions {
     return NO_ID;
   }
 
-  follow(bucket: string, prefix: string, since: string): string {
-    this.#source = readFeed(this.#caller, { bucket, prefix }, since);
+  follow(bucket: string, prefix: string, since: string, options: Options): string {
+    this.#source = readFeed(this.#caller, { bucket, prefix }, since, options);
     return NO_ID;
   }
 
@@ -216,9 +217,9 @@ function openSubscription({ pubsub }: Services, pattern: string): StreamSource {
 }
 
 /** Opens a change feed. It needs no buffer, because the reader pulls changes from the store on demand. */
-function readFeed(caller: FullCaller, scope: StreamScope, since: string): StreamSource {
+function readFeed(caller: FullCaller, scope: StreamScope, since: string, options: Options): StreamSource {
   const ending = new AbortController();
-  const items = flattenFeed(openFeed(caller, scope, since, ending.signal));
+  const items = flattenFeed(openFeed(caller, scope, since, ending.signal), options);
   return {
     next: () => items.next(),
     // Abort before calling `return`. Otherwise a generator that is waiting for a change would not finish
@@ -231,13 +232,17 @@ function readFeed(caller: FullCaller, scope: StreamScope, since: string): Stream
   };
 }
 
-async function* flattenFeed(feed: AsyncIterable<FeedBatch>): AsyncGenerator<StreamItem, undefined> {
-  for await (const { rows, cursor, isUpToDate } of feed) {
+async function* flattenFeed(
+  feed: AsyncIterable<FeedBatch>,
+  { purpose }: Options,
+): AsyncGenerator<StreamItem, undefined> {
+  for await (const { rows, cursor, isUpToDate, hasLostHolder } of feed) {
     for (const [i, row] of rows.entries()) {
       const isLastRow = i === rows.length - 1;
       if (isLastRow) yield { ...toItem(row), ...toCursorField(cursor) };
       else yield toItem(row);
     }
+    if (hasLostHolder && purpose) yield { status: 'disconnected' };
     if (isUpToDate) yield { upToDate: true, cursor };
   }
 }

@@ -105,8 +105,9 @@ export const Peer = {
 };
 
 function logWarning({ logger, services }: PeerNode, warning: RumeurError): void {
-  const { code, message, hint } = warning;
+  const { code, message, hint, details } = warning;
   if (code === 'MESSAGES_LOST') logger.warn({ event: 'messages-lost', hint }, message);
+  else if (details?.['reason'] === 'view') logger.warn({ event: 'view-failed', hint }, message);
   else services.sessions.reportDrop(warning);
 }
 

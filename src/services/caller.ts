@@ -59,7 +59,7 @@ export interface AuthContext {
 export interface Subscriptions {
   /** @param since the cursor from a holder, if this peer does not serve the bucket */
   start(bucket: string, prefix: string, raw: boolean, since?: string): string;
-  follow(bucket: string, prefix: string, since: string, raw: boolean): string;
+  follow(bucket: string, prefix: string, since: string, options: Pick<Options, 'raw' | 'purpose'>): string;
   subscribe(pattern: string, raw: boolean): string;
   /** Stops a watch or subscription, and returns whether its id existed. */
   stop(id: string): boolean;

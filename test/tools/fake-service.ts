@@ -1,4 +1,4 @@
-import { compareUtf8 } from '../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../src/model/base/compare-utf8.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { PutOp, WriteOp } from '../../src/model/write-op.js';
 import type {

@@ -333,6 +333,8 @@ export class ClusterInvoker implements Invoker {
     // a cursor reports a gap.
     const since = route.options['since'] ?? 'now';
     if (since !== 'now' || isResuming) return started;
+    // A cache stays empty until its feed has started.
+    if (route.options['purpose'] === 'cache') return started;
     const settled = Promise.allSettled([started]).then(() => this.#starting.delete(route));
     this.#starting.set(route, settled);
     return started;

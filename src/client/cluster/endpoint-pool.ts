@@ -20,7 +20,7 @@ import type {
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
-import { isPeerNotReady, isTokenFunctionError } from '../connection-errors.js';
+import { isPeerNotReady } from '../connection-errors.js';
 import { Balancer } from './balancer.js';
 import type { CallRoute } from './call-route.js';
 import {
@@ -52,6 +52,7 @@ import {
 } from '../client-limits.js';
 import type { ConnectOptions } from '../connect-options.js';
 import { DrainSignal } from '../../contract/drain-signal.js';
+import { isTokenFunctionError } from '../../contract/retry.js';
 
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = [

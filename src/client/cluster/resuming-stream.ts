@@ -13,7 +13,7 @@ import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/bas
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import type { StreamStatus } from '../../contract/types/options.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
-import { isTokenFunctionError } from '../connection-errors.js';
+import { isTokenFunctionError } from '../../contract/retry.js';
 import type { StreamReceiver } from '../remote-streams.js';
 import { DrainSignal } from '../../contract/drain-signal.js';
 import { isRecord } from '../../model/base/is-json.js';
@@ -177,7 +177,7 @@ export class ResumingStream implements StreamSource {
   /** An unfinished page may end inside a batch, and the next peer may send a cursor before the rest. */
   #addToPage(item: StreamItem): void {
     this.#page.push(item);
-    const endsPage = 'cursor' in item || 'partialCursor' in item;
+    const endsPage = 'cursor' in item || 'partialCursor' in item || 'status' in item;
     if (!endsPage) return;
     for (const pageItem of this.#page.splice(0)) this.#receive(pageItem);
     if (this.#buffer.bytes > MAX_FEED_BUFFER_BYTES) this.#current.abort();

@@ -3,7 +3,7 @@ import type { OperationName } from '../../contract/operations/operation-map.js';
 import { isRecord } from '../../model/base/is-json.js';
 
 /** Returns a string option. The options need not be valid, because the peer validates them. */
-function getTextOption(options: unknown, name: string): string | undefined {
+export function getTextOption(options: unknown, name: string): string | undefined {
   const value = isRecord(options) ? options[name] : undefined;
   return typeof value === 'string' ? value : undefined;
 }

@@ -36,6 +36,10 @@ export class SessionInvoker implements Invoker {
     return this.#base.limits;
   }
 
+  get cacheStats(): Invoker['cacheStats'] {
+    return this.#base.cacheStats;
+  }
+
   reset(): void {
     this.state = new SessionState();
     this.#whole = undefined;

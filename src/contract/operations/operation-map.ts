@@ -92,7 +92,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   // Keys
   get: Lookup<NoOptions, EncodedValue<E>, EncodedValue<E>[]>;
   entry: Lookup<
-    Shared<'since' | 'prefix'>,
+    Shared<'since' | 'prefix' | 'purpose'>,
     KeyValue<EncodedValue<E>>,
     { key: string; values: (SetResult & ListedValue<E>)[] }
   >;
@@ -142,7 +142,11 @@ interface OperationMap<E extends Encoding = 'json'> {
   invalidate: Call<[], Shared<'bucket' | 'tag' | 'prefix' | 'pattern' | 'all' | 'dryRun'>, { count: number }>;
 
   // Streams
-  watch: Call<[], Shared<'bucket' | 'prefix' | 'raw' | 'since'>, { id: string; cursor?: string }> & {
+  watch: Call<
+    [],
+    Shared<'bucket' | 'prefix' | 'raw' | 'since' | 'purpose'>,
+    { id: string; cursor?: string }
+  > & {
     item: FeedItem<EncodedValue<E>, SetMemberChange>;
   };
   unwatch: Call<[id: string], NoOptions, null>;

@@ -57,6 +57,7 @@ export const change = z.strictObject({
 export const lookup = <T extends z.ZodType>(item: T): z.ZodObject<{ value: T }> =>
   reply(item).extend({
     found,
+    isBehind: z.literal(true).exactOptional().describe('with `purpose`: a cache must not store this value'),
     context: z
       .string()
       .nullable()

@@ -1,4 +1,5 @@
 import type { RumeurError } from '../../model/base/errors.js';
+import type { CacheRule } from './cache.js';
 
 /** The options of `openShared`. They may differ between calls and between processes. */
 export interface OpenSharedOptions {
@@ -11,6 +12,12 @@ export interface OpenSharedOptions {
   readonly canOwn?: boolean | undefined;
   /** Whether a call rejects at once with `PEER_UNREACHABLE`, instead of waiting for a takeover. Default `false`. */
   readonly failFast?: boolean | undefined;
+  /**
+   * The keys whose `get`, `entry` and `has` are served from this process's memory, such as `[{ prefix: 'page:' }]`.
+   * Default: none. The client reads its own writes at once, and those of others shortly afterwards. Opening fails
+   * with `FORBIDDEN`, `BUCKET_UNKNOWN` or `UNSUPPORTED_BY_POLICY` if a rule cannot work. See docs/guides/caching.md.
+   */
+  readonly cache?: readonly CacheRule[] | undefined;
   /**
    * Receives the problems that fail no call: a failed takeover, which is retried; a new owner with another
    * config; and the warnings of `connect`. Default: `console.warn`.

@@ -21,6 +21,7 @@ import { openSharedClient, type SharedClient, type SharedClientOptions } from '.
 import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from './shared-config.js';
 import { SharedDirectory } from './shared-directory.js';
 import { rejectUnknownOptions } from '../../contract/key-value-validation.js';
+import { parseCacheRules } from '../../client/cache/cache-rules.js';
 
 /** Two versions of the package share a peer as two processes do. */
 const CLIENTS = Symbol.for(`rumeur.sharedClients@${VERSION}`);
@@ -82,15 +83,16 @@ function parseOptions({
   timeoutMs,
   canOwn = true,
   failFast = false,
+  cache,
   onWarning = console.warn,
   ...unknown
 }: OpenSharedOptions) {
-  rejectUnknownOptions(unknown, 'timeoutMs, canOwn, failFast, onWarning');
+  rejectUnknownOptions(unknown, 'timeoutMs, canOwn, failFast, cache, onWarning');
   if (typeof canOwn !== 'boolean') {
     throw invalidArgument('option "canOwn" must be true or false');
   }
   const effectiveTimeoutMs = checkOptions({ timeoutMs, failFast, onWarning });
-  return { timeoutMs: effectiveTimeoutMs, canOwn, failFast, onWarning };
+  return { timeoutMs: effectiveTimeoutMs, canOwn, failFast, cache: parseCacheRules(cache), onWarning };
 }
 
 function createEntry(config: Config, settings: Omit<SharedClientOptions, 'onWarning'>): ClientEntry {
@@ -118,6 +120,7 @@ function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Inv
     get limits() {
       return shared.limits;
     },
+    cacheStats: shared.cacheStats,
     async call(...args) {
       try {
         return await shared.call(...args);

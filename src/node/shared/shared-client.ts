@@ -14,6 +14,8 @@ import type { Invoker } from '../../contract/invoker.js';
 import { OwnerElection, type OwnerElectionOptions } from './owner-election.js';
 import { OWNER_HOST, SECRET_HEADER } from './shared-peer-owner.js';
 import type { OwnerRecord } from './shared-directory.js';
+import { addCache } from '../../client/cache/add-cache.js';
+import type { ParsedCacheRule } from '../../client/cache/cache-rules.js';
 
 const OUTAGE_HINT =
   'nothing was executed. Check the process that last logged "shared-owner", or raise "timeoutMs" in openShared()';
@@ -34,6 +36,7 @@ export interface SharedClient {
 
 export interface SharedClientOptions extends Omit<OwnerElectionOptions, 'onChange'> {
   readonly failFast: boolean;
+  readonly cache: readonly ParsedCacheRule[];
 }
 
 /** @throws the errors of `openShared` */
@@ -47,14 +50,15 @@ export async function openSharedClient(config: Config, options: SharedClientOpti
     createConnection: () => createOwnerConnection(election.getOwner(), options.timeoutMs),
   });
   const { pool, session } = client;
+  let invoker: Invoker;
   try {
     await election.join();
     await pool.open();
+    invoker = await addCache(new EphemeralKeys(client.invoker, options.onWarning), options);
   } catch (error) {
     await election.leave();
     throw error;
   }
-  const invoker = new EphemeralKeys(client.invoker, options.onWarning);
   const close: SharedClient['close'] = async (pendingCalls) => {
     await invoker.close(pendingCalls);
     await election.leave();

@@ -1,5 +1,5 @@
 import { isRenewal } from '../../model/renewals-and-invalidations.js';
-import { compareUtf8 } from '../../model/base/bytes.js';
+import { compareUtf8 } from '../../model/base/compare-utf8.js';
 import { isLive } from '../../model/cell.js';
 import { type Dot, dotToText, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';

@@ -1,4 +1,4 @@
-import { compareUtf8 } from '../../model/base/bytes.js';
+import { compareUtf8 } from '../../model/base/compare-utf8.js';
 import { lowerBound } from '../../model/base/collections.js';
 import { toKeyBounds, type KeyBounds, type IndexRange } from '../../model/key-range.js';
 

@@ -41,13 +41,14 @@ const NO_BODY = 'pass options as query parameters, such as ?ttl=60';
 
 /**
  * Options that are not accepted as query parameters. Over HTTP, they are set through a header, the body
- * format or the `ttl` parameter.
+ * format or the `ttl` parameter. Only the library uses `purpose`.
  */
 const NOT_IN_QUERY: ReadonlySet<string> = new Set<OptionName>([
   'raw',
   'ifVersion',
   'ttlMs',
   'idempotencyKey',
+  'purpose',
 ]);
 const queryOptions = new WeakMap<OptionSet, OptionSet>();
 

@@ -5,7 +5,7 @@ import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
 import { JsonText } from '../../contract/value-codec.js';
 import { quote } from '../../contract/did-you-mean.js';
-import { compareUtf8 } from '../../model/base/bytes.js';
+import { compareUtf8 } from '../../model/base/compare-utf8.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Config } from '../../config/config.js';
 import { getBucket } from '../../contract/shared-options.js';
-import { compareUtf8 } from '../../model/base/bytes.js';
+import { compareUtf8 } from '../../model/base/compare-utf8.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';

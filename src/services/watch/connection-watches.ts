@@ -14,6 +14,7 @@ import type { Caller } from '../define-operation.js';
 import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
 import { WrittenChanges } from './written-changes.js';
 import { unlessAborted } from '../../contract/abort.js';
+import type { Options } from '../../contract/shared-options.js';
 
 /** How long a live watch waits before it sends a new cursor, so that many changes share one marker. */
 const MARKER_DELAY_MS = 1_000;
@@ -133,7 +134,7 @@ export class ConnectionWatches {
    * Like `start`, but resumes from a cursor. No change is lost, however slowly the client reads.
    * @throws `BUCKET_UNKNOWN`, `LIMIT_REACHED`, `OVERLOADED`, `ARGUMENT_INVALID`
    */
-  follow(bucket: string, prefix: string, since: string, raw: boolean): string {
+  follow(bucket: string, prefix: string, since: string, options: Options): string {
     return this.#add((id) => {
       const controller = new AbortController();
       const waitsForLog = this.#client.isLibrary ?? false;
@@ -144,7 +145,7 @@ export class ConnectionWatches {
         const cursor = isCursor ? since : watch.cursor(bucket, prefix, since);
         this.#listener.emit('change', { id, cursor });
       }
-      this.#sendFeed(id, feed, raw, controller.signal).catch((thrown: unknown) => {
+      this.#sendFeed(id, feed, options, controller.signal).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         if (error.code === 'INTERNAL') this.#listener.internalError(error, 'watch', id);
         else this.#fail(id, error);
@@ -156,17 +157,19 @@ export class ConnectionWatches {
   async #sendFeed(
     id: string,
     feed: AsyncIterable<FeedBatch>,
-    raw: boolean,
+    { raw = false, purpose }: Options,
     stopped: AbortSignal,
   ): Promise<void> {
     const maxBacklog = this.#client.limits.clientBufferBytes / 2;
-    for await (const { rows, cursor, isUpToDate } of feed) {
+    for await (const { rows, cursor, isUpToDate, hasLostHolder } of feed) {
       if (!this.#stops.has(id)) return;
       rows.forEach((row, i) => {
         const isLastRow = i === rows.length - 1;
         const cursorField = isLastRow ? toCursorField(cursor) : {};
-        this.#send(id, row, raw, cursorField);
+        if (purpose === 'cache') this.#listener.emit('change', { id, key: row.key, ...cursorField });
+        else this.#send(id, row, raw, cursorField);
       });
+      if (hasLostHolder && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
       if (isUpToDate) this.#listener.emit('change', { id, upToDate: true, cursor });
       // Backpressure: stop reading from the store until the client has caught up.
       while (this.#stops.has(id) && this.#listener.backlog.bytes > maxBacklog) {

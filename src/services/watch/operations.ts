@@ -9,6 +9,7 @@ import { type Caller, defineOperation, type Operation, type Subscriptions } from
 import { findStart, resolveStreamBucket, routeRetain } from './routed-streams.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
+import type { Policy } from '../../model/policies/policy.js';
 
 const WATCH_ID = defineArgument({
   name: 'id',
@@ -25,6 +26,11 @@ const CONSUMER = defineArgument({
   example: 'search-index',
   schema: () => boundedString(MAX_CONSUMER_LENGTH),
 });
+
+const SUPPORTED_POLICIES: Record<'cache' | 'view', readonly Policy['name'][]> = {
+  cache: ['lww', 'leader'],
+  view: ['lww', 'leader', 'fww', 'siblings', 'counter'],
+};
 
 const DEFAULT_HOLD_MS = 86_400_000;
 
@@ -56,18 +62,28 @@ function checkConnected(caller: Caller): void {
   if (disconnected?.aborted) throw new RumeurError('CLOSED', 'the client has disconnected');
 }
 
+/** @throws `UNSUPPORTED_BY_POLICY` */
+function checkPurpose({ name }: Policy, { purpose }: Options): void {
+  if (purpose === undefined) return;
+  const supported = SUPPORTED_POLICIES[purpose];
+  if (supported.includes(name)) return;
+  throw new RumeurError('UNSUPPORTED_BY_POLICY', `a ${purpose} does not support the policy '${name}'`, {
+    hint: `use a bucket with one of these policies: ${supported.join(', ')}`,
+  });
+}
+
 /** Asks a holder where the stream starts. The holder first waits for the writes of the session. */
 async function watchAtHolder(
   caller: Caller<'engine' | 'sessions'>,
-  { raw = false, ...options }: Options,
+  options: Options,
 ): Promise<ReplyOf<'watch'>> {
-  const { prefix = '', since } = options;
+  const { prefix = '', raw = false, since } = options;
   checkKeyPart(prefix, 'the prefix');
   const watches = getSubscriptions(caller);
   const bucket = getBucket(options);
   const cursor = await findStart(caller, { bucket, prefix }, since, options.session);
   checkConnected(caller);
-  if (since !== undefined) return { value: { id: watches.follow(bucket, prefix, cursor, raw) } };
+  if (since !== undefined) return { value: { id: watches.follow(bucket, prefix, cursor, options) } };
   return { value: { id: watches.start(bucket, prefix, raw, cursor), cursor } };
 }
 
@@ -76,7 +92,7 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     name: 'watch',
     summary:
       'sends each change from now on, or since a cursor, as a `change` event until the connection closes',
-    options: pickOptions('bucket', 'prefix', 'raw', 'since'),
+    options: pickOptions('bucket', 'prefix', 'raw', 'since', 'purpose'),
     output: ({ reply }) =>
       reply(
         z.strictObject({
@@ -95,17 +111,18 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       path: '/changes',
       items: 'changes',
     },
-    uses: ['watch'],
+    uses: ['engine', 'watch'],
     handler: (caller, _args, options) => {
       const { prefix = '', raw = false, since } = options;
       checkKeyPart(prefix, 'the prefix');
       const watches = getSubscriptions(caller);
       const bucket = getBucket(options);
-      const { watch } = caller.services;
+      const { engine, watch } = caller.services;
+      checkPurpose(engine.bucket(bucket).policy, options);
       if (since !== undefined) {
         return watch.whenStartable(bucket, since, () => {
           checkConnected(caller);
-          return { value: { id: watches.follow(bucket, prefix, since, raw) } };
+          return { value: { id: watches.follow(bucket, prefix, since, options) } };
         });
       }
       const cursor = watch.cursor(bucket, prefix, 'now', 'watch');
@@ -113,7 +130,8 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     },
     route: ({ operation, caller, args, options, name }) => {
       const routed = { ...options, bucket: resolveStreamBucket(caller, name, options.prefix) };
-      const { engine } = caller.services;
+      const { engine, placement } = caller.services;
+      checkPurpose(placement.resolve(name).policy, options);
       const isServing = engine.placement.getCopyState(routed.bucket as BucketName) === 'serving';
       return isServing ? operation.execute(caller, args, routed) : watchAtHolder(caller, routed);
     },

@@ -235,7 +235,7 @@ async function* pullFeed(
     const feed = shards ? pullShards(shards) : pull(bucket);
     for await (const batch of feed) {
       since = batch.cursor;
-      if (batch.rows.length > 0 || batch.isUpToDate) yield batch;
+      if (batch.rows.length > 0 || batch.isUpToDate || batch.hasLostHolder) yield batch;
     }
   } catch (thrown) {
     if (ending.signal.aborted) return;
@@ -274,10 +274,10 @@ async function* pullBatches(
       // A holder that shuts down responds with `PEER_UNREACHABLE`.
       const isTemporary = retryable || code === 'PEER_UNREACHABLE';
       if (!hasStarted || !isTemporary) throw thrown;
+      if (failingSince === undefined)
+        yield { rows: [], cursor: since, isUpToDate: false, hasLostHolder: true };
       failingSince ??= performance.now();
       if (performance.now() - failingSince >= HOLDER_WAIT.maxMs) throw thrown;
-      // This batch marks a merged feed as not up to date.
-      yield { rows: [], cursor: since, isUpToDate: false };
       await sleep(HOLDER_WAIT.retryMs);
     }
   }

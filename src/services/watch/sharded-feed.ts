@@ -112,10 +112,9 @@ export async function* mergeFeeds(
       cursors[shard] = batch.cursor;
       const waitsForHolder = !batch.isUpToDate && batch.rows.length === 0;
       if (batch.isUpToDate) behind.delete(shard);
-      if (waitsForHolder) behind.add(shard);
-      if (isPartialCursor(batch.cursor)) {
+      if (waitsForHolder || isPartialCursor(batch.cursor)) {
         behind.add(shard);
-        // The reader needs a cursor as soon as the shard has completed its atomic batch.
+        // The reader needs a cursor as soon as the shard has a holder, or has completed its atomic batch.
         heartbeatAt = 0;
       }
       void reader.pull(shard);
@@ -124,6 +123,8 @@ export async function* mergeFeeds(
     const isHeartbeatDue = behind.size === 0 && performance.now() >= heartbeatAt;
     const isUpToDate = isHeartbeatDue && taken.some(({ batch }) => batch.isUpToDate);
     if (isUpToDate) heartbeatAt = performance.now() + HEARTBEAT_MS;
-    if (isUpToDate || rows.length > 0) yield { rows, cursor: joinCursors(bucket, cursors), isUpToDate };
+    const hasLostHolder = !isUpToDate && taken.some(({ batch }) => batch.hasLostHolder);
+    if (!isUpToDate && !hasLostHolder && rows.length === 0) continue;
+    yield { rows, cursor: joinCursors(bucket, cursors), isUpToDate, ...(hasLostHolder && { hasLostHolder }) };
   }
 }

@@ -93,7 +93,7 @@ async function* streamPages(
     if (isPartial) isBehind = true;
     const untilHeartbeatMs = HEARTBEAT_MS - (now - sentAt);
     const needsCursor = buffer.isCursorStale || untilHeartbeatMs <= 0;
-    const needsMarker = page !== undefined && isMarkerDue(page, reader, isBehind, needsCursor);
+    const needsMarker = page !== undefined && isMarkerDue(page, isBehind, needsCursor);
     // A reader that has only part of an atomic batch is not up to date, but it still gets heartbeats.
     const isUpToDate = needsMarker && !isPartial;
     const isHeartbeat = needsCursor && page !== undefined && isIdle(page);
@@ -131,11 +131,10 @@ const isIdle = (page: FeedPage): boolean => page.isLast && page.rows.length === 
  * @param isBehind whether the reader is waiting for a marker, as it is at the start
  * @param needsCursor whether a heartbeat or a newer cursor is due
  */
-function isMarkerDue(page: FeedPage, reader: FeedReader, isBehind: boolean, needsCursor: boolean): boolean {
+function isMarkerDue(page: FeedPage, isBehind: boolean, needsCursor: boolean): boolean {
   if (isIdle(page)) return isBehind || needsCursor;
-  // Under continuous writes no read is empty, but a durable consumer must learn that its copy is complete.
-  if (reader.kind === 'consumer') return isBehind && page.isLast;
-  return false;
+  // Under continuous writes no read is empty, but the reader must still learn that its copy is complete.
+  return isBehind && page.isLast;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
 import { extractRecords } from '../../tools/export-file.js';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter, scaleRuns } from '../../tools/properties.js';
 import type { ManagerOptions, Socket, SocketOptions } from 'socket.io-client';
-import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
 import { call, collect, connect, callForError, nextEvent, callForValue } from '../../tools/socket-client.js';
 import { isLong } from '../../tools/long.js';
 

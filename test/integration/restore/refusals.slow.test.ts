@@ -7,7 +7,7 @@ import type { RestorePlan } from '../../../cli/restore/restore-plan.js';
 import { readHeader } from '../../../src/backup/format/read-backup.js';
 import { openSource } from '../../../src/backup/targets/locations.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
-import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';

@@ -1,4 +1,4 @@
-import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Random } from '../../../src/model/base/random.js';
 import type { Entry } from '../../../src/model/entry.js';

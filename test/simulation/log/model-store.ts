@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
 import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
 import type { Cell } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';

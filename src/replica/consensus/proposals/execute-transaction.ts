@@ -1,4 +1,4 @@
-import { compareUtf8 } from '../../../model/base/bytes.js';
+import { compareUtf8 } from '../../../model/base/compare-utf8.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Cell } from '../../../model/cell.js';
 import { checkPrecondition, type IncrementOp, resolveIncrement } from '../../../model/write-op.js';

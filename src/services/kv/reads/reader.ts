@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { compareUtf8 } from '../../../model/base/bytes.js';
+import { compareUtf8 } from '../../../model/base/compare-utf8.js';
 import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { MIN_ATTACHED_LENGTH } from '../../../contract/pipelining.js';
 import type { StoredValue } from '../../../model/base/stored-value.js';

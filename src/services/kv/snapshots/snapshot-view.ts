@@ -1,6 +1,7 @@
 import { formatMeta } from '../../../model/entry-metadata.js';
 import { RumeurError } from '../../../model/base/errors.js';
-import { compareUtf8, copyString } from '../../../model/base/bytes.js';
+import { copyString } from '../../../model/base/bytes.js';
+import { compareUtf8 } from '../../../model/base/compare-utf8.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import { type Entry, sealEntry } from '../../../model/entry.js';

@@ -32,6 +32,7 @@ const errorBody = z.object({
 const reply = z.object({
   value: z.unknown(),
   found: z.boolean().exactOptional(),
+  isBehind: z.literal(true).exactOptional(),
   more: z.literal(true).exactOptional(),
   after: z.string().exactOptional(),
   context: z.string().nullable().exactOptional(),

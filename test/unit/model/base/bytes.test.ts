@@ -1,7 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter } from '../../../tools/properties.js';
 import { Buffer } from 'node:buffer';
-import { compareUtf8, digest128, equalBytes, toHex, utf8 } from '../../../../src/model/base/bytes.js';
+import { digest128, equalBytes, toHex, utf8 } from '../../../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../../../src/model/base/compare-utf8.js';
 
 /** Well-formed text, biased towards characters that UTF-16 and UTF-8 sort differently. */
 const text = fc.oneof(

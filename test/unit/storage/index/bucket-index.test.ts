@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc, { scaleRuns } from '../../../tools/properties.js';
-import { compareUtf8 } from '../../../../src/model/base/bytes.js';
+import { compareUtf8 } from '../../../../src/model/base/compare-utf8.js';
 import { RECORD_PREFIX } from '../../../../src/model/idempotency-record-keys.js';
 import { BucketIndex } from '../../../../src/storage/index/bucket-index.js';
 

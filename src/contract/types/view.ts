@@ -1,0 +1,51 @@
+import type { RumeurError } from '../../model/base/errors.js';
+import type { BucketOption, Json, KeyValue } from './options.js';
+
+/** The options of `view`. Aborting `signal` closes the view. */
+export interface ViewOptions extends BucketOption {
+  /** Only keys that start with this text. Default: all. */
+  readonly prefix?: string | undefined;
+  /**
+   * The limit on the size of the entries. Default: 32 MiB. An entry counts two bytes for each character of its key,
+   * its value as JSON, and its tags, and 512 more. A view that outgrows the limit fails with `LIMIT_REACHED`.
+   */
+  readonly maxBytes?: number | undefined;
+}
+
+/**
+ * - `loading`: the first entries have not arrived yet.
+ * - `live`: the view follows the changes.
+ * - `stale`: the view is disconnected or reloading. It keeps its entries, and recovers by itself.
+ * - `failed`: the view has stopped, because of an error that no retry can cure.
+ * - `closed`: the view or its database was closed.
+ */
+export type ViewStatus = 'loading' | 'live' | 'stale' | 'failed' | 'closed';
+
+/** The state of a view at one moment. It never changes, and never shows half a batch. */
+export interface ViewSnapshot<T = Json> {
+  /** In the UTF-8 byte order of their keys. An unchanged entry is the same object in the next snapshot. */
+  readonly entries: readonly KeyValue<T>[];
+  readonly status: ViewStatus;
+  /** Why the view has failed, or why its last attempt to load did. */
+  readonly error: RumeurError | undefined;
+}
+
+/**
+ * All entries of a prefix, kept current in memory. The functions need no `this`. Readers share the values, so
+ * objects and arrays are frozen. See docs/guides/views.md.
+ */
+export interface LiveView<T = Json> {
+  /**
+   * Resolves when the view first has all entries, however long an outage delays that. Rejects if the view fails
+   * before, or with `CLOSED` if it is closed before. You need not await it.
+   */
+  readonly ready: Promise<void>;
+  /** Returns the value of a key in the current snapshot. The key includes the prefix. */
+  readonly get: (key: string) => T | undefined;
+  /** Returns the same object until the entries or the status change. */
+  readonly getSnapshot: () => ViewSnapshot<T>;
+  /** Calls `listener` whenever there is a new snapshot. Returns a function that unsubscribes. */
+  readonly subscribe: (listener: () => void) => () => void;
+  /** Stops following the changes. The last entries stay readable. Calling it twice is safe. */
+  readonly close: () => void;
+}
