@@ -56,7 +56,7 @@ export class RumeurStore extends Store {
     return respond(this.#save(id, session), callback);
   }
 
-  /** Renews the TTL of a session without changing its data. */
+  /** Renews the TTL of a session without changing its data, unless that would gain less than `touchAfterMs`. */
   override touch(id: string, session: SessionData): Promise<void>;
   override touch(id: string, session: SessionData, callback?: StoreCallback): void;
   override touch(id: string, session: SessionData, callback?: StoreCallback): unknown {
@@ -108,13 +108,12 @@ export class RumeurStore extends Store {
   }
 
   async #load(id: string): Promise<SessionData | null> {
-    const keys = this.#records.getKeys(id);
-    const session = await this.#records.load(id, async () => {
+    const session = await this.#records.load(id, async (keys) => {
       const [active, data] = await Promise.all([
-        this.#records.read(keys.active),
+        this.#records.readValue(keys.active),
         this.#records.read(keys.data),
       ]);
-      return active && data;
+      return active === undefined ? undefined : data;
     });
     if (session) this.#storedIds.set(session, id);
     return session as SessionData | null;

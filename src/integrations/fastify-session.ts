@@ -8,6 +8,7 @@
  * @packageDocumentation
  */
 import type { Bucket } from '../contract/database.js';
+import type { KeyValue } from '../contract/types/options.js';
 import { type BucketSource, toBucket } from './arguments.js';
 import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
 import {
@@ -57,7 +58,10 @@ export class RumeurSessionStore {
     settle(this.#create(id, session), callback);
   }
 
-  /** Saves or regenerates a session. Fails with the code `ENOENT` if `expectedGeneration` has ended. */
+  /**
+   * Saves or regenerates a session. Fails with the code `ENOENT` if `expectedGeneration` has ended. A save
+   * that has nothing to write (see `touchAfterMs`) does not check that.
+   */
   compareAndSet(id: string, expectedGeneration: string, session: object, callback: StoreCallback): void {
     const saved = this.#save(id, expectedGeneration, session).then((isSaved) => {
       if (!isSaved) throw Object.assign(new Error('the session has ended'), { code: 'ENOENT' });
@@ -71,14 +75,22 @@ export class RumeurSessionStore {
   }
 
   async #load(id: string): Promise<WebSession | null> {
-    const session = await this.#records.load(id, async () => {
-      const generation = await this.#readGeneration(id);
-      if (generation === undefined) return undefined;
-      return this.#records.read(this.#getKeys(id, generation).data);
-    });
+    const session = await this.#records.load(id, ({ active }) => this.#readData(id, active));
     // Fastify would regenerate an expired session, and fail the request if the keys expire meanwhile.
     if (!session || this.#records.getTtl(session) === 0) return null;
     return session;
+  }
+
+  async #readData(id: string, activeKey: string): Promise<KeyValue<unknown> | undefined> {
+    // The generation rarely changes, so both reads can usually share a round trip.
+    const likelyKey = this.#records.getLoaded(activeKey)?.dataKey;
+    const [generation, likelyEntry] = await Promise.all([
+      this.#readGeneration(id),
+      likelyKey === undefined ? undefined : this.#records.read(likelyKey),
+    ]);
+    if (generation === undefined) return undefined;
+    const { data } = this.#getKeys(id, generation);
+    return data === likelyKey ? likelyEntry : this.#records.read(data);
   }
 
   async #create(id: string, session: FastifySession): Promise<void> {
@@ -95,26 +107,32 @@ export class RumeurSessionStore {
     const keys = this.#getKeys(id, expected);
     const ttlMs = this.#records.getTtl(session);
     const endExpected = { key: keys.data, deleted: true, ifVersion: '*' } as const;
-    if (ttlMs === 0) return this.#records.tryBatch([endExpected, { key: keys.active, deleted: true }]);
+    if (ttlMs === 0) {
+      return this.#records.tryBatch(keys, [endExpected, { key: keys.active, deleted: true }]);
+    }
 
     const generation = getGeneration(id, session);
     if (generation !== expected) {
-      return this.#records.tryBatch([
+      return this.#records.tryBatch(keys, [
         endExpected,
         { key: keys.active, value: generation, ttlMs, ifVersion: '*' },
         { key: this.#getKeys(id, generation).data, value: toRecord(session), ttlMs },
       ]);
     }
+    const isUnchanged = await this.#isUnchanged(keys, session);
+    if (!isUnchanged) return this.#records.update(keys, session, ttlMs);
+    // A cookie with a fixed date has nothing to renew.
+    if (session.cookie?.expires && !hasMaxAge(session)) return true;
     // With `rolling`, every request saves. A renewal does not overwrite the change of a concurrent request.
-    if (await this.#isUnchanged(keys, session)) return this.#records.renew(keys, ttlMs);
-    return this.#records.update(keys, session, ttlMs);
+    return this.#records.renew(keys, ttlMs);
   }
 
   async #isUnchanged(keys: SessionKeys, session: FastifySession): Promise<boolean> {
     if (session.isModified?.() !== false) return false;
     // `isModified` ignores the cookie.
-    const stored = await this.#records.read(keys.data);
-    return stored !== undefined && describeCookie(stored.value as WebSession) === describeCookie(session);
+    const loaded = this.#records.getLoaded(keys.active);
+    const stored = loaded?.dataKey === keys.data ? loaded : await this.#records.readValue(keys.data);
+    return stored !== undefined && describeCookie(stored as WebSession) === describeCookie(session);
   }
 
   async #end(id: string): Promise<void> {
@@ -123,8 +141,8 @@ export class RumeurSessionStore {
   }
 
   async #readGeneration(id: string): Promise<string | undefined> {
-    const entry = await this.#records.read(this.#records.getKeys(id).active);
-    return typeof entry?.value === 'string' ? entry.value : undefined;
+    const value = await this.#records.readValue(this.#records.getKeys(id).active);
+    return typeof value === 'string' ? value : undefined;
   }
 
   #getKeys(id: string, generation: string): SessionKeys {
@@ -138,7 +156,7 @@ const getGeneration = (id: string, session: FastifySession): string =>
 
 /** Returns the options of a session's cookie as text, without the dates that move in each request. */
 function describeCookie(session: WebSession): string {
-  const { cookie } = toRecord({ cookie: session.cookie ?? {} });
-  const expires = hasMaxAge(session) ? undefined : cookie?.expires;
+  const cookie = session.cookie?.toJSON?.() ?? session.cookie;
+  const expires = hasMaxAge(session) ? undefined : session.cookie?.expires;
   return JSON.stringify({ ...cookie, expires, originalExpires: undefined });
 }

@@ -7,8 +7,12 @@
  *
  * The TTL of the data key is the deadline of the session. A renewal does not change the date in the stored
  * cookie, so `fromRecord` replaces that date.
+ *
+ * The store remembers the deadline that it has last read. While a request would move it by less than
+ * `touchAfterMs`, both keys keep it. Every request still reads both keys, so that it sees a logout.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import QuickLRU from 'quick-lru';
 import type { Bucket } from '../../contract/database.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { KeyChange, KeyValue, ReadOptions } from '../../contract/types/options.js';
@@ -26,6 +30,11 @@ const MAX_WAIT_MS = 60_000;
 const READ_BACKOFF = { firstMs: 2, maxMs: MAX_WAIT_MS };
 /** How many missing session ids a store remembers. */
 const MAX_MISSING_IDS = 10_000;
+/** The LRU keeps up to twice as many. A session that it forgets during a request is renewed. */
+const MAX_LOADED_SESSIONS = 5000;
+/** The default of `touchAfterMs` is this share of the lifetime, up to the maximum. */
+const DEFAULT_TOUCH_SHARE = 0.01;
+const MAX_DEFAULT_TOUCH_MS = 60_000;
 
 /** The options that all session stores have. */
 export interface SessionStoreOptions extends Pick<ReadOptions, 'consistency'> {
@@ -38,14 +47,22 @@ export interface SessionStoreOptions extends Pick<ReadOptions, 'consistency'> {
    * for each unknown id. Default 500.
    */
   readonly waitMs?: number | undefined;
+  /**
+   * The store skips a renewal that would extend the deadline by less than this many milliseconds, so an idle
+   * session may end that much early. 0 renews on each request. Default: 1% of the lifetime, at most a minute.
+   */
+  readonly touchAfterMs?: number | undefined;
 }
 
 /** The fields of a session that determine its lifetime. */
 export interface WebSession {
-  cookie?: {
-    expires?: Date | string | null | undefined;
-    originalMaxAge?: number | null | undefined;
-  };
+  cookie?: SessionCookie | undefined;
+}
+
+interface SessionCookie {
+  expires?: Date | string | null | undefined;
+  originalMaxAge?: number | null | undefined;
+  toJSON?(): object;
 }
 
 export interface SessionKeys {
@@ -53,15 +70,25 @@ export interface SessionKeys {
   readonly data: string;
 }
 
-/** The methods that return a boolean return false if the session has ended. */
+/** What the last read of a session has found. */
+interface LoadedSession {
+  readonly dataKey: string;
+  readonly expiresAt: number | undefined;
+  readonly cookie: SessionCookie | undefined;
+}
+
+/** The methods that return a boolean return false if their write finds that the session has ended. */
 export class WebSessionRecords {
   readonly prefixes: SessionKeys;
   readonly #bucket: Bucket<unknown>;
   readonly #defaultTtlMs: number;
   readonly #waitMs: number;
+  readonly #touchAfterMs: number | undefined;
   readonly #readOptions: Pick<ReadOptions, 'consistency'> | undefined;
   /** The ids that a read must not wait for, oldest first. */
   readonly #missingIds = new Set<string>();
+  /** By active key. A write removes its session, because it may change the deadline or the cookie. */
+  readonly #loaded = new QuickLRU<string, LoadedSession>({ maxSize: MAX_LOADED_SESSIONS });
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(bucket: Bucket<unknown>, options: SessionStoreOptions) {
@@ -69,14 +96,17 @@ export class WebSessionRecords {
       prefix = 'session:',
       ttlMs = DEFAULT_TTL_MS,
       waitMs = DEFAULT_WAIT_MS,
+      touchAfterMs,
       consistency,
       ...unknown
     } = options;
-    rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, consistency');
+    rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, touchAfterMs, consistency');
     this.prefixes = { active: `${prefix}active:`, data: `${prefix}data:` };
     this.#bucket = bucket;
     this.#defaultTtlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
     this.#waitMs = checkInteger('waitMs', waitMs, 0, MAX_WAIT_MS);
+    if (touchAfterMs !== undefined) checkInteger('touchAfterMs', touchAfterMs, 0, MAX_TTL_MS);
+    this.#touchAfterMs = touchAfterMs;
     this.#readOptions = consistency && { consistency };
   }
 
@@ -88,6 +118,15 @@ export class WebSessionRecords {
 
   read(key: string): Promise<KeyValue<unknown> | undefined> {
     return this.#bucket.entry(key, this.#readOptions);
+  }
+
+  /** Cheaper than `read`, because it omits the deadline. */
+  readValue(key: string): Promise<unknown> {
+    return this.#bucket.get(key, this.#readOptions);
+  }
+
+  getLoaded(activeKey: string): LoadedSession | undefined {
+    return this.#loaded.get(activeKey);
   }
 
   scan(prefix: string): AsyncIterable<KeyValue<unknown>> {
@@ -102,24 +141,36 @@ export class WebSessionRecords {
   }
 
   /** Repeats `read` for up to `waitMs`, until it returns the data entry of a valid session. */
-  async load(id: string, read: () => Promise<KeyValue<unknown> | undefined>): Promise<WebSession | null> {
+  async load(
+    id: string,
+    read: (keys: SessionKeys) => Promise<KeyValue<unknown> | undefined>,
+  ): Promise<WebSession | null> {
+    const keys = this.getKeys(id);
     let waitedMs = 0;
     for (let reads = 1; ; reads++) {
-      const entry = await read();
+      const entry = await read(keys);
       if (entry) {
         this.#missingIds.delete(id);
-        return fromRecord(entry);
+        const session = fromRecord(entry);
+        this.#loaded.set(keys.active, {
+          dataKey: entry.key,
+          expiresAt: entry.expiresAt,
+          cookie: session.cookie,
+        });
+        return session;
       }
       if (waitedMs >= this.#waitMs || this.#missingIds.has(id)) break;
       const delayMs = Math.min(getBackoffMs(READ_BACKOFF, reads), this.#waitMs - waitedMs);
       await sleep(delayMs);
       waitedMs += delayMs;
     }
+    this.#loaded.delete(keys.active);
     this.#rememberMissing(id);
     return null;
   }
 
   async create(keys: SessionKeys, activeValue: unknown, session: WebSession, ttlMs: number): Promise<void> {
+    this.#loaded.delete(keys.active);
     await this.#bucket.batch([
       { key: keys.active, value: activeValue, ttlMs },
       { key: keys.data, value: toRecord(session), ttlMs },
@@ -127,18 +178,23 @@ export class WebSessionRecords {
   }
 
   async update(keys: SessionKeys, session: WebSession, ttlMs: number): Promise<boolean> {
-    const write = { key: keys.data, value: toRecord(session), ttlMs, ifVersion: '*' };
-    const isWritten = await this.tryBatch([write]);
+    const write = { key: keys.data, value: toRecord(session), ifVersion: '*' };
+    const expiresAt = this.#findDeadlineToKeep(keys, ttlMs);
+    if (expiresAt !== undefined) return this.tryBatch(keys, [{ ...write, expiresAt }]);
+    const isWritten = await this.tryBatch(keys, [{ ...write, ttlMs }]);
     return isWritten && this.#touch(keys.active, ttlMs);
   }
 
   async renew(keys: SessionKeys, ttlMs: number): Promise<boolean> {
+    if (this.#findDeadlineToKeep(keys, ttlMs) !== undefined) return true;
+    this.#loaded.delete(keys.active);
     const found = await Promise.all([this.#touch(keys.active, ttlMs), this.#touch(keys.data, ttlMs)]);
     return found.every(Boolean);
   }
 
   async end(id: string, keys: SessionKeys): Promise<void> {
     this.#rememberMissing(id);
+    this.#loaded.delete(keys.active);
     await this.#bucket.batch([
       { key: keys.active, deleted: true },
       { key: keys.data, deleted: true },
@@ -146,7 +202,8 @@ export class WebSessionRecords {
   }
 
   /** Applies a batch in which a change has `ifVersion: '*'`, so that nothing is written after a logout. */
-  async tryBatch(changes: KeyChange[]): Promise<boolean> {
+  async tryBatch(keys: SessionKeys, changes: KeyChange[]): Promise<boolean> {
+    this.#loaded.delete(keys.active);
     try {
       await this.#bucket.batch(changes);
       return true;
@@ -154,6 +211,19 @@ export class WebSessionRecords {
       if (hasCode(error, 'PRECONDITION_FAILED')) return false;
       throw error;
     }
+  }
+
+  /** Returns the stored deadline, unless a TTL of `ttlMs` from now requires a renewal. */
+  #findDeadlineToKeep(keys: SessionKeys, ttlMs: number): number | undefined {
+    const loaded = this.#loaded.get(keys.active);
+    if (loaded?.dataKey !== keys.data || loaded.expiresAt === undefined) return undefined;
+    const leftMs = loaded.expiresAt - Date.now();
+    // Only the peer knows whether another process has renewed the session in time.
+    if (leftMs <= 0) return undefined;
+    // A session must never end late.
+    if (ttlMs < leftMs) return undefined;
+    const touchAfterMs = this.#touchAfterMs ?? Math.min(ttlMs * DEFAULT_TOUCH_SHARE, MAX_DEFAULT_TOUCH_MS);
+    return ttlMs - leftMs < touchAfterMs ? loaded.expiresAt : undefined;
   }
 
   async #touch(key: string, ttlMs: number): Promise<boolean> {

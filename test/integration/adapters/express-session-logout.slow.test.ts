@@ -70,7 +70,12 @@ async function raceWithLogout(slow: Browse, logout: Browse, action: string, cook
   expect((await finished).body).toBe('ada');
 }
 
-describe.each(['embedded', 'remote'])('over the %s database', (implementation) => {
+describe.each([
+  ['embedded', undefined],
+  ['embedded', 0],
+  ['remote', undefined],
+  ['remote', 0],
+])('over the %s database, with touchAfterMs: %s', (implementation, touchAfterMs) => {
   let pair: ProxiedPair;
   let dbA: Database;
   let dbB: Database;
@@ -81,8 +86,8 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
     const [first, second] = pair.peers;
     dbA = implementation === 'remote' ? await connect(first.url) : first;
     dbB = implementation === 'remote' ? await connect(second.url) : second;
-    browseA = await serve(dbA);
-    browseB = await serve(dbB);
+    browseA = await serve(dbA, { waitMs: 0, touchAfterMs });
+    browseB = await serve(dbB, { waitMs: 0, touchAfterMs });
   });
   afterEach(() => pair.proxy.heal());
   afterAll(async () => {
@@ -156,8 +161,7 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
     expect(await store.get('unknown')).toBeNull();
     const reads = jest.spyOn(bucket, 'entry');
     expect(await store.get('unknown')).toBeNull();
-    // One read for each of the two keys.
-    expect(reads).toHaveBeenCalledTimes(2);
+    expect(reads).toHaveBeenCalledTimes(1);
   });
 
   test('destroy ends a session that has not reached the peer', async () => {
@@ -201,7 +205,13 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   test('rejects bad arguments and a wrong policy by name', async () => {
     const invalid = expect.objectContaining({ code: 'ARGUMENT_INVALID' });
     expect(() => new RumeurStore(Promise.resolve(dbA) as never)).toThrow(invalid);
-    for (const options of [{ ttl: 1 }, { ttlMs: 0 }, { waitMs: NaN }]) {
+    for (const options of [
+      { ttl: 1 },
+      { ttlMs: 0 },
+      { waitMs: NaN },
+      { touchAfterMs: -1 },
+      { touchAfterMs: '1' },
+    ]) {
       expect(() => new RumeurStore(dbA, options as never)).toThrow(invalid);
     }
     const counterStore = new RumeurStore(dbA.bucket('hits'));

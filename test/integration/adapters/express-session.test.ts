@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
 import { eventually } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
+import { useMovableClock } from './stores/movable-clock.js';
 
 declare module 'express-session' {
   interface SessionData {
@@ -24,14 +25,13 @@ type Response = Parameters<Handler>[1];
 
 const fixture = new PeerFixture();
 
-/** The offset added to the peers' clocks. */
-let aheadMs = 0;
+const clock = useMovableClock();
 const servers: Server[] = [];
 
 /** Starts a server with its own peer. The server responds with the session's visit count. */
 async function serve(): Promise<void> {
   const peers = fixture.peers.map(({ url }) => url);
-  const peer = await fixture.openWith({ peers }, { clock: () => Date.now() + aheadMs });
+  const peer = await fixture.openWith({ peers }, { clock: clock.now });
   const store = new RumeurStore(peer.bucket('default'));
   const withSession = session({
     store,
@@ -100,9 +100,8 @@ test('regenerate creates a new session, and destroy deletes it', async () => {
 test('a session expires an hour after its last request', async () => {
   const { cookie } = await browse('/visit');
   const visits = [];
-  // The pauses between these times are 0.7, 0.7 and 1.1 hours, so only the last one ends the session.
-  for (const hours of [0.7, 1.4, 2.5]) {
-    aheadMs = hours * HOUR_MS;
+  for (const hours of [0.7, 0.7, 1.1]) {
+    clock.advance(hours * HOUR_MS);
     visits.push((await browse('/', cookie)).visits);
   }
   expect(visits).toEqual(['1', '1', '0']);

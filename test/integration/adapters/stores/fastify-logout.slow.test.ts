@@ -64,13 +64,20 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
   });
   afterAll(() => deployment.close());
 
-  describe.each([true, false])('rolling: %s', (rolling) => {
+  describe.each([
+    [true, undefined],
+    [true, 0],
+    [false, undefined],
+  ])('rolling: %s, touchAfterMs: %s', (rolling, touchAfterMs) => {
     let appA: SessionApp;
     let appB: SessionApp;
     beforeAll(async () => {
       const { first, second, options } = deployment;
       const serve = (source: BucketSource) =>
-        createApp({ rolling, store: new RumeurSessionStore(source, { ...options, waitMs: 1 }) });
+        createApp({
+          rolling,
+          store: new RumeurSessionStore(source, { ...options, waitMs: 1, touchAfterMs }),
+        });
       appA = await serve(first);
       appB = second === first ? appA : await serve(second);
     });
