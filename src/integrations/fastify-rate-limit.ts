@@ -10,12 +10,12 @@ import { type BucketSource, toBucket } from './arguments.js';
 import { hashId, settle, type StoreCallback, toTtl } from './stores/conversions.js';
 import { hasCode } from './stores/has-code.js';
 import {
-  DEFAULT_PREFIX,
+  type CounterSettings,
+  LocalCounters,
+  parseCounterOptions,
   type RateLimitStoreOptions,
-  type RateLimitUsage,
-  WindowCounters,
-} from './stores/window-counters.js';
-import { rejectUnknownOptions } from '../contract/key-value-validation.js';
+} from './stores/local-counters.js';
+import type { RateLimitUsage } from './stores/window-counters.js';
 
 export type { RateLimitStoreOptions };
 
@@ -31,7 +31,7 @@ export interface FastifyWindow {
 export interface FastifyWindowStore {
   /** Counts a request. `timeWindow` is in milliseconds. */
   incr(key: string, callback: StoreCallback<FastifyWindow>, timeWindow: number, max: number): void;
-  /** Reads the window from the peer's local data. */
+  /** Reads the window from the peer's local data, and adds the counts that this store holds. */
   read(key: string, callback: StoreCallback<FastifyWindow>): void;
   /** Refunds a request. The count does not go below zero. */
   decr(key: string, callback: StoreCallback<FastifyWindow>): void;
@@ -63,30 +63,29 @@ export function createRateLimitStore(
   source: BucketSource,
   options: RateLimitStoreOptions = {},
 ): new (settings: object) => FastifyWindowStore {
-  const { prefix = DEFAULT_PREFIX, ...unknown } = options;
-  rejectUnknownOptions(unknown, 'prefix');
+  const counterSettings = parseCounterOptions(options);
   const bucket = toBucket<number>(source);
   return class extends WindowStore {
     constructor(settings: object) {
-      super(bucket, prefix, settings);
+      super(bucket, counterSettings, settings);
     }
   };
 }
 
 class WindowStore implements FastifyWindowStore {
   readonly #bucket: Bucket<number>;
-  readonly #prefix: string;
+  readonly #counterSettings: CounterSettings;
   readonly #settings: Settings;
-  readonly #counters: WindowCounters;
+  readonly #counters: LocalCounters;
   /** The number of children with each name. */
   readonly #childCounts = new Map<string, number>();
   #isLeaderBucket = false;
 
-  constructor(bucket: Bucket<number>, prefix: string, settings: Settings) {
+  constructor(bucket: Bucket<number>, counterSettings: CounterSettings, settings: Settings) {
     this.#bucket = bucket;
-    this.#prefix = prefix;
+    this.#counterSettings = counterSettings;
     this.#settings = settings;
-    this.#counters = new WindowCounters(bucket, prefix);
+    this.#counters = new LocalCounters(bucket, counterSettings);
   }
 
   incr(key: string, callback: StoreCallback<FastifyWindow>, timeWindow: number, max: number): void {
@@ -111,14 +110,15 @@ class WindowStore implements FastifyWindowStore {
     const index = this.#childCounts.get(name) ?? 0;
     this.#childCounts.set(name, index + 1);
     const childId = hashId(`${name}${index}`);
-    return new WindowStore(this.#bucket, `${this.#prefix}${childId}:`, settings);
+    const prefix = `${this.#counterSettings.prefix}${childId}:`;
+    return new WindowStore(this.#bucket, { ...this.#counterSettings, prefix }, settings);
   }
 
   async #count(key: string, windowMs: number, max: number): Promise<FastifyWindow> {
     const { continueExceeding = false, exponentialBackoff = false } = this.#settings;
     const extendsWindows = continueExceeding || exponentialBackoff;
     if (extendsWindows) await this.#requireLeaderBucket();
-    const usage = await this.#counters.add(key, 1, windowMs);
+    const usage = await this.#counters.add(key, 1, windowMs, max);
     const excess = usage.totalHits - max;
     if (!extendsWindows || excess <= 0) return toWindow(usage);
     // `continueExceeding` restarts the window. `exponentialBackoff` doubles it with each further request.
@@ -132,7 +132,7 @@ class WindowStore implements FastifyWindowStore {
     if (this.#isLeaderBucket) return;
     try {
       // Only a leader bucket accepts a linearizable read. The key does not have to exist.
-      await this.#bucket.has(`${this.#prefix}policy`, { consistency: 'linearizable' });
+      await this.#bucket.has(`${this.#counterSettings.prefix}policy`, { consistency: 'linearizable' });
       this.#isLeaderBucket = true;
     } catch (cause) {
       if (!hasCode(cause, 'UNSUPPORTED_BY_POLICY')) throw cause;

@@ -4,19 +4,16 @@
  *
  * In a `leader` bucket the limit is exact. In a `counter` bucket a
  * peer counts only the requests that have reached it, so each side of a partition admits the whole limit.
+ * Each process may also hold up to 5% of the limit in memory (`syncIntervalMs`).
  * See docs/guides/without-redis.md.
  *
  * @packageDocumentation
  */
-import { checkString, rejectUnknownOptions } from '../contract/key-value-validation.js';
+import { checkString } from '../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../contract/limits.js';
 import { type BucketSource, checkInteger, toBucket } from './arguments.js';
-import {
-  DEFAULT_PREFIX,
-  type RateLimitStoreOptions,
-  type RateLimitUsage,
-  WindowCounters,
-} from './stores/window-counters.js';
+import { LocalCounters, parseCounterOptions, type RateLimitStoreOptions } from './stores/local-counters.js';
+import type { RateLimitUsage } from './stores/window-counters.js';
 
 export type { RateLimitStoreOptions, RateLimitUsage };
 
@@ -46,29 +43,36 @@ export interface RateLimitResult extends RateLimitUsage {
 export class RumeurRateLimitStore {
   /** The prefix of all keys. */
   readonly prefix: string;
-  readonly #counters: WindowCounters;
+  readonly #counters: LocalCounters;
   #windowMs = 60_000;
+  /** 0 if the limit is unknown. */
+  #limit = 0;
 
   /** @throws `ARGUMENT_INVALID` */
-  constructor(source: BucketSource, { prefix = DEFAULT_PREFIX, ...unknown }: RateLimitStoreOptions = {}) {
-    rejectUnknownOptions(unknown, 'prefix');
-    this.#counters = new WindowCounters(toBucket(source), prefix);
-    this.prefix = prefix;
+  constructor(source: BucketSource, options: RateLimitStoreOptions = {}) {
+    const settings = parseCounterOptions(options);
+    this.#counters = new LocalCounters(toBucket(source), settings);
+    this.prefix = settings.prefix;
   }
 
-  /** Sets the length of a window. express-rate-limit calls this method. @throws `ARGUMENT_INVALID` */
-  init({ windowMs }: { readonly windowMs: number }): void {
+  /**
+   * Sets the length of a window and the limit. express-rate-limit calls this method. Unless `limit` is a
+   * number, the store writes every request.
+   * @throws `ARGUMENT_INVALID`
+   */
+  init({ windowMs, limit }: { readonly windowMs: number; readonly limit?: unknown }): void {
+    this.#limit = typeof limit === 'number' ? limit : 0;
     this.#windowMs = checkInteger('windowMs', Math.ceil(windowMs), 1, MAX_TTL_MS);
   }
 
-  /** Returns the current window of a key, or `undefined` if there is none. Reads the peer's local data. */
+  /** Returns the current window of a key, or `undefined` if there is none. Includes the counts that this store holds. */
   get(key: string): Promise<RateLimitUsage | undefined> {
     return this.#counters.read(key);
   }
 
   /** Counts a request. @throws `UNSUPPORTED_BY_POLICY` unless the policy is `counter` or `leader` */
   async increment(key: string, cost = 1): Promise<RateLimitUsage> {
-    return this.#counters.add(key, checkInteger('cost', cost, 1), this.#windowMs);
+    return this.#counters.add(key, checkInteger('cost', cost, 1), this.#windowMs, this.#limit);
   }
 
   /** Subtracts a request from the current window, down to zero. Does nothing if the key has no window. */
@@ -102,11 +106,11 @@ export class RateLimiter {
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: RateLimiterOptions) {
     // The copy turns missing options into an empty object, so that the error names what is missing.
-    const { limit, windowMs, prefix, ...unknown } = { ...options };
-    rejectUnknownOptions(unknown, 'limit, windowMs, prefix');
+    const { limit, windowMs, ...storeOptions } = { ...options };
+    const settings = parseCounterOptions(storeOptions, 'limit', 'windowMs');
     this.#limit = checkInteger('limit', limit, 0);
-    this.#store = new RumeurRateLimitStore(source, { prefix });
-    this.#store.init({ windowMs });
+    this.#store = new RumeurRateLimitStore(source, settings);
+    this.#store.init({ windowMs, limit });
   }
 
   /**

@@ -12,9 +12,7 @@ import { Recovery } from './recovery.js';
 import { type GroupOptions, AdapterGroup } from './adapter-group.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
 import { rejectUnknownOptions } from '../../contract/key-value-validation.js';
-
-/** The default error handler emits at most one warning per error code in this time. */
-const WARNING_INTERVAL_MS = 10_000;
+import { createWarner } from '../create-warner.js';
 
 /** The options of `createAdapter`. */
 export interface AdapterOptions {
@@ -118,7 +116,7 @@ function parseOptions(options: AdapterOptions): GroupOptions {
     name = 'socket.io',
     bucket = 'default',
     timeoutMs = 5000,
-    onError = createWarner(),
+    onError = createWarner('Socket.IO adapter'),
     ...rest
   } = options;
   rejectUnknownOptions(rest, 'name, bucket, timeoutMs, onError');
@@ -129,14 +127,4 @@ function parseOptions(options: AdapterOptions): GroupOptions {
     throw invalidArgument('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
   }
   return { name, bucket, timeoutMs, onError };
-}
-
-function createWarner(): (error: RumeurError) => void {
-  const warnedAt = new Map<string, number>();
-  return ({ code, message, hint }) => {
-    const lastWarnedAt = warnedAt.get(code) ?? -Infinity;
-    if (performance.now() - lastWarnedAt < WARNING_INTERVAL_MS) return;
-    warnedAt.set(code, performance.now());
-    process.emitWarning(`Socket.IO adapter: ${message}`, { type: 'RumeurWarning', code, detail: hint });
-  };
 }

@@ -1,12 +1,10 @@
-/** The fixed-window counters behind all rate limits. The first request of a key starts its window. */
+/** The stored fixed-window counters behind all rate limits. The first request of a key starts its window. */
 import type { Bucket } from '../../contract/database.js';
 import { needsVoters } from '../../contract/retry.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { explainNewBucket } from '../../model/placement/bucket-hints.js';
-import { encodeId } from './conversions.js';
 import { hasCode } from './has-code.js';
 
-export const DEFAULT_PREFIX = 'rate-limit:';
 const HINTS = new Map<ErrorCode, string>([
   [
     'UNSUPPORTED_BY_POLICY',
@@ -15,11 +13,8 @@ const HINTS = new Map<ErrorCode, string>([
   ['NOT_LEADER', 'do not set "forward": false for the bucket, and keep a majority of its voters running'],
 ]);
 
-/** The options of a rate limit store. */
-export interface RateLimitStoreOptions {
-  /** The prefix of all keys. Give each limit its own prefix. Default `rate-limit:`. */
-  readonly prefix?: string | undefined;
-}
+/** When a window ends, if the write starts one. */
+export type WindowEnd = { readonly ttlMs: number } | { readonly expiresAt: number };
 
 /** The current window of a key. */
 export interface RateLimitUsage {
@@ -31,54 +26,51 @@ export interface RateLimitUsage {
 
 export class WindowCounters {
   readonly #bucket: Bucket<number>;
-  readonly #prefix: string;
 
-  constructor(bucket: Bucket<number>, prefix: string) {
+  constructor(bucket: Bucket<number>) {
     this.#bucket = bucket;
-    this.#prefix = prefix;
   }
 
   async read(key: string): Promise<RateLimitUsage | undefined> {
-    const counter = await this.#bucket.entry(this.#encodeKey(key));
+    const counter = await this.#bucket.entry(key);
     return counter && toUsage(counter.value, counter.expiresAt);
   }
 
-  async add(key: string, cost: number, windowMs: number): Promise<RateLimitUsage> {
-    const encoded = this.#encodeKey(key);
+  async add(key: string, cost: number, end: WindowEnd): Promise<RateLimitUsage> {
     // In a `counter` bucket, refunds at several peers can add up to a negative count.
     // `min` raises the new count to at least the cost of this request.
-    const options = { ttlMs: windowMs, min: cost };
-    const { value, expiresAt } = await this.#bucket.incr(encoded, cost, options).catch(rethrowWithHint);
+    const options = { ...end, min: cost };
+    const { value, expiresAt } = await this.#bucket.incr(key, cost, options).catch(rethrowWithHint);
     return toUsage(value, expiresAt);
   }
 
   /** Does nothing if the key has no window. */
   async refund(key: string, cost: number): Promise<RateLimitUsage | undefined> {
-    const encoded = this.#encodeKey(key);
-    const counter = await this.#bucket.entry(encoded);
+    const counter = await this.#bucket.entry(key);
     if (!counter) return undefined;
     // If the window ends after the read, `expiresAt` keeps this call from starting another one.
     const { expiresAt } = counter;
-    const { value } = await this.#bucket.incr(encoded, -cost, { expiresAt, min: 0 });
+    const { value } = await this.#bucket.incr(key, -cost, { expiresAt, min: 0 });
     return toUsage(value, expiresAt);
   }
 
   /** Moves the end of a window. Requires a leader bucket. */
   async extend(key: string, ttlMs: number): Promise<void> {
-    await this.#bucket.touch(this.#encodeKey(key), { ttlMs });
+    await this.#bucket.touch(key, { ttlMs });
   }
 
   async reset(key: string): Promise<void> {
-    await this.#bucket.delete(this.#encodeKey(key));
+    await this.#bucket.delete(key);
   }
 
-  async resetAll(): Promise<void> {
-    await this.#bucket.clear({ prefix: this.#prefix });
+  async resetAll(prefix: string): Promise<void> {
+    await this.#bucket.clear({ prefix });
   }
 
-  /** A `keyGenerator` in plain JavaScript may return a numeric user id, or `undefined` for a missing header. */
-  #encodeKey(key: unknown): string {
-    return this.#prefix + encodeId(String(key));
+  /** @param key any key that the caller may read */
+  async isCounterBucket(key: string): Promise<boolean> {
+    const { policy } = await this.#bucket.explain(key);
+    return policy === 'counter';
   }
 }
 

@@ -1,0 +1,74 @@
+/** The writes of one tick share a disk flush and a peer message, so more ticks would cost more. */
+const TICKS_PER_DELAY = 20;
+
+/**
+ * Passes each item to `onDue` within `maxDelayMs`, oldest first, at the lowest even rate that meets all
+ * deadlines. A steady flow therefore waits for most of the delay, and a burst is spread over it. The timer
+ * stops when the queue is empty, and does not keep the process alive. `onDue` must not throw.
+ */
+export class PacedQueue<T> {
+  readonly #maxDelayMs: number;
+  readonly #tickMs: number;
+  readonly #onDue: (item: T) => void;
+  readonly #waiting = new Map<string, { readonly item: T; readonly dueAt: number }>();
+  #isScheduled = false;
+
+  constructor(maxDelayMs: number, onDue: (item: T) => void) {
+    this.#maxDelayMs = maxDelayMs;
+    this.#tickMs = Math.ceil(maxDelayMs / TICKS_PER_DELAY);
+    this.#onDue = onDue;
+  }
+
+  get size(): number {
+    return this.#waiting.size;
+  }
+
+  get(key: string): T | undefined {
+    return this.#waiting.get(key)?.item;
+  }
+
+  /** Does nothing if the key is already waiting. */
+  add(key: string, item: T): void {
+    if (this.#waiting.has(key)) return;
+    this.#waiting.set(key, { item, dueAt: performance.now() + this.#maxDelayMs });
+    this.#schedule();
+  }
+
+  delete(key: string): void {
+    this.#waiting.delete(key);
+  }
+
+  clear(): void {
+    this.#waiting.clear();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#waiting.size === 0) return;
+    this.#isScheduled = true;
+    setTimeout(() => this.#tick(), this.#tickMs).unref();
+  }
+
+  #tick(): void {
+    let left = this.#getGroupSize();
+    for (const [key, { item }] of this.#waiting) {
+      if (left === 0) break;
+      left--;
+      this.#waiting.delete(key);
+      this.#onDue(item);
+    }
+    this.#isScheduled = false;
+    this.#schedule();
+  }
+
+  #getGroupSize(): number {
+    const now = performance.now();
+    let position = 0;
+    let itemsPerTick = 0;
+    for (const { dueAt } of this.#waiting.values()) {
+      position++;
+      const ticksLeft = Math.max(1, Math.floor((dueAt - now) / this.#tickMs));
+      itemsPerTick = Math.max(itemsPerTick, position / ticksLeft);
+    }
+    return Math.floor(itemsPerTick);
+  }
+}
