@@ -34,6 +34,10 @@ const PROGRAMS = {
       'a cluster with security on, compared with security off',
     ],
     sessions: ['dist/bench/scenarios/web-sessions.js', 'session reads, compared with connect-redis'],
+    'rate-limit': [
+      'dist/bench/scenarios/rate-limit.js',
+      'requests that an attacker gets through a rate limit',
+    ],
     backup: ['dist/bench/scenarios/backup.js', 'backup and restore, compared with the join of a fresh peer'],
     sharding: ['dist/bench/scenarios/sharding.js', 'a sharded bucket, compared with full replication'],
     connectors: [
