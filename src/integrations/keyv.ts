@@ -33,6 +33,11 @@ export class RumeurKeyvStore {
     return this.#bucket.has(key);
   }
 
+  async hasMany(keys: string[]) {
+    const values = await this.getMany(keys);
+    return values.map((value) => value !== undefined);
+  }
+
   async set(key: string, value: string, ttlMs?: number) {
     // A value that has already expired still replaces the previous one.
     if (ttlMs !== undefined && ttlMs < 0) {

@@ -40,8 +40,9 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
     return this.#bucket.has(this.#encodeKey(key));
   }
 
-  _hasMany(keys: Bytes[]) {
-    return Promise.all(keys.map((key) => this._has(key)));
+  async _hasMany(keys: Bytes[]) {
+    const values = await this._getMany(keys);
+    return values.map((value) => value !== undefined);
   }
 
   async _put(key: Bytes, value: Bytes) {

@@ -2,6 +2,7 @@ import type { Driver } from 'unstorage';
 import { type BucketSource, toBucket } from './arguments.js';
 import { toOptionalTtl } from './stores/conversions.js';
 import { followKeys } from './stores/follow-keys.js';
+import { getAll } from './stores/get-all.js';
 
 /**
  * Creates a driver for unstorage 1. The `ttl` option is in seconds. `watch` reports the writes of every peer.
@@ -23,6 +24,11 @@ export function rumeurDriver(source: BucketSource): Driver {
     hasItem: (key) => bucket.has(key),
     getItem,
     getItemRaw: getItem,
+    async getItems(items) {
+      const keys = items.map(({ key }) => key);
+      const values = await getAll(bucket, keys);
+      return keys.map((key, index) => ({ key, value: values[index] ?? null }));
+    },
     setItem,
     setItemRaw: setItem,
     async removeItem(key) {

@@ -22,7 +22,7 @@ const DEFAULT_SYNC_INTERVAL_MS = 1000;
 const LIMIT_PER_HELD_COUNT = 20;
 /** The LRU keeps up to twice as many. The next request of a forgotten key is written at once. */
 const MAX_RECENT_WINDOWS = 20_000;
-/** While this many background writes are waiting or running, requests are written at once. */
+/** While this many background writes are waiting or running, the requests of other keys are written at once. */
 const MAX_BACKGROUND_WRITES = 5000;
 /** The policy is read again, because a read can fail and a bucket can be replaced. */
 const POLICY_INTERVAL_MS = 60_000;
@@ -163,7 +163,9 @@ export class LocalCounters {
 
   #canHold(window: LocalWindow, cost: number, limit: number): boolean {
     if (!this.#isCounterBucket || window.mustWrite) return false;
-    if (this.#queue.size + this.#runningWrites >= MAX_BACKGROUND_WRITES) return false;
+    const isFull = this.#queue.size + this.#runningWrites >= MAX_BACKGROUND_WRITES;
+    // A window with held counts already has its place in the queue.
+    if (isFull && window.held === 0) return false;
     if (getTotal(window) + cost > limit) return false;
     return window.held + window.sending + cost <= limit / LIMIT_PER_HELD_COUNT;
   }

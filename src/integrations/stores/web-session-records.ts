@@ -74,7 +74,7 @@ export interface SessionKeys {
 interface LoadedSession {
   readonly dataKey: string;
   readonly expiresAt: number | undefined;
-  readonly cookie: SessionCookie | undefined;
+  cookie: SessionCookie | undefined;
 }
 
 /** The methods that return a boolean return false if their write finds that the session has ended. */
@@ -87,7 +87,7 @@ export class WebSessionRecords {
   readonly #readOptions: Pick<ReadOptions, 'consistency'> | undefined;
   /** The ids that a read must not wait for, oldest first. */
   readonly #missingIds = new Set<string>();
-  /** By active key. A write removes its session, because it may change the deadline or the cookie. */
+  /** By active key. A write that changes the deadline removes its session. */
   readonly #loaded = new QuickLRU<string, LoadedSession>({ maxSize: MAX_LOADED_SESSIONS });
 
   /** @throws `ARGUMENT_INVALID` */
@@ -180,9 +180,15 @@ export class WebSessionRecords {
   async update(keys: SessionKeys, session: WebSession, ttlMs: number): Promise<boolean> {
     const write = { key: keys.data, value: toRecord(session), ifVersion: '*' };
     const expiresAt = this.#findDeadlineToKeep(keys, ttlMs);
-    if (expiresAt !== undefined) return this.tryBatch(keys, [{ ...write, expiresAt }]);
-    const isWritten = await this.tryBatch(keys, [{ ...write, ttlMs }]);
-    return isWritten && this.#touch(keys.active, ttlMs);
+    if (expiresAt === undefined) {
+      const isWritten = await this.tryBatch(keys, [{ ...write, ttlMs }]);
+      return isWritten && this.#touch(keys.active, ttlMs);
+    }
+    // The deadline stays known, so that the concurrent requests of the session need no renewal either.
+    if (!(await this.#writeUnlessEnded([{ ...write, expiresAt }]))) return false;
+    const loaded = this.#loaded.get(keys.active);
+    if (loaded?.dataKey === keys.data) loaded.cookie = write.value.cookie;
+    return true;
   }
 
   async renew(keys: SessionKeys, ttlMs: number): Promise<boolean> {
@@ -202,8 +208,12 @@ export class WebSessionRecords {
   }
 
   /** Applies a batch in which a change has `ifVersion: '*'`, so that nothing is written after a logout. */
-  async tryBatch(keys: SessionKeys, changes: KeyChange[]): Promise<boolean> {
+  tryBatch(keys: SessionKeys, changes: KeyChange[]): Promise<boolean> {
     this.#loaded.delete(keys.active);
+    return this.#writeUnlessEnded(changes);
+  }
+
+  async #writeUnlessEnded(changes: KeyChange[]): Promise<boolean> {
     try {
       await this.#bucket.batch(changes);
       return true;

@@ -218,8 +218,8 @@ describe('@fastify/rate-limit', () => {
 
 test('an error from another copy of the package gets the hint', async () => {
   const foreign = Object.assign(new Error('no leader'), { code: 'NOT_LEADER' });
-  const counters = new WindowCounters({ incr: () => Promise.reject(foreign) } as never, '');
-  await expect(counters.add('k', 1, WINDOW_MS)).rejects.toHaveProperty(
+  const counters = new WindowCounters({ incr: () => Promise.reject(foreign) } as never);
+  await expect(counters.add('k', 1, { ttlMs: WINDOW_MS })).rejects.toHaveProperty(
     'hint',
     expect.stringContaining('forward'),
   );
