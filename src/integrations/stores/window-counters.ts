@@ -3,6 +3,7 @@ import type { Bucket } from '../../contract/database.js';
 import { needsVoters } from '../../contract/retry.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { explainNewBucket } from '../../model/placement/bucket-hints.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 import { hasCode } from './has-code.js';
 
 const HINTS = new Map<ErrorCode, string>([
@@ -67,10 +68,10 @@ export class WindowCounters {
     await this.#bucket.clear({ prefix });
   }
 
-  /** @param key any key that the caller may read */
+  /** @param key a counter that exists, so that the policy is `counter` or `leader` */
   async isCounterBucket(key: string): Promise<boolean> {
     const { policy } = await this.#bucket.explain(key);
-    return policy === 'counter';
+    return !getPolicy(policy).usesConsensus;
   }
 }
 
