@@ -183,7 +183,7 @@ test('Level', async () => {
 
 test('getOrSet', async () => {
   const load = () => peer.getOrSet('price', () => 1);
-  expect(await listCalls(load)).toBe('get get lease set');
+  expect(await listCalls(load)).toBe('get getMany lease set');
   expect(await listCalls(load)).toBe('get');
 });
 
