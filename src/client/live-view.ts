@@ -178,6 +178,8 @@ export class View<T> implements LiveView<T> {
   }
 
   #reportOutage(error?: RumeurError): void {
+    const isNewCause = error !== undefined && error.code !== this.#error?.code;
+    if (this.#status !== 'live' && !isNewCause) return;
     this.#publish(this.#status === 'loading' ? 'loading' : 'stale', error);
   }
 
@@ -200,7 +202,9 @@ export class View<T> implements LiveView<T> {
     this.#status = status;
     this.#error = error;
     this.#snapshot = undefined;
-    for (const notify of [...this.#listeners]) notify();
+    for (const notify of [...this.#listeners]) {
+      if (this.#listeners.has(notify)) notify();
+    }
   }
 }
 

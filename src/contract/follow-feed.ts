@@ -94,6 +94,7 @@ async function* readPages<Item extends Position>(
 
 /** Ends early if the signal is aborted. */
 function pause(ms: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve();
   return new Promise((resolve) => {
     const finish = (): void => {
       clearTimeout(timer);

@@ -23,7 +23,7 @@ export type ViewStatus = 'loading' | 'live' | 'stale' | 'failed' | 'closed';
 
 /** The state of a view at one moment. It never changes, and never shows half a batch. */
 export interface ViewSnapshot<T = Json> {
-  /** In the UTF-8 byte order of their keys. An unchanged entry is the same object in the next snapshot. */
+  /** In the UTF-8 byte order of their keys. An unchanged entry stays the same object, unless the feed repeats it. */
   readonly entries: readonly KeyValue<T>[];
   readonly status: ViewStatus;
   /** Why the view has failed, or why its last attempt to load did. */
@@ -42,7 +42,7 @@ export interface LiveView<T = Json> {
   readonly ready: Promise<void>;
   /** Returns the value of a key in the current snapshot. The key includes the prefix. */
   readonly get: (key: string) => T | undefined;
-  /** Returns the same object until the entries or the status change. */
+  /** Returns the same object until the entries, the status or the error change. */
   readonly getSnapshot: () => ViewSnapshot<T>;
   /** Calls `listener` whenever there is a new snapshot. Returns a function that unsubscribes. */
   readonly subscribe: (listener: () => void) => () => void;

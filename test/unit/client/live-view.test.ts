@@ -1,0 +1,60 @@
+/** Drives a view with scripted feeds, for the orders of events that a real peer rarely produces. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import type { CallGuard } from '../../../src/client/call-guard.js';
+import { Lifetime } from '../../../src/client/lifetime.js';
+import { View } from '../../../src/client/live-view.js';
+import type { StreamOptions } from '../../../src/contract/types/options.js';
+import { RumeurError } from '../../../src/model/base/errors.js';
+
+type Step = object | 'disconnected';
+const UP_TO_DATE = { upToDate: true, cursor: 'c' };
+const EXPIRED = new RumeurError('CURSOR_EXPIRED', 'expired');
+const buildChange = (key: string) => ({ key, value: '1', cursor: 'c' });
+
+beforeEach(() => void jest.useFakeTimers());
+afterEach(() => void jest.useRealTimers());
+
+function openView(...feeds: Step[][]) {
+  async function* stream(_name: string, _args: unknown, { onStatus }: StreamOptions) {
+    const steps = await Promise.resolve(feeds.shift() ?? []);
+    for (const step of steps) {
+      if (step instanceof RumeurError) throw step;
+      if (step === 'disconnected') onStatus?.(step);
+      else yield step;
+    }
+    await new Promise(() => undefined);
+  }
+  const lifetime = new Lifetime();
+  const view = new View({ stream, lifetime } as unknown as CallGuard, (_key, text) => text);
+  const shown: string[] = [];
+  view.subscribe(() => {
+    const { status, entries } = view.getSnapshot();
+    shown.push(`${status} ${entries.map(({ key }) => key).join()}`);
+  });
+  return { view, shown, lifetime };
+}
+
+test('reloads after an expired cursor, swaps once, and reports a repeated failure once', async () => {
+  const { shown } = openView(
+    [buildChange('gone'), buildChange('kept'), UP_TO_DATE, EXPIRED],
+    [buildChange('brief'), 'disconnected', EXPIRED],
+    [buildChange('new'), buildChange('kept'), UP_TO_DATE],
+  );
+  await jest.runAllTimersAsync();
+  expect(shown).toEqual(['live gone,kept', 'stale gone,kept', 'live kept,new']);
+});
+
+test('leaves no timer if a listener closes the view on a failure', async () => {
+  const { view } = openView([EXPIRED]);
+  view.subscribe(view.close);
+  await jest.advanceTimersByTimeAsync(0);
+  expect(jest.getTimerCount()).toBe(0);
+});
+
+test('leaves no timer if the database closes between two attempts', async () => {
+  const { lifetime } = openView([EXPIRED]);
+  await jest.advanceTimersByTimeAsync(0);
+  expect(jest.getTimerCount()).toBe(1);
+  await lifetime.close();
+  expect(jest.getTimerCount()).toBe(0);
+});
