@@ -1,4 +1,4 @@
-/** Runs the config, the signer and the React hook of docs/guides/security.md, with the installed package. */
+/** Runs the config, the signer and the React code of the guides on security and views, with the installed package. */
 import { expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -17,15 +17,11 @@ import { launchChromium } from '../browser/chromium.js';
 import { runIn } from './installed-project.js';
 
 const guide = readPage('docs/guides/security.md');
-const findBlock = (part: string): string =>
-  parseCodeBlocks(guide).find(({ text }) => text.includes(part))?.text ?? '';
+const blocks = [...parseCodeBlocks(guide), ...parseCodeBlocks(readPage('docs/guides/views.md'))];
+const findBlock = (part: string): string => blocks.find(({ text }) => text.includes(part))?.text ?? '';
 const TTL_SECONDS = 8;
-const RENDER = `
-  import { StrictMode } from 'react';
-  import { createRoot } from 'react-dom/client';
-  const root = createRoot(document.querySelector('main'));
-  window.show = (userId) => root.render(<StrictMode><Cart userId={userId} /></StrictMode>);
-  show('ann');`;
+const SHOW = `
+  window.show = (userId) => root.render(<StrictMode><Cart db={db} userId={userId} /></StrictMode>);`;
 
 const track = closeAfterEach();
 
@@ -61,7 +57,12 @@ test(
     await peer.start();
     // A client on the same machine needs no TLS.
     const url = peer.url.replace('https:', 'http:');
-    const contents = findBlock('useEntries').replace('https://db.shop.example', url) + RENDER;
+    writeFileSync(join(folder, 'use-view.js'), findBlock('function useView'));
+    writeFileSync(
+      join(folder, 'cart.jsx'),
+      findBlock('function Cart').replace('https://db.shop.example', url),
+    );
+    const contents = findBlock('createRoot') + SHOW;
     const stdin = { contents, loader: 'jsx', resolveDir: folder } as const;
     await build({ stdin, bundle: true, format: 'esm', jsx: 'automatic', outfile: join(folder, 'app.js') });
 
@@ -72,7 +73,10 @@ test(
     page.on('pageerror', (error) => errors.push(error));
     const shows = (text: string) =>
       eventually(`the page shows ${text}`, async () => (await page.textContent('main')) === text);
+    await page.route('**/token', (route) => route.abort());
     await page.goto(origin);
+    await page.getByText('Cannot connect').waitFor();
+    await page.unroute('**/token');
     await shows('ann/tea: 1');
     const expiredAt = Date.now() + TTL_SECONDS * 1000;
     await eventually('the first token has expired', () => Date.now() > expiredAt);
