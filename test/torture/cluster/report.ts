@@ -22,6 +22,8 @@ const FEATURES = [
   ...LAYOUTS,
   ...INTERFACES,
   'call-order',
+  'cache',
+  'view',
   'shared',
   'secure',
   'temporary',

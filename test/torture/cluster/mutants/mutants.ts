@@ -75,6 +75,15 @@ export const MUTANTS: readonly ClusterMutant[] = [
     expected: /^wrong value.*ephemeral/,
   },
   {
+    name: 'cache: missing invalidation',
+    patch: [
+      'client/cache/caching-invoker',
+      'of changes) cache.invalidate(key);',
+      'of changes) cache.invalidate(prefix + key);',
+    ],
+    expected: /^stale cache/,
+  },
+  {
     name: 'burst: a peer refuses the calls of a full connection',
     patch: ['services/held-calls', 'const MAX_HELD_CALLS = 4_000;', 'const MAX_HELD_CALLS = 0;'],
     expected: /burst.*(OVERLOADED|refused a part)/,

@@ -36,6 +36,10 @@ export class ClientPool {
     this.#onWarning = (warning) => recorder.log(`a client warns: ${describeError(warning)}`);
   }
 
+  get token(): string | undefined {
+    return this.#token;
+  }
+
   get all(): PooledClient[] {
     return [...this.library, ...this.#http];
   }

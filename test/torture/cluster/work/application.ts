@@ -3,6 +3,7 @@ import { Choices } from '../choices.js';
 import type { WorkloadName } from '../plan.js';
 import type { Deployment } from '../testbed/deployment.js';
 import { createBankWorkloads } from './bank.js';
+import { CacheWorkload } from './caches.js';
 import { createCallOrderWorkload } from './call-order.js';
 import { ConnectorWorkload } from './connector.js';
 import { createIntermittentFeeds } from './intermittent-feeds.js';
@@ -11,6 +12,7 @@ import { createKeyWorkloads } from './keys.js';
 import { createLockWorkloads } from './locks.js';
 import { createReaderWorkloads } from './readers.js';
 import { RemovalChecker } from './removal-checker.js';
+import { createViewWorkload } from './views.js';
 import type { ClusterWorkload } from './workload.js';
 
 /** A caller pauses for up to this long for each peer and each caller, so that any plan fits into two cores. */
@@ -54,6 +56,8 @@ export class TestApplication {
     const planned = deployment.plan.workloads.flatMap((name) => FACTORIES[name](deployment));
     // These feeds read only at checkpoints, so they hide no other fault, and every seed can have them.
     planned.push(createIntermittentFeeds(deployment));
+    // These have their own keys and make few calls, so every seed has them too.
+    planned.push(new CacheWorkload(deployment), createViewWorkload(deployment));
     this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }
@@ -61,7 +65,9 @@ export class TestApplication {
   resume(choose: Choices): void {
     if (this.#isWorking) return;
     this.#isWorking = true;
-    this.#loops = this.workloads.map((workload) => this.#repeat(workload, new Choices(choose.nextSeed())));
+    this.#loops = this.workloads.map((workload) =>
+      this.#repeat(workload, workload.ownChoices ?? new Choices(choose.nextSeed())),
+    );
   }
 
   async #repeat(workload: ClusterWorkload, choose: Choices): Promise<void> {

@@ -10,6 +10,8 @@ export type ClusterContents = ReadonlyMap<string, ReadonlyMap<string, string>>;
 export interface ClusterWorkload {
   /** Whether the workload hardly pauses during a backup, so that the backup meets a call in flight. */
   readonly racesBackups?: boolean;
+  /** A workload with its own choices draws none from a step, so adding it changes no step of a known seed. */
+  readonly ownChoices?: Choices;
   /** Makes a few calls. It runs in a loop, except during checkpoints. */
   work?(choose: Choices): Promise<void>;
   /** Compares the workload's own state with the database. A checkpoint repeats it until it finds nothing. */
