@@ -78,9 +78,11 @@ export class CachingInvoker implements Invoker {
           resolve(undefined);
         },
         onDisconnect: () => cache.setCursor(undefined),
-        onFailure(error) {
+        onFailure: (error) => {
           cache.setCursor(undefined);
-          if (!isTemporaryFailure(error)) throw error;
+          // The client outlives a bucket that an operator deletes and creates again.
+          const mayReturn = error.code === 'BUCKET_UNKNOWN' && !this.#isOpening;
+          if (!mayReturn && !isTemporaryFailure(error)) throw error;
           resolve(undefined);
         },
       };
@@ -200,7 +202,8 @@ export class CachingInvoker implements Invoker {
 }
 
 /** A call may name a bucket as `<name>@<id>`. */
-const withoutId = (bucket: string): string => bucket.replace(/@.*/, '');
+const withoutId = (bucket: string): string =>
+  bucket.includes('@') ? bucket.slice(0, bucket.indexOf('@')) : bucket;
 
 /** Any option but `bucket` needs the peer, if only to be rejected. */
 function isPlainRead(name: OperationName, options: unknown): boolean {

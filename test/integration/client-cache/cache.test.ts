@@ -116,6 +116,17 @@ test('no old value survives a reconnection (hazelcast/hazelcast#11671)', async (
   await readUntilCached(db, 'k', 'new');
 });
 
+test('the cache works again after its bucket was deleted and created again', async () => {
+  const bucket = 'again';
+  await peer.createBucket(bucket);
+  const db = fixture.track(await connect(peer.url, { cache: [{ bucket, prefix: '' }] }));
+  await db.set('k', 1, { bucket });
+  await readUntilCached(db, 'k', 1);
+  await peer.deleteBucket(bucket);
+  await peer.createBucket(bucket);
+  await readUntilCached(db, 'k', undefined);
+});
+
 test('the feed of a cache carries no values', async () => {
   const socket = fixture.track(await connectSocket(peer.url));
   const change = new Promise<object>((resolve) =>
