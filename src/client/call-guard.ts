@@ -208,7 +208,7 @@ export class CallGuard {
   prepareOptions(userOptions: unknown, own?: object): unknown {
     if (userOptions === undefined) return own ? { ...this.#scope, ...own } : this.#scope;
     if (!isRecord(userOptions)) return userOptions;
-    const options: Record<string, unknown> = { ...this.#scope };
+    const options: Record<string, unknown> = this.#scope ? { bucket: this.#scope.bucket } : {};
     for (const name in userOptions) {
       if (userOptions[name] === undefined || name === 'signal') continue;
       if (RESERVED_OPTIONS.has(name) || name === '__proto__') {

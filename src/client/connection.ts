@@ -78,6 +78,7 @@ export class Connection {
    * until the next full garbage collection.
    */
   readonly #pending: Record<number, SettleCall> = {};
+  #pendingCount = 0;
   #nextId = 0;
   #packet = new PacketBuilder();
 
@@ -228,6 +229,7 @@ export class Connection {
         clearTimeout(timer);
         // eslint-disable-next-line @typescript-eslint/no-dynamic-delete
         delete this.#pending[id];
+        this.#pendingCount--;
         try {
           // The client trusts the peer to reply as `OperationMap` says.
           if (isSuccess(reply)) resolve(reply as ReplyOf<N, E>);
@@ -239,6 +241,7 @@ export class Connection {
       };
       const timer = setTimeout(settle, Math.min(timeoutMs, MAX_TIMER_MS));
       this.#pending[id] = settle;
+      this.#pendingCount++;
       if (serialized) this.#enqueue(serialized);
       else this.#socket.emit<string>(event, ...args, (reply: unknown = null) => settle(reply));
     });
@@ -262,8 +265,16 @@ export class Connection {
     if (!this.#packet.hasRoom(text, value)) this.#flush();
     const packet = this.#packet;
     packet.add(text, value);
-    if (packet.count === 1) void Promise.resolve().then(() => this.#flush());
+    if (packet.count === 1) this.#scheduleFlush();
     if (packet.count === MAX_PACKET_CALLS) this.#flush();
+  }
+
+  /** A lone call leaves at once. In a busy server, the calls of several requests share a packet. */
+  #scheduleFlush(): void {
+    const flush = (): void => this.#flush();
+    const afterEvents = this.#options.platform?.afterEvents;
+    if (afterEvents && this.#pendingCount > 1) afterEvents(flush);
+    else void Promise.resolve().then(flush);
   }
 
   #flush(): void {

@@ -125,7 +125,7 @@ export const PEER = defineArgument({
 });
 
 /** The opposite of `Readonly`. */
-type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 type Range = Pick<Options, 'prefix' | 'from' | 'to' | 'after' | 'reverse'>;
 
@@ -208,7 +208,7 @@ const parseChangeList = <T extends object>(
       for (const [name, option] of Object.entries(opOptions)) {
         if (option !== undefined) checkOption(CHANGE_OPTIONS, name, option);
       }
-      return { ...parseOp(key, value), ...parseWriteOptions(opOptions) };
+      return Object.assign(parseOp(key, value), parseWriteOptions(opOptions));
     };
   });
 

@@ -98,8 +98,8 @@ export class ReplicaLoop {
   #timerDueAt = Infinity;
   #wakeAt = 0;
   #wokenAt = 0;
-  /** When the previous slice ended, if it left work undone. */
-  #yieldedAt: number | undefined;
+  /** When the next slice began to wait. */
+  #scheduledAt = 0;
   #failure: RumeurError | undefined;
   #stalled: Stall | undefined;
   /** `leave` waits for it. */
@@ -225,6 +225,7 @@ export class ReplicaLoop {
   #schedule(): void {
     if (this.#scheduled || this.#paused) return;
     this.#scheduled = true;
+    this.#scheduledAt = performance.now();
     setImmediate(this.#runSoon);
   }
 
@@ -239,7 +240,7 @@ export class ReplicaLoop {
 
   #drain(): void {
     let mono = performance.now();
-    const shareMs = SLICE_SHARE * (mono - (this.#yieldedAt ?? mono));
+    const shareMs = SLICE_SHARE * (mono - this.#scheduledAt);
     const isShortSlice = shareMs <= MIN_SLICE_MS;
     const until = mono + (isShortSlice ? MIN_SLICE_MS : Math.min(shareMs, MAX_SLICE_MS));
     this.#hasWokenReads = false;
@@ -269,7 +270,6 @@ export class ReplicaLoop {
     if (this.#failure) return;
     if (this.#inbox.length === 0) this.#idle.notify();
     const hasWork = this.#inbox.length > 0 || this.#isDue(mono);
-    this.#yieldedAt = hasWork && !this.#paused ? mono : undefined;
     if (hasWork) this.#schedule();
     else this.#setTimer();
   }

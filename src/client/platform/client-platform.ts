@@ -9,5 +9,7 @@ export interface ClientPlatform {
    * @param customAgent the caller's agent, if any
    */
   readonly trackSockets?: (manager: Manager, url: string, customAgent: unknown) => void;
+  /** Runs a callback after the I/O events of the current iteration of the event loop. */
+  readonly afterEvents?: (callback: () => void) => void;
   readonly explainFailure: (attempt: FailedAttempt) => ErrorBody | Promise<ErrorBody>;
 }

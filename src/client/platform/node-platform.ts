@@ -99,4 +99,8 @@ function explainFailure(attempt: FailedAttempt): ErrorBody {
   };
 }
 
-export const NODE_PLATFORM: ClientPlatform = { trackSockets, explainFailure };
+export const NODE_PLATFORM: ClientPlatform = {
+  trackSockets,
+  afterEvents: (callback) => void setImmediate(callback),
+  explainFailure,
+};

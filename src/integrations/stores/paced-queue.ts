@@ -1,5 +1,5 @@
 /** The writes of one tick share a disk flush and a peer message, so more ticks would cost more. */
-const TICKS_PER_DELAY = 20;
+const TICKS_PER_DELAY = 6;
 
 /**
  * Passes each item to `onDue` within `maxDelayMs`, oldest first, at the lowest even rate that meets all
@@ -15,7 +15,7 @@ export class PacedQueue<T> {
 
   constructor(maxDelayMs: number, onDue: (item: T) => void) {
     this.#maxDelayMs = maxDelayMs;
-    this.#tickMs = Math.ceil(maxDelayMs / TICKS_PER_DELAY);
+    this.#tickMs = Math.max(1, Math.floor(maxDelayMs / TICKS_PER_DELAY));
     this.#onDue = onDue;
   }
 
@@ -66,7 +66,8 @@ export class PacedQueue<T> {
     let itemsPerTick = 0;
     for (const { dueAt } of this.#waiting.values()) {
       position++;
-      const ticksLeft = Math.max(1, Math.floor((dueAt - now) / this.#tickMs));
+      // The current tick counts too.
+      const ticksLeft = Math.max(1, Math.ceil((dueAt - now) / this.#tickMs));
       itemsPerTick = Math.max(itemsPerTick, position / ticksLeft);
     }
     return Math.floor(itemsPerTick);

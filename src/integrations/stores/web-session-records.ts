@@ -181,11 +181,11 @@ export class WebSessionRecords {
     const write = { key: keys.data, value: toRecord(session), ifVersion: '*' };
     const expiresAt = this.#findDeadlineToKeep(keys, ttlMs);
     if (expiresAt === undefined) {
-      const isWritten = await this.tryBatch(keys, [{ ...write, ttlMs }]);
+      const isWritten = await this.tryBatch(keys, [{ ttlMs, ...write }]);
       return isWritten && this.#touch(keys.active, ttlMs);
     }
     // The deadline stays known, so that the concurrent requests of the session need no renewal either.
-    if (!(await this.#writeUnlessEnded([{ ...write, expiresAt }]))) return false;
+    if (!(await this.#writeUnlessEnded([{ expiresAt, ...write }]))) return false;
     const loaded = this.#loaded.get(keys.active);
     if (loaded?.dataKey === keys.data) loaded.cookie = write.value.cookie;
     return true;

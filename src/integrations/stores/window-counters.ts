@@ -40,7 +40,7 @@ export class WindowCounters {
   async add(key: string, cost: number, end: WindowEnd): Promise<RateLimitUsage> {
     // In a `counter` bucket, refunds at several peers can add up to a negative count.
     // `min` raises the new count to at least the cost of this request.
-    const options = { ...end, min: cost };
+    const options = { min: cost, ...end };
     const { value, expiresAt } = await this.#bucket.incr(key, cost, options).catch(rethrowWithHint);
     return toUsage(value, expiresAt);
   }

@@ -223,7 +223,7 @@ export class LocalWriter {
         const visible = this.#filterVisible(turn, result.cell);
         const sum = counterValue(visible, result.cell);
         const expiresAt = findLastExpiry(visible);
-        results[i] = Number.isFinite(expiresAt) ? { ...result, sum, expiresAt } : { ...result, sum };
+        results[i] = Number.isFinite(expiresAt) ? { sum, expiresAt, ...result } : { sum, ...result };
       } else {
         results[i] = result;
       }

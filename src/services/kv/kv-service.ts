@@ -294,7 +294,7 @@ export class KvService implements Reads, EngineListener {
     const op = min === undefined ? { key, increment } : { key, increment, min };
     if (ttlMs === undefined && expiresAt === undefined) return op;
     const resolved = resolveExpiry({ ttlMs, expiresAt }, this.#engine.now()) as number;
-    return { ...op, ...(ttlMs !== undefined && { ttlMs }), expiresAt: resolved };
+    return { expiresAt: resolved, ...op, ...(ttlMs !== undefined && { ttlMs }) };
   }
 
   /** Adds or removes members of a set in one commit, and returns how many of them have changed. */

@@ -35,7 +35,7 @@ export function commitBatch(
     metadata.removalChanges = batch.removalChanges.map(encodeRemovals);
   }
   const stateChanges = state.applyBatch(batch);
-  return { frames, metadata: { ...metadata, ...stateChanges } };
+  return { frames, metadata: Object.assign({}, metadata, stateChanges) };
 }
 
 /** Converts changes of keys to the frames and metadata of one change record. */

@@ -12,10 +12,10 @@ test('spreads a burst over the delay, and then stops its timer', () => {
   const onDue = jest.fn();
   const queue = new PacedQueue<number>(1000, onDue);
   for (let i = 0; i < 1000; i++) queue.add(String(i), i);
-  for (let tick = 0; tick < 20; tick++) {
+  for (let tick = 0; tick < 6; tick++) {
     onDue.mockClear();
-    jest.advanceTimersByTime(50);
-    expect(onDue.mock.calls.length).toBeLessThan(60);
+    jest.advanceTimersByTime(166);
+    expect(onDue.mock.calls.length).toBeLessThan(200);
   }
   expect(queue.size).toBe(0);
   expect(jest.getTimerCount()).toBe(0);

@@ -37,6 +37,7 @@ import type { Policy } from '../../../model/policies/policy.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { RenewalCheck } from './partial-batches.js';
 import { ValueCache } from './value-cache.js';
+import type { Mutable } from '../../../contract/shared-arguments.js';
 
 /** When `readMany` reads sets, it yields to the event loop each time it has read this many bytes. */
 const MAX_SET_BYTES_PER_TURN = 16 * 1024;
@@ -414,11 +415,8 @@ function readVisibleMetadata(policy: Policy, cell: Cell, now: ReadClock): Visibl
 }
 
 function toVisibleRow(key: string, { value, entry, siblings, expiresAt }: VisibleValue): Row {
-  const row = toRow(key, value, entry);
-  if (siblings === 1 && expiresAt === Infinity) return row;
-  return {
-    ...row,
-    ...(siblings > 1 && { siblings }),
-    ...(expiresAt < EPHEMERAL_EXPIRY && { expiresAt }),
-  };
+  const row: Mutable<Row> = toRow(key, value, entry);
+  if (siblings > 1) row.siblings = siblings;
+  if (expiresAt < EPHEMERAL_EXPIRY) row.expiresAt = expiresAt;
+  return row;
 }
