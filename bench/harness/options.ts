@@ -28,7 +28,7 @@ export interface BenchOptions {
   readonly profile: string | undefined;
   /** Compares this build with the `before` system, and with no other. */
   readonly check: boolean;
-  /** Writes the results to the benchmarks page, its charts and the README. */
+  /** Writes the results to the benchmarks page and its charts. */
   readonly report: boolean;
 }
 
@@ -67,7 +67,7 @@ What to do with the results:
   --json              print all measurements as JSON
   --save <file>       write them to a result file. Its other scenarios stay if machine and sizes are equal
   --from <file>       read them from a result file instead of measuring
-  --report            write the tables and charts of docs/internals/benchmarks.md and the README
+  --report            write the tables and charts of docs/internals/benchmarks.md
 `;
 
 const DEFAULT_ROUNDS = { full: 3, check: 24, quick: 1 };

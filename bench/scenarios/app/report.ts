@@ -5,8 +5,9 @@ import {
   formatValueTable,
   summarizeFigure,
 } from '../../report/comparison-tables.js';
+import { toRow } from '../../report/figures.js';
 import { replaceSection } from '../../report/pages.js';
-import type { BenchResults } from '../../report/results.js';
+import { type BenchResults, evaluateAll } from '../../report/results.js';
 import type { Variant } from '../../systems/bench-peer.js';
 import { SYSTEM_NAMES } from '../../systems/system-names.js';
 import {
@@ -75,6 +76,20 @@ function buildPanel(
   return { title: `${heading}: ${PANEL_TITLES[metric]}`, bars: [...ours, ...theirs] };
 }
 
+function formatReadmeSection(results: BenchResults): string {
+  const ratios = DEFAULT_WORKLOAD.setups.flatMap((setup) => {
+    const [plainRedis] = listRivals(setup);
+    const row = toRow(defineFigure(DEFAULT_WORKLOAD, setup, 'requests/s'), plainRedis);
+    return evaluateAll([row], results).map(({ ratio }) => `${setup.name} **${ratio.median.toFixed(2)}**`);
+  });
+  const { cores, cpu, node } = results.machine;
+  const rounds = results.scenarios[DEFAULT_WORKLOAD.scenario]?.rounds.length ?? 0;
+  const runs = rounds === 1 ? 'One run' : `Medians of ${rounds} runs`;
+  const summary = `Requests per second, as a ratio to untuned Redis with as many copies: ${ratios.join(', ')}.`;
+  const conditions = `${runs} on ${cores} cores (${cpu}) with Node.js ${node}.`;
+  return `![${CHART_TITLE}](docs/${CHART_FILE})\n\n${summary} ${conditions}`;
+}
+
 /**
  * Returns the new content of every file that shows these results, by its path in the repository.
  * @throws Error if the results lack a setup of the chart
@@ -89,6 +104,7 @@ export function renderAppDocs(
   const section = `![${CHART_TITLE}](../${CHART_FILE})\n\n${formatAppReport(results)}`;
   return {
     [`docs/${CHART_FILE}`]: formatBarChart(CHART_TITLE, panels, CHART_NAME_WIDTH),
+    'README.md': replaceSection(readPage('README.md'), 'app', formatReadmeSection(results)),
     [PAGE]: replaceSection(readPage(PAGE), 'app', section),
   };
 }

@@ -25,6 +25,11 @@ test('compares each setup only with a Redis that has as many copies', () => {
   expect(page).toContain('openShared: requests/s | | | 0.200 | more |');
 });
 
+test('the README states the ratios to plain Redis, also where Rumeur loses', () => {
+  const readme = render(ROUND)['README.md'];
+  expect(readme).toContain('embedded peers **0.50**, cluster client **0.50**, openShared **0.20**. One run');
+});
+
 test('a second report changes nothing', () => {
   const files = render(ROUND);
   expect(render(ROUND, (path) => files[path] ?? '')).toEqual(files);

@@ -7,7 +7,7 @@ import {
   formatRatioTable,
   formatTargetTable,
 } from '../../../bench/report/comparison-tables.js';
-import { formatReadmeTable, renderDocs } from '../../../bench/report/docs-report.js';
+import { renderDocs } from '../../../bench/report/docs-report.js';
 import { parseOptions } from '../../../bench/harness/options.js';
 import { mergeResults, type BenchResults } from '../../../bench/report/results.js';
 import { ROOT } from '../../tools/markdown.js';
@@ -67,18 +67,8 @@ describe('the benchmark report', () => {
     ]);
   });
 
-  test('marks the best system of each README row, also where Rumeur loses', () => {
-    const gets = 'embedded: gets/s, 64 in flight';
-    const sets = 'cluster client: sets/s, 1 in flight';
-    const round = { fsync: { [gets]: 400, [sets]: 100 }, redis: { [gets]: 200, [sets]: 300 } };
-    const table = formatReadmeTable({ ...results, scenarios: { calls: { seconds: 1, rounds: [round] } } });
-    expect(findRow(table, gets)).toEqual(['**400**', '200']);
-    expect(findRow(table, sets)).toEqual(['100', '**300**']);
-  });
-
   test('fills the marked sections of the real pages, and a second run changes nothing', () => {
     const files = renderDocs(results, [], (path) => readFileSync(join(ROOT, path), 'utf8'));
-    expect(files['README.md']).toContain(formatReadmeTable(results));
     expect(files['docs/internals/benchmarks.md']).toContain('](bench-costs.svg)');
     expect(files['docs/internals/bench-costs.svg']).toContain('join of 100,000 keys');
     expect(renderDocs(results, [], (path) => files[path] ?? '')).toEqual(files);
