@@ -272,8 +272,8 @@ export class Connection {
   /** A lone call leaves at once. In a busy server, the calls of several requests share a packet. */
   #scheduleFlush(): void {
     const flush = (): void => this.#flush();
-    const afterEvents = this.#options.platform?.afterEvents;
-    if (afterEvents && this.#pendingCount > 1) afterEvents(flush);
+    const runAfterIo = this.#options.platform?.runAfterIo;
+    if (runAfterIo && this.#pendingCount > 1) runAfterIo(flush);
     else void Promise.resolve().then(flush);
   }
 

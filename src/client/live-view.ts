@@ -129,8 +129,9 @@ export class View<T> implements LiveView<T> {
   readonly close = (): void => this.#publish('closed');
 
   async #follow(options: ViewOptions): Promise<void> {
-    if (!isRecord(options as unknown))
+    if (!isRecord(options as unknown)) {
       throw invalidArgument('the options must be an object', "example: { prefix: 'flag:' }");
+    }
     const { bucket, prefix, maxBytes, signal, ...unknown } = options;
     rejectUnknownOptions(unknown, 'prefix, bucket, maxBytes, signal');
     const limit = parseMaxBytes(maxBytes);
@@ -161,7 +162,9 @@ export class View<T> implements LiveView<T> {
       const next = row.value === undefined ? undefined : await this.#toEntry(row);
       this.#entries.stage(row.key, next);
     }
-    if (this.#entries.bytes > maxBytes) {
+    // While the feed catches up, new keys may arrive before the deletes that make room for them.
+    const allowedBytes = liveCursor === undefined ? 2 * maxBytes : maxBytes;
+    if (this.#entries.bytes > allowedBytes) {
       throw new RumeurError('LIMIT_REACHED', `the entries of the view exceed ${maxBytes} bytes`, {
         hint: 'use a longer prefix, or raise "maxBytes"',
       });

@@ -244,7 +244,7 @@ export interface KeyValueStore extends KeyReader {
   changes<T = Json>(options?: FeedOptions): AsyncStream<FeedItem<AfterJson<T>>>;
   /**
    * Keeps all entries of a prefix in memory, and follows their changes. A write appears in the view shortly after
-   * it resolves. See docs/guides/views.md.
+   * the write resolves. See docs/guides/views.md.
    *
    * ```ts
    * const flags = db.view<boolean>({ prefix: 'flag:' });

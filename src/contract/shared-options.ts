@@ -85,7 +85,7 @@ export const OPTIONS = {
     'start',
   ),
   purpose: defineOption(
-    'with `since`, for the library. A feed refuses a policy that a cache or a view does not support, and reports when it waits for a holder. A cache gets changes with only a key, and its reads get `isBehind` instead of `CATCHING_UP`',
+    'internal: marks a call from a cache or a view of the library. A feed refuses a policy that a cache or a view does not support, and reports when it waits for a holder. A cache gets changes with only a key, and its reads get `isBehind` instead of `CATCHING_UP`',
     () => z.enum(['cache', 'view']),
   ),
   timeoutMs: integerOption('how long to wait, in milliseconds', 1, MAX_TIMER_MS),

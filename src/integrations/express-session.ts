@@ -10,7 +10,12 @@ import { type SessionData, Store } from 'express-session';
 import type { Bucket } from '../contract/database.js';
 import { type BucketSource, toBucket } from './arguments.js';
 import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
-import { fromRecord, type SessionStoreOptions, WebSessionRecords } from './stores/web-session-records.js';
+import {
+  fromRecord,
+  joinEntries,
+  type SessionStoreOptions,
+  WebSessionRecords,
+} from './stores/web-session-records.js';
 
 export type { SessionStoreOptions };
 
@@ -110,10 +115,10 @@ export class RumeurStore extends Store {
   async #load(id: string): Promise<SessionData | null> {
     const session = await this.#records.load(id, async (keys) => {
       const [active, data] = await Promise.all([
-        this.#records.readValue(keys.active),
+        this.#records.read(keys.active),
         this.#records.read(keys.data),
       ]);
-      return active === undefined ? undefined : data;
+      return joinEntries(active, data);
     });
     if (session) this.#storedIds.set(session, id);
     return session as SessionData | null;

@@ -13,6 +13,7 @@ import { type BucketSource, toBucket } from './arguments.js';
 import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
 import {
   hasMaxAge,
+  joinEntries,
   type SessionKeys,
   type SessionStoreOptions,
   toRecord,
@@ -58,10 +59,7 @@ export class RumeurSessionStore {
     settle(this.#create(id, session), callback);
   }
 
-  /**
-   * Saves or regenerates a session. Fails with the code `ENOENT` if `expectedGeneration` has ended. A save
-   * that has nothing to write (see `touchAfterMs`) does not check that.
-   */
+  /** Saves or regenerates a session. Fails with the code `ENOENT` if `expectedGeneration` has ended. */
   compareAndSet(id: string, expectedGeneration: string, session: object, callback: StoreCallback): void {
     const saved = this.#save(id, expectedGeneration, session).then((isSaved) => {
       if (!isSaved) throw Object.assign(new Error('the session has ended'), { code: 'ENOENT' });
@@ -84,13 +82,13 @@ export class RumeurSessionStore {
   async #readData(id: string, activeKey: string): Promise<KeyValue<unknown> | undefined> {
     // The generation rarely changes, so both reads can usually share a round trip.
     const likelyKey = this.#records.getLoaded(activeKey)?.dataKey;
-    const [generation, likelyEntry] = await Promise.all([
-      this.#readGeneration(id),
+    const [active, likelyEntry] = await Promise.all([
+      this.#records.read(activeKey),
       likelyKey === undefined ? undefined : this.#records.read(likelyKey),
     ]);
-    if (generation === undefined) return undefined;
-    const { data } = this.#getKeys(id, generation);
-    return data === likelyKey ? likelyEntry : this.#records.read(data);
+    if (typeof active?.value !== 'string') return undefined;
+    const { data } = this.#getKeys(id, active.value);
+    return joinEntries(active, data === likelyKey ? likelyEntry : await this.#records.read(data));
   }
 
   async #create(id: string, session: FastifySession): Promise<void> {
@@ -121,6 +119,8 @@ export class RumeurSessionStore {
     }
     const isUnchanged = await this.#isUnchanged(keys, session);
     if (!isUnchanged) return this.#records.update(keys, session, ttlMs);
+    // Fastify sends the cookie after a save. It must not replace the cookie of a login that has happened meanwhile.
+    if ((await this.#readGeneration(id)) !== expected) return false;
     // A cookie with a fixed date has nothing to renew.
     if (session.cookie?.expires && !hasMaxAge(session)) return true;
     // With `rolling`, every request saves. A renewal does not overwrite the change of a concurrent request.

@@ -236,13 +236,13 @@ async function* flattenFeed(
   feed: AsyncIterable<FeedBatch>,
   { purpose }: Options,
 ): AsyncGenerator<StreamItem, undefined> {
-  for await (const { rows, cursor, isUpToDate, hasLostHolder } of feed) {
+  for await (const { rows, cursor, isUpToDate, isInterrupted } of feed) {
     for (const [i, row] of rows.entries()) {
       const isLastRow = i === rows.length - 1;
       if (isLastRow) yield { ...toItem(row), ...toCursorField(cursor) };
       else yield toItem(row);
     }
-    if (hasLostHolder && purpose) yield { status: 'disconnected' };
+    if (isInterrupted && purpose) yield { status: 'disconnected' };
     if (isUpToDate) yield { upToDate: true, cursor };
   }
 }

@@ -3,7 +3,7 @@
  *
  * 1. A feed of keys invalidates what other clients change. Without a live feed, the cache is empty.
  * 2. A read that fills the cache carries the cursor of that feed. If the peer is behind that cursor, its reply is
- *    not stored, because the invalidation of its value may already have passed.
+ *    not stored, because the feed may already have reported a newer write.
  * 3. Any other call or stream that may change a key, or show a newer state of it, invalidates that key. The client
  *    therefore reads its own writes, and a key never goes back to an older value.
  */
@@ -81,8 +81,8 @@ export class CachingInvoker implements Invoker {
         onFailure: (error) => {
           cache.setCursor(undefined);
           // The client outlives a bucket that an operator deletes and creates again.
-          const mayReturn = error.code === 'BUCKET_UNKNOWN' && !this.#isOpening;
-          if (!mayReturn && !isTemporaryFailure(error)) throw error;
+          const mayBeRecreated = error.code === 'BUCKET_UNKNOWN' && !this.#isOpening;
+          if (!mayBeRecreated && !isTemporaryFailure(error)) throw error;
           resolve(undefined);
         },
       };
@@ -149,7 +149,8 @@ export class CachingInvoker implements Invoker {
     const invalidations = this.#listInvalidations(name, args[0], options);
     if (invalidations.length === 0) return this.#base.call(name, args, options, context);
     const invalidate = (): void => invalidations.forEach((run) => run());
-    // A later read must miss, so that it waits for this call. Whatever it stores meanwhile may be outdated.
+    // Invalidate before the call, so that later reads wait for it. Invalidate afterwards too, because a
+    // concurrent read may have cached the old value.
     invalidate();
     return Promise.resolve(this.#base.call(name, args, options, context)).finally(invalidate);
   }
@@ -173,7 +174,7 @@ export class CachingInvoker implements Invoker {
   }
 
   #listCaches(bucket: string): PrefixCache[] {
-    return this.#caches.filter(({ rule }) => withoutId(rule.bucket) === withoutId(bucket));
+    return this.#caches.filter(({ rule }) => stripBucketId(rule.bucket) === stripBucketId(bucket));
   }
 
   stream(name: StreamName, args: ArgsOf<StreamName>, options: unknown, sessionToken?: string): StreamSource {
@@ -202,10 +203,10 @@ export class CachingInvoker implements Invoker {
 }
 
 /** A call may name a bucket as `<name>@<id>`. */
-const withoutId = (bucket: string): string =>
+const stripBucketId = (bucket: string): string =>
   bucket.includes('@') ? bucket.slice(0, bucket.indexOf('@')) : bucket;
 
-/** Any option but `bucket` needs the peer, if only to be rejected. */
+/** The peer must validate every option except `bucket`. */
 function isPlainRead(name: OperationName, options: unknown): boolean {
   if (name !== 'get' && name !== 'entry') return false;
   if (options === undefined) return true;

@@ -104,7 +104,7 @@ export class PrefixCache {
 
   #store(key: string, row: CachedRow): void {
     this.#remove(key);
-    // Each peer hides an ephemeral key at its own time, so the feed may have reported that before this read.
+    // Each peer hides an ephemeral key at its own time, so the feed may already have reported its removal.
     if (row?.ephemeral) return;
     const bytes = measureEntry(key, row);
     if (bytes > this.rule.maxBytes) return;

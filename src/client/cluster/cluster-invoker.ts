@@ -333,7 +333,7 @@ export class ClusterInvoker implements Invoker {
     // a cursor reports a gap.
     const since = route.options['since'] ?? 'now';
     if (since !== 'now' || isResuming) return started;
-    // A cache stays empty until its feed has started.
+    // Calls need not wait for the feed of a cache, because the cache stays empty until then.
     if (route.options['purpose'] === 'cache') return started;
     const settled = Promise.allSettled([started]).then(() => this.#starting.delete(route));
     this.#starting.set(route, settled);

@@ -10,6 +10,6 @@ export interface ClientPlatform {
    */
   readonly trackSockets?: (manager: Manager, url: string, customAgent: unknown) => void;
   /** Runs a callback after the I/O events of the current iteration of the event loop. */
-  readonly afterEvents?: (callback: () => void) => void;
+  readonly runAfterIo?: (callback: () => void) => void;
   readonly explainFailure: (attempt: FailedAttempt) => ErrorBody | Promise<ErrorBody>;
 }

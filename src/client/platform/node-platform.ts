@@ -101,6 +101,6 @@ function explainFailure(attempt: FailedAttempt): ErrorBody {
 
 export const NODE_PLATFORM: ClientPlatform = {
   trackSockets,
-  afterEvents: (callback) => void setImmediate(callback),
+  runAfterIo: (callback) => void setImmediate(callback),
   explainFailure,
 };

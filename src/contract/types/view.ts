@@ -26,7 +26,7 @@ export interface ViewSnapshot<T = Json> {
   /** In the UTF-8 byte order of their keys. An unchanged entry stays the same object, unless the feed repeats it. */
   readonly entries: readonly KeyValue<T>[];
   readonly status: ViewStatus;
-  /** Why the view has failed, or why its last attempt to load did. */
+  /** The error that has stopped the view, or its last load. */
   readonly error: RumeurError | undefined;
 }
 

@@ -33,8 +33,8 @@ export interface FeedBatch {
    * further batches with this flag.
    */
   readonly isUpToDate: boolean;
-  /** Set if a shard has just lost its holder. A batch with `isUpToDate` follows when the feed has recovered. */
-  readonly hasLostHolder?: boolean;
+  /** Set if the feed has just lost a holder, or cannot read its copy. A batch with `isUpToDate` follows the recovery. */
+  readonly isInterrupted?: boolean;
 }
 
 /** The last part of a cursor that may point into an atomic batch. */

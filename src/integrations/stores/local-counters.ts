@@ -16,11 +16,12 @@ import { createWarner } from '../create-warner.js';
 import { encodeId } from './conversions.js';
 import { PacedQueue } from './paced-queue.js';
 import { type RateLimitUsage, WindowCounters, type WindowEnd } from './window-counters.js';
+import { hasCode } from './has-code.js';
 
 const DEFAULT_SYNC_INTERVAL_MS = 1000;
 /** A process may hold one count for every 20 of the limit, which is 5%. */
 const LIMIT_PER_HELD_COUNT = 20;
-/** The LRU keeps up to twice as many. The next request of a forgotten key is written at once. */
+/** QuickLRU keeps up to twice this number. The next request of a forgotten key is written at once. */
 const MAX_RECENT_WINDOWS = 20_000;
 /** While this many background writes are waiting or running, the requests of other keys are written at once. */
 const MAX_BACKGROUND_WRITES = 5000;
@@ -208,7 +209,7 @@ export class LocalCounters {
     try {
       // `expiresAt` keeps a late write from starting another window.
       const { totalHits } = await this.#write(window, 0, { expiresAt: endsAt });
-      // The earlier counts are gone, so the window may have ended by the clock of the peer.
+      // The total lacks the earlier counts, so the peer may have ended the window.
       if (totalHits <= held) window.mustWrite = true;
     } catch (error) {
       this.#report(error);
@@ -228,6 +229,8 @@ export class LocalCounters {
   }
 
   #report(error: unknown): void {
+    // Losing the last counts is part of every clean shutdown.
+    if (hasCode(error, 'CLOSED')) return;
     // A handler that throws or rejects must not end the process.
     Promise.resolve(toRumeurError(error))
       .then(this.#settings.onError)

@@ -49,7 +49,7 @@ export class PacedQueue<T> {
   }
 
   #tick(): void {
-    let left = this.#getGroupSize();
+    let left = this.#countItemsForTick();
     for (const [key, { item }] of this.#waiting) {
       if (left === 0) break;
       left--;
@@ -60,7 +60,7 @@ export class PacedQueue<T> {
     this.#schedule();
   }
 
-  #getGroupSize(): number {
+  #countItemsForTick(): number {
     const now = performance.now();
     let position = 0;
     let itemsPerTick = 0;

@@ -5,11 +5,11 @@
  * key, and only renews the active key. A renewal never overrides a delete ("No resurrection" in
  * docs/internals/invariants.md), so a late save can recreate the data key, but not the session.
  *
- * The TTL of the data key is the deadline of the session. A renewal does not change the date in the stored
+ * The TTL of the keys is the deadline of the session. A renewal does not change the date in the stored
  * cookie, so `fromRecord` replaces that date.
  *
- * The store remembers the deadline that it has last read. While a request would move it by less than
- * `touchAfterMs`, both keys keep it. Every request still reads both keys, so that it sees a logout.
+ * The store remembers the deadline that it has last read. It skips a renewal that would gain less than
+ * `touchAfterMs`. Every request still reads both keys, so that it sees a logout.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import QuickLRU from 'quick-lru';
@@ -30,7 +30,7 @@ const MAX_WAIT_MS = 60_000;
 const READ_BACKOFF = { firstMs: 2, maxMs: MAX_WAIT_MS };
 /** How many missing session ids a store remembers. */
 const MAX_MISSING_IDS = 10_000;
-/** The LRU keeps up to twice as many. A session that it forgets during a request is renewed. */
+/** QuickLRU keeps up to twice this number. A session that it forgets during a request is renewed. */
 const MAX_LOADED_SESSIONS = 5000;
 /** The default of `touchAfterMs` is this share of the lifetime, up to the maximum. */
 const DEFAULT_TOUCH_SHARE = 0.01;
@@ -87,7 +87,7 @@ export class WebSessionRecords {
   readonly #readOptions: Pick<ReadOptions, 'consistency'> | undefined;
   /** The ids that a read must not wait for, oldest first. */
   readonly #missingIds = new Set<string>();
-  /** By active key. A write that changes the deadline removes its session. */
+  /** By active key. A write that changes the deadline removes the entry from this map. */
   readonly #loaded = new QuickLRU<string, LoadedSession>({ maxSize: MAX_LOADED_SESSIONS });
 
   /** @throws `ARGUMENT_INVALID` */
@@ -265,6 +265,16 @@ export function toRecord(session: WebSession): WebSession {
     const hint = 'remove bigints and circular references from the session';
     throw new RumeurError('VALUE_INVALID', `the session is not JSON: ${String(cause)}`, { hint, cause });
   }
+}
+
+/** A renewal can fail between the two keys, so the earlier of their deadlines is that of the session. */
+export function joinEntries(
+  active: KeyValue<unknown> | undefined,
+  data: KeyValue<unknown> | undefined,
+): KeyValue<unknown> | undefined {
+  if (!active || !data) return undefined;
+  const { expiresAt = Infinity } = active;
+  return expiresAt < (data.expiresAt ?? Infinity) ? { ...data, expiresAt } : data;
 }
 
 export function fromRecord({ value, expiresAt }: KeyValue<unknown>): WebSession {

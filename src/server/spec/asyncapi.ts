@@ -23,16 +23,20 @@ const session = z.string().exactOptional().describe('the next session token, if 
 
 const failure = z.strictObject({ ok: z.literal(false), error });
 
+const position = {
+  id: z.string(),
+  cursor: z.string().exactOptional(),
+  partialCursor: z.string().exactOptional(),
+};
+
 /** The events that the peer sends to a client. */
 const SERVER_EVENTS = {
   change: z
     .union([
-      change.extend({
-        id: z.string(),
-        cursor: z.string().exactOptional(),
-        partialCursor: z.string().exactOptional(),
-      }),
+      change.extend(position),
       z.strictObject({ id: z.string(), upToDate: z.literal(true), cursor: z.string() }),
+      z.strictObject({ ...position, key: z.string() }).describe('with the `purpose` of a cache'),
+      z.strictObject({ id: z.string(), status: z.literal('disconnected') }).describe('with a `purpose`'),
     ])
     .describe(
       'a change reported by a watch; if the watch was started with `since`, it may include a cursor that is valid on any peer',

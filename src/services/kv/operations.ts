@@ -41,7 +41,7 @@ import { checkAttachments } from './reads/check-attachments.js';
 import type { ReadBudget } from './reads/read-budget.js';
 import { clearRange } from './writes/clear-range.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
-import { checkSince, isBehindCache, SINCE_OPTIONS } from '../watch/check-since.js';
+import { checkSince, isBehindCacheFeed, SINCE_OPTIONS } from '../watch/check-since.js';
 import type { SetResult } from '../../contract/types/options.js';
 import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.js';
 import type { SetMembersOp } from '../../model/consensus/leader-command-types.js';
@@ -209,7 +209,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
         checkSince(services, options);
         return read();
       }
-      if (!isBehindCache(services, options)) return read();
+      if (!isBehindCacheFeed(services, options)) return read();
       return andThen(read(), (reply) => ({ ...reply, isBehind: true as const }));
     },
   }),

@@ -27,8 +27,8 @@ export function checkSince(services: SinceServices, options: Options): void {
   });
 }
 
-/** A client-side cache needs the value even if it may not store it, so its cursor never fails the read. */
-export function isBehindCache(services: SinceServices, options: Options): boolean {
+/** A client with a cache gets the value with `isBehind`, instead of an error. */
+export function isBehindCacheFeed(services: SinceServices, options: Options): boolean {
   try {
     return isBehind(services, options);
   } catch (thrown) {

@@ -161,7 +161,7 @@ export class ConnectionWatches {
     stopped: AbortSignal,
   ): Promise<void> {
     const maxBacklog = this.#client.limits.clientBufferBytes / 2;
-    for await (const { rows, cursor, isUpToDate, hasLostHolder } of feed) {
+    for await (const { rows, cursor, isUpToDate, isInterrupted } of feed) {
       if (!this.#stops.has(id)) return;
       rows.forEach((row, i) => {
         const isLastRow = i === rows.length - 1;
@@ -169,7 +169,7 @@ export class ConnectionWatches {
         if (purpose === 'cache') this.#listener.emit('change', { id, key: row.key, ...cursorField });
         else this.#send(id, row, raw, cursorField);
       });
-      if (hasLostHolder && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
+      if (isInterrupted && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
       if (isUpToDate) this.#listener.emit('change', { id, upToDate: true, cursor });
       // Backpressure: stop reading from the store until the client has caught up.
       while (this.#stops.has(id) && this.#listener.backlog.bytes > maxBacklog) {

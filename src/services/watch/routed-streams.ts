@@ -235,7 +235,7 @@ async function* pullFeed(
     const feed = shards ? pullShards(shards) : pull(bucket);
     for await (const batch of feed) {
       since = batch.cursor;
-      if (batch.rows.length > 0 || batch.isUpToDate || batch.hasLostHolder) yield batch;
+      if (batch.rows.length > 0 || batch.isUpToDate || batch.isInterrupted) yield batch;
     }
   } catch (thrown) {
     if (ending.signal.aborted) return;
@@ -257,7 +257,7 @@ async function* pullBatches(
   hasStarted: boolean,
 ): AsyncGenerator<FeedBatch> {
   // Each feed is a connection of its own, so that a waiting pull delays none of the client's calls.
-  const connection = new AbortController();
+  let connection = new AbortController();
   whenAborted(signal, () => connection.abort());
   const puller = { ...caller, disconnectSignal: () => connection.signal };
   let failingSince: number | undefined;
@@ -274,8 +274,12 @@ async function* pullBatches(
       // A holder that shuts down responds with `PEER_UNREACHABLE`.
       const isTemporary = retryable || code === 'PEER_UNREACHABLE';
       if (!hasStarted || !isTemporary) throw thrown;
-      if (failingSince === undefined)
-        yield { rows: [], cursor: since, isUpToDate: false, hasLostHolder: true };
+      // The holder must open a new feed, because only a new one reports when it has caught up.
+      connection.abort();
+      connection = new AbortController();
+      if (failingSince === undefined) {
+        yield { rows: [], cursor: since, isUpToDate: false, isInterrupted: true };
+      }
       failingSince ??= performance.now();
       if (performance.now() - failingSince >= HOLDER_WAIT.maxMs) throw thrown;
       await sleep(HOLDER_WAIT.retryMs);

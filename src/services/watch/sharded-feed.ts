@@ -123,8 +123,8 @@ export async function* mergeFeeds(
     const isHeartbeatDue = behind.size === 0 && performance.now() >= heartbeatAt;
     const isUpToDate = isHeartbeatDue && taken.some(({ batch }) => batch.isUpToDate);
     if (isUpToDate) heartbeatAt = performance.now() + HEARTBEAT_MS;
-    const hasLostHolder = !isUpToDate && taken.some(({ batch }) => batch.hasLostHolder);
-    if (!isUpToDate && !hasLostHolder && rows.length === 0) continue;
-    yield { rows, cursor: joinCursors(bucket, cursors), isUpToDate, ...(hasLostHolder && { hasLostHolder }) };
+    const isInterrupted = !isUpToDate && taken.some(({ batch }) => batch.isInterrupted);
+    if (!isUpToDate && !isInterrupted && rows.length === 0) continue;
+    yield { rows, cursor: joinCursors(bucket, cursors), isUpToDate, ...(isInterrupted && { isInterrupted }) };
   }
 }

@@ -75,6 +75,7 @@ async function* streamPages(
   catchUpTimeoutMs: number,
 ): AsyncGenerator<FeedBatch> {
   let isBehind = true;
+  let sentCursor = '';
   let sentAt = performance.now();
   let aheadSince: number | undefined;
   while (!signal.aborted) {
@@ -99,6 +100,8 @@ async function* streamPages(
     const isHeartbeat = needsCursor && page !== undefined && isIdle(page);
     if (!page) {
       // The bucket is temporarily unreadable.
+      if (!isBehind) yield { rows: [], cursor: sentCursor, isUpToDate: false, isInterrupted: true };
+      isBehind = true;
       await waitForChange(source, POLL_MS, signal);
     } else if (page.rows.length > 0 || isUpToDate || isHeartbeat) {
       buffer.isCursorStale = false;
@@ -107,7 +110,8 @@ async function* streamPages(
       // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
       // need them to decode the cursor.
       if (reader.storing) await reader.storing;
-      yield { rows: page.rows, cursor: reader.cursor, isUpToDate };
+      sentCursor = reader.cursor;
+      yield { rows: page.rows, cursor: sentCursor, isUpToDate };
       if (isUpToDate) isBehind = false;
       sentAt = performance.now();
     } else if (isIdle(page)) {

@@ -78,6 +78,8 @@ const LOGINS: Record<string, (options: SessionStoreOptions, maxAge: number) => P
 };
 
 describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
+  const reads = name === 'Fastify' ? 'entry entry get' : 'entry entry';
+
   async function listDeadlines(prefix: string): Promise<number[]> {
     const entries = await peer.entries({ prefix }).toArray();
     expect(entries).toHaveLength(2);
@@ -91,16 +93,16 @@ describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
   ])('is renewed only after $skippedMs ms', async ({ maxAge, touchAfterMs, skippedMs }) => {
     const visit = await start({ touchAfterMs }, maxAge);
     clock.advance(skippedMs / 2);
-    expect(await listCalls(visit)).toBe('get entry');
+    expect(await listCalls(visit)).toBe(reads);
     clock.advance(skippedMs / 2 + 1000);
-    expect(await listCalls(visit)).toBe('get entry touch touch');
+    expect(await listCalls(visit)).toBe(`${reads} touch touch`);
     clock.advance(1000);
-    expect(await listCalls(visit)).toBe('get entry');
+    expect(await listCalls(visit)).toBe(reads);
   });
 
   test('is renewed on each request if touchAfterMs is 0', async () => {
     const visit = await start({ touchAfterMs: 0 }, HOUR_MS);
-    expect(await listCalls(visit)).toBe('get entry touch touch');
+    expect(await listCalls(visit)).toBe(`${reads} touch touch`);
   });
 
   test('writes a change once, and moves the deadlines of both keys or of neither', async () => {
@@ -109,10 +111,19 @@ describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
     const deadlines = await listDeadlines(prefix);
     const buy = (cart: string) => visit((webSession) => Object.assign(webSession, { cart }));
     clock.advance(1000);
-    expect(await listCalls(() => buy('a book'))).toBe('get entry batch');
+    expect(await listCalls(() => buy('a book'))).toBe('entry entry batch');
     expect(await listDeadlines(prefix)).toEqual(deadlines);
     clock.advance(HOUR_MS / 2);
-    expect(await listCalls(() => buy('a pen'))).toBe('get entry batch touch');
+    expect(await listCalls(() => buy('a pen'))).toBe('entry entry batch touch');
+  });
+
+  test('repairs a renewal that has reached only the data key', async () => {
+    const prefix = `${name}:half:`;
+    const visit = await start({ prefix }, HOUR_MS);
+    for await (const key of peer.keys({ prefix: `${prefix}active:` }))
+      await peer.touch(key, { ttlMs: 60_000 });
+    await visit();
+    expect(Math.min(...(await listDeadlines(prefix)))).toBeGreaterThan(Date.now() + HOUR_MS / 2);
   });
 
   test('writes a shorter lifetime at once', async () => {
@@ -129,7 +140,7 @@ test('a Fastify session with a fixed date is never renewed', async () => {
   const expires = new Date(Date.now() + HOUR_MS);
   const app = await createApp({ store: new RumeurSessionStore(peer), cookie: { secure: false, expires } });
   const { cookie } = await app('', logIn);
-  expect(await listCalls(() => app(cookie))).toBe('get entry');
+  expect(await listCalls(() => app(cookie))).toBe('entry entry get');
 });
 
 test.each([

@@ -7,6 +7,11 @@ import { Proxy } from '../../tools/proxy.js';
 import { connect as connectSocket, callForValue } from '../../tools/socket-client.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 import { getStats, readUntilCached } from './cache-stats.js';
+import Keyv from 'keyv';
+import { createStorage } from 'unstorage';
+import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
+import { createCacheHandler } from '../../../src/integrations/next/index.js';
+import { rumeurDriver } from '../../../src/integrations/unstorage.js';
 
 const fixture = new PeerFixture();
 afterAll(() => fixture.close());
@@ -135,6 +140,19 @@ test('the feed of a cache carries no values', async () => {
   await callForValue(socket, 'watch', { prefix: 'wire', since: 'now', purpose: 'cache' });
   await peer.set('wire', 'secret');
   expect(Object.keys(await change)).toEqual(['id', 'key', 'cursor']);
+});
+
+test('Keyv, unstorage and Next.js get hits', async () => {
+  const cache = ['keyv:', 'file:', 'next:entry/'].map((prefix) => ({ prefix }));
+  const db = fixture.track(await connect(peer.url, { cache }));
+  const keyv = new Keyv({ store: new RumeurKeyvStore(db) });
+  const storage = createStorage({ driver: rumeurDriver(db) });
+  const Handler = createCacheHandler(() => db, { timeoutMs: 20_000 });
+  const handler = new Handler({} as never);
+  await eventuallyPasses('each adapter has a hit', async () => {
+    await Promise.all([keyv.get('a'), storage.getItem('file:a'), handler.get('a', { kind: 'FETCH' })]);
+    expect(db.cacheStats().filter(({ hits }) => hits === 0)).toEqual([]);
+  });
 });
 
 test('the handles of openShared share one cache', async () => {
