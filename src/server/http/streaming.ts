@@ -131,9 +131,9 @@ async function* toServerSentEvents(
     try {
       for await (const { rows, cursor, isUpToDate } of feed) {
         const data = rows.map((row) => `data: ${renderLine(toItem(row))}\n`);
-        if (isUpToDate) data.push('event: up-to-date\ndata: {}\n');
         const id = isPartialCursor(cursor) ? '' : `id: ${cursor}\n`;
-        yield `${data.join('\n')}${id}\n`;
+        if (rows.length > 0 || !isUpToDate) yield `${data.join('\n')}${id}\n`;
+        if (isUpToDate) yield `event: up-to-date\ndata: {}\n${id}\n`;
       }
       return;
     } catch (thrown) {
