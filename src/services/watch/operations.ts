@@ -63,8 +63,7 @@ function checkConnected(caller: Caller): void {
 }
 
 /** @throws `UNSUPPORTED_BY_POLICY` */
-function checkPurpose({ name }: Policy, { purpose }: Options): void {
-  if (purpose === undefined) return;
+function checkPurpose({ name }: Policy, purpose: keyof typeof SUPPORTED_POLICIES): void {
   const supported = SUPPORTED_POLICIES[purpose];
   if (supported.includes(name)) return;
   throw new RumeurError('UNSUPPORTED_BY_POLICY', `a ${purpose} does not support the policy '${name}'`, {
@@ -118,7 +117,7 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       const watches = getSubscriptions(caller);
       const bucket = getBucket(options);
       const { engine, watch } = caller.services;
-      checkPurpose(engine.bucket(bucket).policy, options);
+      if (options.purpose) checkPurpose(engine.bucket(bucket).policy, options.purpose);
       if (since !== undefined) {
         return watch.whenStartable(bucket, since, () => {
           checkConnected(caller);
@@ -131,7 +130,7 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     route: ({ operation, caller, args, options, name }) => {
       const routed = { ...options, bucket: resolveStreamBucket(caller, name, options.prefix) };
       const { engine, placement } = caller.services;
-      checkPurpose(placement.resolve(name).policy, options);
+      if (options.purpose) checkPurpose(placement.resolve(name).policy, options.purpose);
       const isServing = engine.placement.getCopyState(routed.bucket as BucketName) === 'serving';
       return isServing ? operation.execute(caller, args, routed) : watchAtHolder(caller, routed);
     },

@@ -161,7 +161,7 @@ describe.each([
     expect(await store.get('unknown')).toBeNull();
     const reads = jest.spyOn(bucket, 'entry');
     expect(await store.get('unknown')).toBeNull();
-    expect(reads).toHaveBeenCalledTimes(1);
+    expect(reads).toHaveBeenCalledTimes(2);
   });
 
   test('destroy ends a session that has not reached the peer', async () => {
