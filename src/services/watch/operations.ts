@@ -62,8 +62,14 @@ function checkConnected(caller: Caller): void {
   if (disconnected?.aborted) throw new RumeurError('CLOSED', 'the client has disconnected');
 }
 
-/** @throws `UNSUPPORTED_BY_POLICY` */
-function checkPurpose({ name }: Policy, purpose: keyof typeof SUPPORTED_POLICIES): void {
+/** @throws `UNSUPPORTED_BY_POLICY`, `CURSOR_EXPIRED` */
+function checkPurpose({ name }: Policy, purpose: keyof typeof SUPPORTED_POLICIES, since?: string): void {
+  // A replay would read values without sending them, and so escape the caller's bandwidth quota.
+  if (purpose === 'cache' && since !== 'now') {
+    throw new RumeurError('CURSOR_EXPIRED', 'the feed of a cache cannot replay earlier changes', {
+      hint: 'empty the cache, and start with since: "now"',
+    });
+  }
   const supported = SUPPORTED_POLICIES[purpose];
   if (supported.includes(name)) return;
   throw new RumeurError('UNSUPPORTED_BY_POLICY', `a ${purpose} does not support the policy '${name}'`, {
@@ -117,7 +123,7 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       const watches = getSubscriptions(caller);
       const bucket = getBucket(options);
       const { engine, watch } = caller.services;
-      if (options.purpose) checkPurpose(engine.bucket(bucket).policy, options.purpose);
+      if (options.purpose) checkPurpose(engine.bucket(bucket).policy, options.purpose, options.since);
       if (since !== undefined) {
         return watch.whenStartable(bucket, since, () => {
           checkConnected(caller);
@@ -130,7 +136,7 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     route: ({ operation, caller, args, options, name }) => {
       const routed = { ...options, bucket: resolveStreamBucket(caller, name, options.prefix) };
       const { engine, placement } = caller.services;
-      if (options.purpose) checkPurpose(placement.resolve(name).policy, options.purpose);
+      if (options.purpose) checkPurpose(placement.resolve(name).policy, options.purpose, options.since);
       const isServing = engine.placement.getCopyState(routed.bucket as BucketName) === 'serving';
       return isServing ? operation.execute(caller, args, routed) : watchAtHolder(caller, routed);
     },

@@ -4,7 +4,7 @@ import { type Database, openShared, type Peer } from '../../../src/index.js';
 import { eventuallyPasses } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import { Proxy } from '../../tools/proxy.js';
-import { connect as connectSocket, callForValue } from '../../tools/socket-client.js';
+import { connect as connectSocket, callForError, callForValue } from '../../tools/socket-client.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 import { getStats, readUntilCached } from './cache-stats.js';
 import Keyv from 'keyv';
@@ -140,6 +140,12 @@ test('the feed of a cache carries no values', async () => {
   await callForValue(socket, 'watch', { prefix: 'wire', since: 'now', purpose: 'cache' });
   await peer.set('wire', 'secret');
   expect(Object.keys(await change)).toEqual(['id', 'key', 'cursor']);
+});
+
+test('the feed of a cache replays nothing, because no quota would count its reads', async () => {
+  const socket = fixture.track(await connectSocket(peer.url));
+  const error = await callForError(socket, 'watch', { since: 'start', purpose: 'cache' });
+  expect(error.code).toBe('CURSOR_EXPIRED');
 });
 
 test('Keyv, unstorage and Next.js get hits', async () => {

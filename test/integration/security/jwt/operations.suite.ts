@@ -12,7 +12,7 @@ const ALLOWED = [
   ...['watch', 'unwatch', 'publish', 'subscribe', 'unsubscribe'],
 ];
 const REVIEWED_OPTIONS = [
-  ...['bucket', 'raw', 'siblings', 'consistency', 'since', 'conflicts', 'maxValueBytes'],
+  ...['bucket', 'raw', 'siblings', 'consistency', 'since', 'purpose', 'conflicts', 'maxValueBytes'],
   ...[
     'prefix',
     'from',
