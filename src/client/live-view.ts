@@ -129,10 +129,10 @@ export class View<T> implements LiveView<T> {
   readonly close = (): void => this.#publish('closed');
 
   async #follow(options: ViewOptions): Promise<void> {
-    if (!isRecord(options as unknown)) {
+    if (!isRecord(options)) {
       throw invalidArgument('the options must be an object', "example: { prefix: 'flag:' }");
     }
-    const { bucket, prefix, maxBytes, signal, ...unknown } = options;
+    const { bucket, prefix, maxBytes, signal, ...unknown }: ViewOptions = options;
     rejectUnknownOptions(unknown, 'prefix, bucket, maxBytes, signal');
     const limit = parseMaxBytes(maxBytes);
     if (getAbortSignal(options)?.aborted) return;

@@ -120,8 +120,9 @@ describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
   test('repairs a renewal that has reached only the data key', async () => {
     const prefix = `${name}:half:`;
     const visit = await start({ prefix }, HOUR_MS);
-    for await (const key of peer.keys({ prefix: `${prefix}active:` }))
+    for await (const key of peer.keys({ prefix: `${prefix}active:` })) {
       await peer.touch(key, { ttlMs: 60_000 });
+    }
     await visit();
     expect(Math.min(...(await listDeadlines(prefix)))).toBeGreaterThan(Date.now() + HOUR_MS / 2);
   });

@@ -151,8 +151,9 @@ export class CacheWorkload implements ClusterWorkload {
     const row = `${bucket.name} ${key}`;
     const value = outcome.value ?? 0;
     const lastSeen = client.lastSeen.get(row) ?? 0;
-    if (value < lastSeen)
+    if (value < lastSeen) {
       recorder.fail(`wrong cached read: ${client.name} ${row} is ${value} after ${lastSeen}`);
+    }
     client.lastSeen.set(row, value);
   }
 
@@ -184,8 +185,9 @@ export class CacheWorkload implements ClusterWorkload {
   async #connectIfOutdated(kind: (typeof KINDS)[number]): Promise<CachedClient> {
     const former = this.#listClients().find((client) => client.kind === kind);
     const buckets = this.#deployment.listBuckets(CACHED_POLICIES);
-    if (former?.stops.length === 0 && buckets.every((bucket) => former.buckets.includes(bucket)))
+    if (former?.stops.length === 0 && buckets.every((bucket) => former.buckets.includes(bucket))) {
       return former;
+    }
     const client = await connectCached(this.#deployment, kind, this.ownChoices);
     await this.#clients.get(kind)?.db.close();
     this.#clients.set(kind, client);
@@ -195,8 +197,9 @@ export class CacheWorkload implements ClusterWorkload {
   settle(contents: ClusterContents): void {
     for (const { buckets, lastSeen } of this.#clients.values()) {
       for (const { name } of buckets) {
-        for (const key of BATCH_KEYS)
+        for (const key of BATCH_KEYS) {
           lastSeen.set(`${name} ${key}`, Number(contents.get(name)?.get(key) ?? 0));
+        }
       }
     }
   }
