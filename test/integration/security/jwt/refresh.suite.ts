@@ -31,7 +31,7 @@ describe('the token function of a client', () => {
     await peers.close();
   });
 
-  async function open(kind: string, options: ConnectOptions): Promise<Database> {
+  async function open(kind: string, options: ConnectOptions) {
     const endpoints = [peer.url, other.url];
     const db = await (kind === 'cluster' ? connect({ endpoints, ...options }) : connect(peer.url, options));
     clients.push(db);
@@ -109,6 +109,11 @@ describe('the token function of a client', () => {
     } else {
       await expect(change).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
     }
+    // Each peer closes its connection at its own time. Until then, it rejects a call as `expired`.
+    await eventually('no connection is left', async () => {
+      const endpoints = await db.endpoints();
+      return endpoints.every(({ state }) => state === 'down');
+    });
     await expect(db.get('motd')).rejects.toMatchObject(refusal(reason));
     await eventually('the key is released', async () => !(await peer.has(online)));
     const seconds = (Date.now() - startedAt) / 1000;
