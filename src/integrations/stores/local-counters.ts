@@ -10,6 +10,7 @@ import QuickLRU from 'quick-lru';
 import type { Bucket } from '../../contract/database.js';
 import { checkString, rejectUnknownOptions } from '../../contract/key-value-validation.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
+import { ERROR_TABLE } from '../../model/base/error-table.js';
 import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { checkInteger } from '../arguments.js';
 import { createWarner } from '../create-warner.js';
@@ -182,7 +183,7 @@ export class LocalCounters {
     return window;
   }
 
-  /** Writes the held counts and `cost`. After a failure, the next request of the key carries the held counts. */
+  /** Writes the held counts and `cost`. After a refusal, the next request of the key carries the held counts. */
   async #write(window: LocalWindow, cost: number, end: WindowEnd): Promise<RateLimitUsage> {
     const { key, held, replies } = window;
     const amount = held + cost;
@@ -194,7 +195,9 @@ export class LocalCounters {
       applyReply(window, usage, replies);
       return usage;
     } catch (error) {
-      window.held += held;
+      // Counting them twice would reject requests that are within the limit.
+      const { mayHaveWritten } = ERROR_TABLE[toRumeurError(error).code];
+      if (!mayHaveWritten) window.held += held;
       window.mustWrite = true;
       throw error;
     } finally {

@@ -177,6 +177,18 @@ test.each([
   expect(await readStored()).toBe(4);
 });
 
+test('the held counts of a write whose reply was lost do not count twice', async () => {
+  const { send, writes, readStored } = createStore();
+  await send(6);
+  writes.mockImplementationOnce(async (key, amount) => {
+    await peer.bucket('counter').incr(key, amount);
+    throw new RumeurError('OUTCOME_UNKNOWN', 'planted');
+  });
+  await expect(send()).rejects.toThrow('planted');
+  await send();
+  expect(await readStored()).toBe(8);
+});
+
 test.each([
   { syncIntervalMs: -1 },
   { syncIntervalMs: '1' },
