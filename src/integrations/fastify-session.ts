@@ -119,7 +119,7 @@ export class RumeurSessionStore {
     }
     const isUnchanged = await this.#isUnchanged(keys, session);
     if (!isUnchanged) return this.#records.update(keys, session, ttlMs);
-    // Fastify sends the cookie after a save. It must not replace the cookie of a login that has happened meanwhile.
+    // The renewal may be skipped, but Fastify must still learn that the generation has ended, as with its own store.
     if ((await this.#readGeneration(id)) !== expected) return false;
     // A cookie with a fixed date has nothing to renew.
     if (session.cookie?.expires && !hasMaxAge(session)) return true;

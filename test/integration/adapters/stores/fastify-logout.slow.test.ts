@@ -122,3 +122,15 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
     );
   });
 });
+
+test('a late request that skips its renewal does not send the cookie of an ended generation', async () => {
+  const peer = await fixture.openWith(CONFIG);
+  const serve = () => createApp({ rolling: true, store: new RumeurSessionStore(peer) });
+  const appA = await serve();
+  const appB = await serve();
+  const { cookie } = await appA('', logIn);
+  const late = await appB(cookie, async () => {
+    await appA(cookie, (request) => request.session.regenerate());
+  });
+  expect(late.cookie).toBe('');
+});
