@@ -39,7 +39,7 @@ export interface FeedFollower<Item> {
   open(options: StreamOptions): AsyncIterable<Item>;
   /** An error that it throws counts as a failure of the feed. */
   onPage(page: ChangePage<Item>): MaybePromise<void>;
-  /** The feed has lost its peer or a holder. It will resume without missing a change. */
+  /** The feed has lost its peer or a holder, or has fallen behind. It will resume without missing a change. */
   onDisconnect?(): void;
   /** The feed has ended. A new one follows, unless this method throws. */
   onFailure(error: RumeurError): void;

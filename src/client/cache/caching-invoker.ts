@@ -5,7 +5,7 @@
  * 2. A read that fills the cache carries the cursor of that feed. If the peer is behind that cursor, its reply is
  *    not stored, because the feed may already have reported a newer write.
  * 3. Any other call or stream that may change a key, or show a newer state of it, invalidates that key. The client
- *    therefore reads its own writes, and a key never goes back to an older value.
+ *    therefore reads its own writes, and no read returns an older value than an earlier read did.
  */
 import { waitAtMost } from '../../contract/abort.js';
 import { type FeedFollower, followFeed, isTemporaryFailure } from '../../contract/follow-feed.js';

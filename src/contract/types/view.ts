@@ -15,7 +15,7 @@ export interface ViewOptions extends BucketOption {
 /**
  * - `loading`: the first entries have not arrived yet.
  * - `live`: the view follows the changes.
- * - `stale`: the view is disconnected or reloading. It keeps its entries, and recovers by itself.
+ * - `stale`: the view is disconnected, reloading or behind. It keeps its entries, and recovers by itself.
  * - `failed`: the view has stopped, because of an error that no retry can cure.
  * - `closed`: the view or its database was closed.
  */

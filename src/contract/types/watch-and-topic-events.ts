@@ -33,7 +33,10 @@ export interface FeedBatch {
    * further batches with this flag.
    */
   readonly isUpToDate: boolean;
-  /** Set if the feed has just lost a holder, or cannot read its copy. A batch with `isUpToDate` follows the recovery. */
+  /**
+   * Set if the feed has just lost a holder, cannot read its copy, or has fallen behind. A batch with `isUpToDate`
+   * follows the recovery.
+   */
   readonly isInterrupted?: boolean;
 }
 

@@ -18,6 +18,11 @@ import type { Options } from '../../contract/shared-options.js';
 
 /** How long a live watch waits before it sends a new cursor, so that many changes share one marker. */
 const MARKER_DELAY_MS = 1_000;
+/**
+ * Above this backlog, the feed of a cache or a view reads only as fast as the link sends. It can then notice that
+ * it is behind, and that report does not wait behind megabytes of changes.
+ */
+const MAX_LIVE_BACKLOG_BYTES = 2 ** 16;
 
 interface WatchLimits {
   readonly watchesPerClient: number;
@@ -161,6 +166,8 @@ export class ConnectionWatches {
     stopped: AbortSignal,
   ): Promise<void> {
     const maxBacklog = this.#client.limits.clientBufferBytes / 2;
+    const { backlog } = this.#listener;
+    const waitForDrain = () => unlessAborted(stopped, () => backlog.whenDrained()).catch(() => undefined);
     for await (const { rows, cursor, isUpToDate, isInterrupted } of feed) {
       if (!this.#stops.has(id)) return;
       rows.forEach((row, i) => {
@@ -171,10 +178,10 @@ export class ConnectionWatches {
       });
       if (isInterrupted && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
       if (isUpToDate) this.#listener.emit('change', { id, upToDate: true, cursor });
+      // It waits only once, so that the client's other streams cannot starve it.
+      if (purpose && backlog.bytes > MAX_LIVE_BACKLOG_BYTES) await waitForDrain();
       // Backpressure: stop reading from the store until the client has caught up.
-      while (this.#stops.has(id) && this.#listener.backlog.bytes > maxBacklog) {
-        await unlessAborted(stopped, () => this.#listener.backlog.whenDrained()).catch(() => undefined);
-      }
+      while (this.#stops.has(id) && backlog.bytes > maxBacklog) await waitForDrain();
     }
   }
 

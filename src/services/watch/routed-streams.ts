@@ -16,6 +16,7 @@ import { listStoredNames, toQualifiedName } from '../../model/placement/stored-n
 import { joinCursors, mergeFeeds, splitCursor } from './sharded-feed.js';
 import { pickShards } from '../placement/route-call.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
+import { buildInterruption } from './stream-changes.js';
 
 /** A stream that has started waits `maxMs` for a holder, which is enough for a restart. */
 export const HOLDER_WAIT = { maxMs: 60_000, retryMs: 100 };
@@ -277,9 +278,7 @@ async function* pullBatches(
       // The holder must open a new feed, because only a new one reports when it has caught up.
       connection.abort();
       connection = new AbortController();
-      if (failingSince === undefined) {
-        yield { rows: [], cursor: since, isUpToDate: false, isInterrupted: true };
-      }
+      if (failingSince === undefined) yield buildInterruption(since);
       failingSince ??= performance.now();
       if (performance.now() - failingSince >= HOLDER_WAIT.maxMs) throw thrown;
       await sleep(HOLDER_WAIT.retryMs);

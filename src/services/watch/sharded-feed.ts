@@ -92,7 +92,7 @@ class ShardReader {
  * Reads at most one batch ahead in each shard. The first error of any shard ends the feed.
  * @param cursors the position in each shard. The feed updates this array.
  * @param feeds the feed of each shard. The caller must end them. An empty batch that is not up to date means
- *   that the shard is waiting for a holder.
+ *   that the shard has a backlog, or is waiting for a holder.
  */
 export async function* mergeFeeds(
   bucket: string,
@@ -110,11 +110,11 @@ export async function* mergeFeeds(
     const taken = reader.ready.splice(0, MAX_MERGED_BATCHES);
     for (const { shard, batch } of taken) {
       cursors[shard] = batch.cursor;
-      const waitsForHolder = !batch.isUpToDate && batch.rows.length === 0;
+      const isWaiting = !batch.isUpToDate && batch.rows.length === 0;
       if (batch.isUpToDate) behind.delete(shard);
-      if (waitsForHolder || isPartialCursor(batch.cursor)) {
+      if (isWaiting || isPartialCursor(batch.cursor)) {
         behind.add(shard);
-        // The reader needs a cursor as soon as the shard has a holder, or has completed its atomic batch.
+        // The reader needs a cursor as soon as the shard has caught up, or has completed its atomic batch.
         heartbeatAt = 0;
       }
       void reader.pull(shard);

@@ -20,6 +20,8 @@ const MAX_CATCH_UP_MS = 10_000;
  * update that affects only the version vector.
  */
 const POLL_MS = 50;
+/** A feed is behind once it has had unread pages for this long. A shorter burst should not empty a cache. */
+const MAX_BACKLOG_MS = 1_000;
 
 /**
  * Under load, changes within this window are sent as one batch. A durable consumer needs a shorter window,
@@ -78,6 +80,7 @@ async function* streamPages(
   let sentCursor = '';
   let sentAt = performance.now();
   let aheadSince: number | undefined;
+  let backlogSince: number | undefined;
   while (!signal.aborted) {
     const page = tryReadPage(source, reader, buffer);
     const now = performance.now();
@@ -100,7 +103,7 @@ async function* streamPages(
     const isHeartbeat = needsCursor && page !== undefined && isIdle(page);
     if (!page) {
       // The bucket is temporarily unreadable.
-      if (!isBehind) yield { rows: [], cursor: sentCursor, isUpToDate: false, isInterrupted: true };
+      if (!isBehind) yield buildInterruption(sentCursor);
       isBehind = true;
       await waitForChange(source, POLL_MS, signal);
     } else if (page.rows.length > 0 || isUpToDate || isHeartbeat) {
@@ -120,11 +123,26 @@ async function* streamPages(
       await waitForChange(source, waitMs, signal);
     }
     const hasMorePages = page !== undefined && !page.isLast;
+    backlogSince = hasMorePages ? (backlogSince ?? now) : undefined;
+    if (!isBehind && isLastingBacklog(reader, backlogSince)) {
+      yield buildInterruption(sentCursor);
+      isBehind = true;
+    }
     const windowMs = hasMorePages ? 0 : BATCH_WINDOW_MS[reader.kind];
     const remainingMs = windowMs - (performance.now() - now);
     if (remainingMs > 0) await sleep(remainingMs);
     else await nextTurn();
   }
+}
+
+/** Returns the batch by which a feed reports that its reader is no longer up to date. */
+export function buildInterruption(cursor: string): FeedBatch {
+  return { rows: [], cursor, isUpToDate: false, isInterrupted: true };
+}
+
+function isLastingBacklog(reader: FeedReader, backlogSince: number | undefined): boolean {
+  if (reader.kind !== 'feed' || backlogSince === undefined) return false;
+  return performance.now() - backlogSince > MAX_BACKLOG_MS;
 }
 
 /** Whether a read has found no change, and no further page follows. */

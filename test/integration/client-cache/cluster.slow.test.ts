@@ -7,6 +7,7 @@ import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { openPair } from '../sessions/peer-pair.js';
 import { getStats, readUntilCached } from './cache-stats.js';
 import { connect as connectSocket, call } from '../../tools/socket-client.js';
+import { Proxy } from '../../tools/proxy.js';
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture({ gossip: FAST_GOSSIP });
@@ -76,6 +77,19 @@ test.each([undefined, 2])(
     await eventually('the views have the write', () => views.every((view) => view.get('k') === 1));
   },
 );
+
+test('a cache and a view follow a burst on a slow link', async () => {
+  const peer = await fixture.open('a');
+  const proxy = fixture.track(await Proxy.to(peer.port));
+  proxy.bytesPerSecond = 8000;
+  const db = fixture.track(await connect(`127.0.0.1:${proxy.port}`, { cache: [{ prefix: 'k' }] }));
+  const view = db.view({ prefix: 'k' });
+  await view.ready;
+  await readUntilCached(db, 'k49', undefined);
+  await Promise.all(Array.from({ length: 50 }, (_, i) => peer.set(`k${i}`, i)));
+  await eventually('the view has the burst', () => view.getSnapshot().entries.length === 50);
+  await readUntilCached(db, 'k49', 49);
+});
 
 test('a token must cover the whole prefix, and its revocation empties the cache', async () => {
   const peer = await fixture.open('a', SECURE);

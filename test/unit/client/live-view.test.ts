@@ -7,6 +7,7 @@ import type { StreamOptions } from '../../../src/contract/types/options.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 
 type Step = object | 'disconnected';
+const MAX_BYTES = 100_000;
 const UP_TO_DATE = { upToDate: true, cursor: 'c' };
 const EXPIRED = new RumeurError('CURSOR_EXPIRED', 'expired');
 const buildChange = (key: string) => ({ key, value: '1', cursor: 'c' });
@@ -24,8 +25,10 @@ function openView(...feeds: Step[][]) {
     }
     await new Promise(() => undefined);
   }
-  const lifetime = new Lifetime();
-  const view = new View({ stream, lifetime } as unknown as CallGuard, (_key, text) => text);
+  const lifetime = new Lifetime(undefined, undefined, jest.fn());
+  const view = new View({ stream, lifetime } as unknown as CallGuard, (_key, text) => text, {
+    maxBytes: MAX_BYTES,
+  });
   const shown: string[] = [];
   view.subscribe(() => {
     const { status, entries } = view.getSnapshot();
@@ -42,6 +45,21 @@ test('reloads after an expired cursor, swaps once, and reports a repeated failur
   );
   await jest.runAllTimersAsync();
   expect(shown).toEqual(['live gone,kept', 'stale gone,kept', 'live kept,new']);
+});
+
+test('may exceed its limit while it catches up, because a delete can arrive after a new key', async () => {
+  const value = '1'.repeat(0.3 * MAX_BYTES);
+  const { shown } = openView([
+    { ...buildChange('old'), value },
+    UP_TO_DATE,
+    'disconnected',
+    { ...buildChange('new'), value },
+    { key: 'old', cursor: 'c' },
+    UP_TO_DATE,
+    { ...buildChange('more'), value },
+  ]);
+  await jest.runAllTimersAsync();
+  expect(shown).toEqual(['live old', 'stale old', 'live new', 'failed new']);
 });
 
 test('leaves no timer if a listener closes the view on a failure', async () => {

@@ -1,4 +1,4 @@
-import { describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { raiseFloor, splitFloor } from '../../../../src/contract/cursor-floor.js';
 import { streamChanges } from '../../../../src/services/watch/stream-changes.js';
 import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
@@ -12,6 +12,7 @@ import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { STAMP_ZERO } from '../../../../src/model/timestamp.js';
 import type { StoredBucket, StoreView } from '../../../../src/replica/state/store-interface.js';
 import { openBucket } from '../../../../src/replica/core/bucket-state.js';
+import { RumeurError } from '../../../../src/model/base/errors.js';
 
 const A = 'A-writer_000000000000' as WriterId;
 const B = 'zzzzzzzzzzzzzzzzzzzzz' as WriterId;
@@ -206,5 +207,45 @@ describe('FeedReader', () => {
     }
     expect(buffer.take().hasGap).toBe(true);
     expect(buffer.take().hasGap).toBe(false);
+  });
+});
+
+describe('a feed that was up to date', () => {
+  const ROW = { bucket: 'b', key: 'p', value: null, version: `${A}.1`, timestamp: '' };
+  afterEach(() => void jest.restoreAllMocks());
+
+  /** Returns the kinds of batches for these reads. The consumer takes `msPerBatch` for each batch. */
+  async function follow(reads: ('more' | 'last' | 'unreadable')[], msPerBatch: number): Promise<string[]> {
+    let now = 0;
+    jest.spyOn(performance, 'now').mockImplementation(() => now);
+    const reader = resumeFrom(NONE);
+    const remaining = ['last', ...reads];
+    jest.spyOn(reader, 'read').mockImplementation(() => {
+      const read = remaining.shift();
+      if (read === 'unreadable') throw new RumeurError('CATCHING_UP', 'planted');
+      return { rows: [ROW], isLast: read === 'last' };
+    });
+    const source = { readState: () => buildFeedState(NONE), watch: () => () => undefined };
+    const kinds: string[] = [];
+    for await (const batch of streamChanges(source, reader, new AbortController().signal)) {
+      if (batch.isInterrupted) kinds.push('interrupted');
+      else kinds.push(batch.isUpToDate ? 'up to date' : 'rows');
+      if (remaining.length === 0) break;
+      now += msPerBatch;
+    }
+    return kinds.slice(1);
+  }
+
+  test('reports an unreadable copy once, and then its recovery', async () => {
+    expect(await follow(['unreadable', 'unreadable', 'last'], 0)).toEqual(['interrupted', 'up to date']);
+  });
+
+  test('reports a lasting backlog once, and then its end', async () => {
+    const kinds = await follow(['more', 'more', 'more', 'last'], 600);
+    expect(kinds).toEqual(['rows', 'rows', 'interrupted', 'rows', 'up to date']);
+  });
+
+  test('does not report short backlogs', async () => {
+    expect(await follow(['more', 'last', 'more', 'last'], 600)).toEqual(['rows', 'rows', 'rows', 'rows']);
   });
 });
