@@ -196,8 +196,7 @@ export class LocalCounters {
       return usage;
     } catch (error) {
       // Counting them twice would reject requests that are within the limit.
-      const { mayHaveWritten } = ERROR_TABLE[toRumeurError(error).code];
-      if (!mayHaveWritten) window.held += held;
+      if (!mayHaveCounted(toRumeurError(error))) window.held += held;
       window.mustWrite = true;
       throw error;
     } finally {
@@ -244,6 +243,12 @@ export class LocalCounters {
   #toKey(id: unknown): string {
     return this.#settings.prefix + encodeId(String(id));
   }
+}
+
+function mayHaveCounted({ code }: RumeurError): boolean {
+  // The client has found no peer. It reports a write that has lost its reply as `OUTCOME_UNKNOWN`.
+  if (code === 'PEER_UNREACHABLE') return false;
+  return ERROR_TABLE[code].mayHaveWritten === true;
 }
 
 const getTotal = ({ stored, held, sending }: LocalWindow): number => stored + held + sending;

@@ -177,6 +177,15 @@ test.each([
   expect(await readStored()).toBe(4);
 });
 
+test('the held counts of a write that found no peer are kept', async () => {
+  const { send, writes, readStored } = createStore();
+  await send(6);
+  writes.mockRejectedValueOnce(new RumeurError('PEER_UNREACHABLE', 'planted'));
+  await expect(send()).rejects.toThrow('planted');
+  await send();
+  expect(await readStored()).toBe(7);
+});
+
 test('the held counts of a write whose reply was lost do not count twice', async () => {
   const { send, writes, readStored } = createStore();
   await send(6);
