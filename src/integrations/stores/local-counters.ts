@@ -195,7 +195,7 @@ export class LocalCounters {
       applyReply(window, usage, replies);
       return usage;
     } catch (error) {
-      // Counting them twice would reject requests that are within the limit.
+      // Writing the held counts twice would reject requests that are within the limit.
       if (!mayHaveCounted(toRumeurError(error))) window.held += held;
       window.mustWrite = true;
       throw error;

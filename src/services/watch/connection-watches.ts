@@ -178,7 +178,7 @@ export class ConnectionWatches {
       });
       if (isInterrupted && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
       if (isUpToDate) this.#listener.emit('change', { id, upToDate: true, cursor });
-      // It waits only once, so that the client's other streams cannot starve it.
+      // Wait only once, so that the client's other streams cannot starve a cache or a view.
       if (purpose && backlog.bytes > MAX_LIVE_BACKLOG_BYTES) await waitForDrain();
       // Backpressure: stop reading from the store until the client has caught up.
       while (this.#stops.has(id) && backlog.bytes > maxBacklog) await waitForDrain();
