@@ -27,8 +27,6 @@ export interface Link {
   isOnDemand: boolean;
   /** When a forwarded call or its reply last used the link. */
   calledAt: number;
-  /** When a topic message last used the link. */
-  publishedAt: number;
   /** Whether the link is closed or closing. If so, nothing more is sent or handled. */
   closing: boolean;
   /**
@@ -215,7 +213,6 @@ export function openLink(
     zone: undefined,
     isOnDemand: false,
     calledAt: -Infinity,
-    publishedAt: -Infinity,
     closing: false,
     heardAt: awake,
     receivingAt: -Infinity,

@@ -179,7 +179,7 @@ describe('among 40 peers', () => {
     for (const { replica } of world.peers) expect(activeLinks(replica.core).length).toBeLessThanOrEqual(8);
   });
 
-  test('a topic message reaches all peers although its idle tree has lost a link', () => {
+  test('a topic message reaches all peers although its idle publisher has lost a link', () => {
     const world = startFleet(40);
     const publisher = world.peers[20] as SimPeer;
     const publish = (): void => publisher.take({ kind: 'publish', request: 1, topic: 'news', message: '1' });

@@ -1,9 +1,15 @@
 import { expect, test } from '@jest/globals';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
+import { decodeMessage } from '../../src/protocol/codec.js';
 
 const PADDING = 'x'.repeat(100_000);
 const BURST = Array.from({ length: 100 }, (_, number) => number);
+
+function loseSecondMessage(_from: SimPeer, _to: SimPeer, bytes: Uint8Array): Uint8Array | undefined {
+  const message = decodeMessage(bytes);
+  return message.type === 'topic' && message.seq === 2 ? undefined : bytes;
+}
 
 /** Starts three peers. In a chain, the last one is linked only to the second. */
 function start(topology: 'mesh' | 'chain') {
@@ -100,4 +106,23 @@ test('a reconnection that loses nothing reports no gap', () => {
   world.heal();
   run(20_000);
   expect(received.get(second)).toEqual([0]);
+});
+
+test('a relayed message waits for a lost one for 2 seconds, and then follows a gap', () => {
+  const { world, third, received, run, publish } = start('chain');
+  world.network.tamper = loseSecondMessage;
+  publish([0, 1, 2, 3]);
+  run(1_900);
+  expect(received.get(third)).toEqual([0]);
+  run(200);
+  expect(received.get(third)).toEqual([0, 'gap', 2, 3]);
+});
+
+test('more than 16 MiB of messages do not wait for a lost one', () => {
+  const { world, third, received, run, publish } = start('chain');
+  const later = Array.from({ length: 180 }, (_, index) => 2 + index);
+  world.network.tamper = loseSecondMessage;
+  publish([0, 1, ...later]);
+  run(1_900);
+  expect(received.get(third)).toEqual([0, 'gap', ...later]);
 });

@@ -71,11 +71,11 @@ test('in a partial view, the heartbeats of a host reach exactly the peers on its
 
 describe('topics', () => {
   test.each([
-    { overlay: 'a full mesh', count: 12, fullMeshMaxPeers: 50 },
-    { overlay: 'a partial view', count: isLong ? 60 : 24, fullMeshMaxPeers: 12 },
+    { overlay: 'a full mesh', count: 12, fullMeshMaxPeers: 50, copies: 1 },
+    { overlay: 'a partial view', count: isLong ? 60 : 24, fullMeshMaxPeers: 12, copies: 4 },
   ])(
-    'every peer in $overlay receives each message once, and duplicates soon stop',
-    ({ count, fullMeshMaxPeers }) => {
+    'every peer in $overlay receives each message once, at the cost of $copies copies',
+    ({ count, fullMeshMaxPeers, copies }) => {
       const peers = startCluster(1, count, fullMeshMaxPeers);
       for (let i = 0; i < 30; i++) {
         publish(peers[0], `${i}`);
@@ -88,12 +88,11 @@ describe('topics', () => {
       for (const peer of peers) {
         expect(new Set(getReceived(peer)).size).toBe(getReceived(peer).length);
         expect(getReceived(peer)).toEqual(expect.arrayContaining(last));
-        // A message may be lost while the broadcast tree is being built.
-        expect(getReceived(peer).length).toBeGreaterThanOrEqual(38);
+        expect(getReceived(peer)).toHaveLength(40);
       }
       const sendsPerMessage = (topicsSent() - before) / last.length;
       const receivers = count - 1;
-      expect(sendsPerMessage).toBeLessThan(1.15 * receivers);
+      expect(sendsPerMessage).toBeLessThan(1.15 * copies * receivers);
     },
   );
 

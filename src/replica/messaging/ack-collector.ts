@@ -180,7 +180,7 @@ export class AckCollector implements Component {
   }
 
   #relay(turn: Turn, message: AckResponse): void {
-    const route = this.#transient.getParent(message.to);
+    const route = this.#transient.getRoute(message.to);
     if (!route || route.closing) return;
     if (trySpend(route.quotas.relayed, turn.now, 1)) turn.send(route, message);
   }

@@ -18,7 +18,7 @@ export class PubSub implements Component {
   readonly #core: ReplicaCore;
   readonly #transient: TransientBroadcast;
   readonly #queue: TopicQueue;
-  readonly #gaps = new TopicGaps();
+  readonly #gaps: TopicGaps;
   #lastSeq = 0;
   /** Whether the queue has refused a received message, which the neighbours do not know yet. */
   #hasDropped = false;
@@ -44,6 +44,7 @@ export class PubSub implements Component {
   constructor(core: ReplicaCore, transient: TransientBroadcast) {
     this.#core = core;
     this.#transient = transient;
+    this.#gaps = new TopicGaps(core);
     this.#queue = new TopicQueue(core, transient);
   }
 
@@ -58,22 +59,16 @@ export class PubSub implements Component {
     // The queue sets `n` when it sends the message.
     const header = { peer, sender: session, n: 0, hops: 1 };
     const message: Topic = { type: 'topic', ...header, seq: this.#lastSeq, topic, message: text };
-    this.#deliver(turn, message);
+    this.#gaps.deliver(turn, message);
     this.#queue.add(message, request);
   }
 
   #receive(turn: Turn, link: Link, message: Topic): void {
     if (!this.#transient.accept(turn, link, message)) return;
-    link.publishedAt = turn.now;
     if (!isJson(message.message)) throw new MalformedMessage('topic message is not valid JSON');
-    this.#deliver(turn, message);
+    this.#gaps.deliver(turn, message);
     if (this.#queue.refusal) this.#hasDropped = true;
     else this.#queue.add(message, link);
-  }
-
-  #deliver(turn: Turn, message: Topic): void {
-    const isInOrder = this.#gaps.accept(turn, message);
-    if (isInOrder) turn.deliver({ topic: message.topic, message: message.message, from: message.peer });
   }
 
   /** Lets neighbours that may have missed messages find out which. */

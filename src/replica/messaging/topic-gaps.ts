@@ -2,13 +2,17 @@ import QuickLRU from 'quick-lru';
 import type { PeerSessionId } from '../../model/base/ids.js';
 import { MAX_SENDERS } from '../../protocol/limits.js';
 import type { Topic, TopicSeqs } from '../../protocol/messages.js';
+import { gossipLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { getOrCreate } from '../../model/base/collections.js';
+import { measureMessage } from './topic-queue.js';
 
-/** How long an announced message may take on another path, after the last message of its publisher. */
+/** How long a missing message may take on another path, after the last message of its publisher. */
 const GRACE_MS = 2_000;
 /** A peer announces only the publishers that were active most recently. */
 const MAX_ANNOUNCED_PUBLISHERS = 256;
+/** Beyond this size of all early messages, a gap is reported without a wait. */
+const MAX_EARLY_MESSAGE_BYTES = 16 * 2 ** 20;
 
 interface Publisher {
   /** The last message that this peer has delivered. */
@@ -18,16 +22,28 @@ interface Publisher {
   /** The last message that is known to exist, and roughly when it was published. */
   lastSeq: number;
   lastAt: number;
+  /** The number of links that the last delivered message has crossed. */
+  hops?: number;
+  /** The messages that wait for an earlier one, by `seq`. */
+  readonly early: Map<number, Topic>;
 }
 
 /**
  * Keeps the topic messages of each publishing peer in order, and reports the missing ones. A later message
  * reveals a gap. If none follows, a neighbour's `topicSeqs` does.
+ *
+ * A new link can be a shortcut, on which a message overtakes earlier ones. Such an early message waits for them.
  */
 export class TopicGaps {
+  readonly #core: ReplicaCore;
   readonly #publishers = new QuickLRU<PeerSessionId, Publisher>({ maxSize: MAX_SENDERS });
-  /** The publishers with announced messages that have not arrived, and when to report those. */
+  /** The publishers with messages that have not arrived, and when to report those. */
   readonly #awaited = new Map<Publisher, number>();
+  #earlyBytes = 0;
+
+  constructor(core: ReplicaCore) {
+    this.#core = core;
+  }
 
   #getOrAdd(sender: PeerSessionId): Publisher {
     return getOrCreate(this.#publishers, sender, () => ({
@@ -35,27 +51,62 @@ export class TopicGaps {
       settledSeq: 0,
       lastSeq: 0,
       lastAt: 0,
+      early: new Map<number, Topic>(),
     }));
   }
 
-  /** Records a message, and reports any gap before it. Returns `false` if a later message has overtaken it. */
-  accept(turn: Turn, { sender, seq }: Topic): boolean {
-    const publisher = this.#getOrAdd(sender);
-    if (seq <= publisher.deliveredSeq) return false;
+  /** Passes a message to the subscribers, now or after the messages that it has overtaken. */
+  deliver(turn: Turn, message: Topic): void {
+    const publisher = this.#getOrAdd(message.sender);
+    const { early } = publisher;
+    if (message.seq <= publisher.deliveredSeq || early.has(message.seq)) return;
+    if (message.seq <= publisher.settledSeq + 1) {
+      let next: Topic | undefined = message;
+      while (next) {
+        this.#deliverNow(turn, publisher, next);
+        next = early.get(next.seq + 1);
+      }
+      return;
+    }
+    early.set(message.seq, message);
+    this.#earlyBytes += measureMessage(message);
+    if (!this.#shouldWait(turn, publisher, message)) this.#releaseEarly(turn, publisher);
+    else if (!this.#awaited.has(publisher)) this.#awaited.set(publisher, turn.now + GRACE_MS);
+  }
+
+  #shouldWait({ now }: Turn, publisher: Publisher, message: Topic): boolean {
+    if (this.#earlyBytes > MAX_EARLY_MESSAGE_BYTES) return false;
+    // The missing messages were sent before this peer joined.
+    const hasJustJoined = gossipLinks(this.#core).every(({ openedAt }) => now - openedAt < GRACE_MS);
+    if (hasJustJoined && publisher.deliveredSeq === 0) return false;
+    // Without relays, the missing messages have no other path.
+    return this.#core.isPartialView || (publisher.hops ?? message.hops) > 1;
+  }
+
+  #releaseEarly(turn: Turn, publisher: Publisher): void {
+    const messages = [...publisher.early.values()].sort((a, b) => a.seq - b.seq);
+    for (const message of messages) this.#deliverNow(turn, publisher, message);
+  }
+
+  /** Delivers a message, and reports any gap before it. */
+  #deliverNow(turn: Turn, publisher: Publisher, message: Topic): void {
+    const { seq } = message;
+    if (publisher.early.delete(seq)) this.#earlyBytes -= measureMessage(message);
     const previousSeq = seq - 1;
     if (previousSeq > publisher.settledSeq) {
       turn.deliver({ lostAt: previousSeq <= publisher.lastSeq ? publisher.lastAt : turn.now });
     }
+    turn.deliver({ topic: message.topic, message: message.message, from: message.peer });
     publisher.deliveredSeq = seq;
     publisher.settledSeq = seq;
-    if (seq < publisher.lastSeq) {
-      this.#awaited.set(publisher, turn.now + GRACE_MS);
-      return true;
+    publisher.hops = message.hops;
+    if (seq >= publisher.lastSeq) {
+      publisher.lastSeq = seq;
+      publisher.lastAt = turn.now;
     }
-    publisher.lastSeq = seq;
-    publisher.lastAt = turn.now;
-    this.#awaited.delete(publisher);
-    return true;
+    if (seq < publisher.lastSeq || publisher.early.size > 0)
+      this.#awaited.set(publisher, turn.now + GRACE_MS);
+    else this.#awaited.delete(publisher);
   }
 
   onAnnouncement({ now }: Turn, { senders }: TopicSeqs): void {
@@ -77,11 +128,15 @@ export class TopicGaps {
     return rows.sort((a, b) => a.ageMs - b.ageMs).slice(0, MAX_ANNOUNCED_PUBLISHERS);
   }
 
-  /** Reports the announced messages that have not arrived. Returns whether there were any. */
+  /** Reports the messages that have not arrived. Returns whether a publisher's last ones are among them. */
   reportOverdue(turn: Turn): boolean {
     let lostAt = -Infinity;
     for (const [publisher, dueAt] of this.#awaited) {
       if (turn.now < dueAt) continue;
+      if (publisher.early.size > 0) {
+        this.#releaseEarly(turn, publisher);
+        continue;
+      }
       this.#awaited.delete(publisher);
       publisher.settledSeq = publisher.lastSeq;
       lostAt = Math.max(lostAt, publisher.lastAt);

@@ -26,7 +26,9 @@ interface Stall {
   readonly targetBytes: number;
 }
 
-const measure = ({ topic, message }: Topic): number => MESSAGE_OVERHEAD_BYTES + topic.length + message.length;
+/** Estimates the memory of a waiting message, in bytes. */
+export const measureMessage = ({ topic, message }: Topic): number =>
+  MESSAGE_OVERHEAD_BYTES + topic.length + message.length;
 
 /**
  * Sends topic messages in order, and waits while a link is full. A link that stays full is slow. It misses the
@@ -55,7 +57,7 @@ export class TopicQueue {
 
   add(message: Topic, source: QueuedMessage['source']): void {
     this.#queue.push({ message, source });
-    this.#bytes += measure(message);
+    this.#bytes += measureMessage(message);
   }
 
   /** Sends the messages for which the links have room, and answers their requests. */
@@ -67,7 +69,7 @@ export class TopicQueue {
       for (const link of targets) this.#updateStall(turn, link);
       if (targets.some((link) => this.#stalls.has(link))) return;
       this.#queue.shift();
-      this.#bytes -= measure(message);
+      this.#bytes -= measureMessage(message);
       // Other transient messages overtake the queue, and a receiver ignores numbers that come far too late.
       const numbered = from ? message : { ...message, ...this.#transient.nextHeader() };
       this.#transient.send(turn, numbered, from, targets);

@@ -1,10 +1,10 @@
-import type { PeerSessionId } from '../../model/base/ids.js';
+import type { PeerId, PeerSessionId } from '../../model/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
-import { MAX_HOPS, MAX_SENDERS } from '../../protocol/limits.js';
+import { MAX_HOPS } from '../../protocol/limits.js';
 import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
 import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
-import { gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
+import { findLink, gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
@@ -31,10 +31,7 @@ const QUIET_MS = 5_000;
 /** The maximum number of senders listed in one `seenSeqs` message. */
 const MAX_COMPARED = 256;
 
-/**
- * The state kept for one sender. A sender is a peer process, from its start to its exit. The state has two
- * parts: the message numbers received, and this peer's links in the sender's broadcast tree.
- */
+/** The state kept for one sender. A sender is a peer process, from its start to its exit. */
 interface Sender {
   numbers: Intervals;
   /** The highest message number received. `lastAtComparison` is its value when `seenSeqs` was last sent. */
@@ -42,9 +39,8 @@ interface Sender {
   lastAtComparison: number;
   /** When the last new message arrived. */
   at: number;
-  /** `parent` is the link that delivers the sender's messages. `level` is their hop count on arrival. */
-  parent: Link | undefined;
-  level: number;
+  /** The link that was the first to deliver message `last`. */
+  route: Link | undefined;
   /** The links on which this peer has unsubscribed from the sender's messages. */
   readonly pruned: Set<Link>;
   /**
@@ -61,8 +57,7 @@ const createSender = (at: number): Sender => ({
   last: 0,
   lastAtComparison: 0,
   at,
-  parent: undefined,
-  level: Infinity,
+  route: undefined,
   pruned: new Set(),
   wanted: new Map(),
 });
@@ -74,9 +69,8 @@ function closeOldestGap(numbers: Intervals): Intervals {
 }
 
 /**
- * Broadcasts messages that are not stored. A sender's first messages flood all links. A peer that receives
- * duplicates keeps the link with the fewest hops as its parent, and prunes the other links. A parent is
- * always closer to the sender than its child, so the resulting tree has no cycles.
+ * Broadcasts messages that are not stored. They flood all links, so that no peer depends on a single relay,
+ * which may restart or pause. Only a peer with a lasting link to the sender does without relays.
  *
  * Lost messages are not resent. However, if a neighbour reports messages that this peer has missed, this peer
  * subscribes to that neighbour for future messages.
@@ -103,10 +97,8 @@ export class TransientBroadcast implements Component {
         }
         this.#subscribe(turn, link, missed);
       },
-      subscribeSender: (turn, link, { senders, wanted }) => {
+      subscribeSender: (_turn, link, { senders, wanted }) => {
         for (const id of senders) this.#senders.get(id)?.wanted.set(link, wanted);
-        // A parent that subscribes to its child has lost its own path to the sender.
-        if (wanted) this.#leaveParent(turn, link, senders);
       },
     };
     this.on = { unlinked: (turn, { link }) => this.#onLinkDown(turn, link) };
@@ -129,7 +121,7 @@ export class TransientBroadcast implements Component {
     this.#forgetAt = now + COMPARE_MS;
     const { self, options } = this.#core;
     const isFull = this.#senders.size >= MAX_TRACKED_SENDERS;
-    // While there is room, an idle sender keeps its tree until its process has probably ended.
+    // While there is room, an idle sender keeps its subscriptions until its process has probably ended.
     const ttlMs = isFull ? SENDER_TTL_MS : Math.max(SENDER_TTL_MS, options.evictAfterMs);
     for (const [id, { at }] of this.#senders) {
       if (id !== self.session && now - at > ttlMs) this.#senders.delete(id);
@@ -143,32 +135,30 @@ export class TransientBroadcast implements Component {
   }
 
   /** Records a received message, and returns whether it is new. */
-  accept(turn: Turn, link: Link, { sender: id, n, hops }: TransientHeader): boolean {
+  accept(turn: Turn, link: Link, { peer, sender: id, n }: TransientHeader): boolean {
     if (id === this.#core.self.session) return false;
     const sender = this.#get(turn, id);
     if (!sender) return false;
-    const isNew = !has(sender.numbers, n);
-    const hasParent = sender.parent !== undefined && !sender.parent.closing;
-    if (!hasParent || hops < sender.level) {
-      const previous = sender.parent;
-      sender.parent = link;
-      sender.level = hops;
-      // If this peer unsubscribed from the new parent link earlier, subscribe again. The earlier unsubscribe
-      // request may still be in transit. Without a new subscription, that request would stop the publisher's
-      // messages on the link.
-      if (sender.pruned.has(link)) this.#subscribe(turn, link, [id]);
-      if (previous && previous !== link) this.#prune(turn, previous, id, sender);
-    } else if (!isNew && link !== sender.parent) {
-      this.#prune(turn, link, id, sender);
+    if (has(sender.numbers, n)) {
+      if (link !== sender.route && this.#isNeedlessRelay(link, peer)) this.#prune(turn, link, id, sender);
+      return false;
     }
-    if (!isNew) return false;
+    if (n > sender.last) sender.route = link;
     sender.numbers = add(sender.numbers, n, n);
     const intervalCount = sender.numbers.length / 2;
     if (intervalCount > MAX_GAPS) sender.numbers = closeOldestGap(sender.numbers);
     sender.last = Math.max(sender.last, n);
     sender.at = turn.now;
-    this.#compareAt = Math.min(this.#compareAt, turn.now + COMPARE_MS);
+    // A partial view forwards on all links, so a comparison would change nothing.
+    if (!this.#core.isPartialView) this.#compareAt = Math.min(this.#compareAt, turn.now + COMPARE_MS);
     return true;
+  }
+
+  /** Whether a link relays the messages of a peer that also sends them directly. */
+  #isNeedlessRelay(link: Link, origin: PeerId): boolean {
+    // A partial view may close the direct link at any time.
+    if (this.#core.isPartialView) return false;
+    return link.hello?.peer !== origin && findLink(this.#core, origin) !== undefined;
   }
 
   /**
@@ -192,22 +182,11 @@ export class TransientBroadcast implements Component {
       sender.wanted.delete(link);
       sender.pruned.delete(link);
     }
-    this.#leaveParent(turn, link, this.#senders.keys());
-  }
-
-  /** Subscribes to all other neighbours for the senders whose parent is `link`. Pruning then selects a new parent. */
-  #leaveParent(turn: Turn, link: Link, ids: Iterable<PeerSessionId>): void {
-    const orphans: PeerSessionId[] = [];
-    for (const id of ids) {
-      const sender = this.#senders.get(id);
-      if (sender?.parent !== link) continue;
-      sender.parent = undefined;
-      sender.level = Infinity;
-      if (orphans.length < MAX_SENDERS) orphans.push(id);
-    }
-    if (orphans.length === 0) return;
+    const id = link.hello?.session;
+    if (id === undefined || !this.#senders.has(id)) return;
+    // The messages of the former neighbour now need relays.
     for (const neighbour of gossipLinks(this.#core)) {
-      if (neighbour !== link) this.#subscribe(turn, neighbour, orphans);
+      if (neighbour !== link) this.#subscribe(turn, neighbour, [id]);
     }
   }
 
@@ -222,12 +201,12 @@ export class TransientBroadcast implements Component {
   /** Lists the links on which a message must travel next. */
   listTargets(turn: Turn, message: TransientMessage, from: Link | undefined): Link[] {
     const wanted = this.#get(turn, message.sender)?.wanted;
+    const links = gossipLinks(this.#core).filter((link) => link !== from);
+    if (this.#core.isPartialView) return links;
     // In a full mesh, every peer gets the message directly from the sender.
     const hasReachedAll = from !== undefined && message.hops <= 1 && isFullMesh(this.#core);
     const isWantedByDefault = !hasReachedAll;
-    return gossipLinks(this.#core).filter(
-      (link) => link !== from && (wanted?.get(link) ?? isWantedByDefault),
-    );
+    return links.filter((link) => wanted?.get(link) ?? isWantedByDefault);
   }
 
   /** Sends a message on the links from `listTargets`. It skips those that are full. */
@@ -244,14 +223,16 @@ export class TransientBroadcast implements Component {
       bytes ??= encodeMessage({ ...message, hops });
       // The heartbeats of this host are too few to need a limit.
       if (isHeartbeat && from && !tryAdmitControl(link, bytes.length)) continue;
-      if (message.type === 'topic') link.publishedAt = turn.now;
       turn.sendBytes(link, bytes);
     }
   }
 
-  /** Returns the link on which a sender's messages arrive. A response takes that link back. */
-  getParent(sender: PeerSessionId): Link | undefined {
-    return this.#senders.get(sender)?.parent;
+  /**
+   * Returns the link for a response to a sender. Each peer on that path has received a later message, or the
+   * same message earlier, so the path has no cycle.
+   */
+  getRoute(sender: PeerSessionId): Link | undefined {
+    return this.#senders.get(sender)?.route;
   }
 
   /**
@@ -275,7 +256,7 @@ export class TransientBroadcast implements Component {
       sender.lastAtComparison = sender.last;
     }
     if (link && senders.length > 0) turn.send(link, { type: 'seenSeqs', senders });
-    this.#compareAt = isActive ? turn.now + COMPARE_MS : Infinity;
+    this.#compareAt = isActive && !this.#core.isPartialView ? turn.now + COMPARE_MS : Infinity;
   }
 
   nextWakeAt(): number {

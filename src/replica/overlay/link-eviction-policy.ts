@@ -14,8 +14,6 @@ export const NEW_LINK_MS = 5_000;
  * otherwise displace the previous one before that one has synced.
  */
 const EVICTION_RATE: Rate = { burst: 16, perMs: 1 / 2_000 };
-/** A link counts as part of a topic's tree for this long after its last message. */
-const TOPIC_USE_MS = 60_000;
 /** The share of a partial view that is reserved for peers without a dialable address. */
 const UNDIALABLE_SHARE = 0.25;
 
@@ -88,17 +86,14 @@ export class LinkEvictionPolicy {
     const { dialable, undialable } = this.#listEvictable(active, now);
     const view = active.filter(isInView);
     const isOverLimit = view.length > maxLinks;
-    // Closing a link loses the topic messages in transit, which a smaller view is not worth.
-    const candidates = isOverLimit ? dialable : dialable.filter((link) => !carriesTopics(link, now));
-    if (this.countLinks(view) > degree && candidates.length > 0) return this.#pickLink(candidates, now);
+    if (this.countLinks(view) > degree && dialable.length > 0) return this.#pickLink(dialable, now);
     return isOverLimit && undialable.length > 0 ? this.#pickLink(undialable, now) : undefined;
   }
 
-  /** Picks one of the links, preferably one that is established and carries no topics. */
+  /** Picks one of the links, preferably one that is established. */
   #pickLink(links: Link[], now: number): Link {
-    const established = preferMatching(links, ({ openedAt }) => now - openedAt > NEW_LINK_MS);
-    const unused = preferMatching(established, (link) => !carriesTopics(link, now));
-    return this.#core.random.pick(unused) as Link;
+    const established = links.filter(({ openedAt }) => now - openedAt > NEW_LINK_MS);
+    return this.#core.random.pick(established.length > 0 ? established : links) as Link;
   }
 
   /** Returns the links of the view that no bucket or call needs, and that have no reserved slot. */
@@ -110,14 +105,6 @@ export class LinkEvictionPolicy {
       undialable: links.filter((link) => !canBeDialled(link)).slice(reservedSlots),
     };
   }
-}
-
-const carriesTopics = ({ publishedAt }: Link, now: number): boolean => now - publishedAt < TOPIC_USE_MS;
-
-/** Returns the links that match, or all links if none does. */
-function preferMatching(links: Link[], matches: (link: Link) => boolean): Link[] {
-  const matching = links.filter(matches);
-  return matching.length > 0 ? matching : links;
 }
 
 /** Whether a link belongs to the active view. A temporary peer does not, because it cannot be dialled. */
