@@ -305,6 +305,8 @@ export class RaftGroup {
       throw new MalformedMessage('term is too far ahead of the local term');
     }
     log.saveHardState(turn, { term, votedFor: null });
+    // This peer is not cut off, so it will hear from the next leader.
+    if (this.#leader) this.queue.declineReads();
     this.stepDown(turn);
   }
 
@@ -445,7 +447,9 @@ export class RaftGroup {
     const { knownLeader } = this;
     const link = knownLeader && this.context.peers.findLink(knownLeader.peer);
     const isLeaderRemoved = knownLeader !== undefined && this.#isRemoved(knownLeader);
-    this.queue.forward(turn, link, isLeaderRemoved);
+    // The leader record of a non-voter names the former leader until the next one has committed its own.
+    const hasSteppedDown = this.context.peers.getHello(link)?.isLeader === false;
+    this.queue.forward(turn, link, isLeaderRemoved || hasSteppedDown);
     // A leaving copy needs the leader's confirmation.
     const needsLeader = !this.queue.isEmpty || this.context.log.bucket.copy === 'leaving';
     if (knownLeader && needsLeader) this.#pinnedLinks.pin(turn, knownLeader.peer);

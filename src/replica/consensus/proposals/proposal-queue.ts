@@ -32,7 +32,7 @@ interface QueuedProposal extends PendingProposal {
   /** The request id, if the caller is on this peer. Only such local requests are forwarded to the leader. */
   readonly request: number | undefined;
   readonly from: Link | undefined;
-  /** Whether a removed leader has declined the command. It stays in flight until there is a new leader. */
+  /** Whether a former leader has declined the command. It stays in flight until it can be queued again. */
   isDeclined: boolean;
 }
 
@@ -47,6 +47,8 @@ export class ProposalQueue {
   readonly #inFlight = new Set<QueuedProposal>();
   /** Forwarded proposals by request id. All were sent over `#leaderLink`. */
   readonly #forwarded = new Map<number, QueuedProposal>();
+  /** The forwarded proposals that a voter has declined. Unlike a removed leader, it may be elected again. */
+  readonly #refused = new Set<QueuedProposal>();
   #leaderLink: Link | undefined;
   #bytes = 0;
 
@@ -115,6 +117,7 @@ export class ProposalQueue {
         const wasUnanswered = this.#inFlight.delete(pending) || this.#queued.delete(pending);
         if (!wasUnanswered) return;
         if (request !== undefined) this.#forwarded.delete(request);
+        this.#refused.delete(pending);
         this.#bytes -= bytes;
         sendOutcome(later, outcome);
       },
@@ -147,11 +150,12 @@ export class ProposalQueue {
   /**
    * Called when this peer is not the leader. Rejects the proposals that must not be forwarded. Forwards the
    * remaining proposals as soon as there is a link to the leader.
-   * @param isLeaderRemoved Whether that leader is no longer a voter. Its last responses may still arrive.
+   * @param isFormerLeader Whether that leader has stepped down or is removed. Its last responses may still arrive.
    */
-  forward(turn: Turn, leaderLink: Link | undefined, isLeaderRemoved: boolean): void {
+  forward(turn: Turn, leaderLink: Link | undefined, isFormerLeader: boolean): void {
     const { log, peers } = this.#context;
-    if (leaderLink !== this.#leaderLink) this.failInFlight(turn);
+    const areAllRefused = this.#refused.size > 0 && this.#refused.size === this.#forwarded.size;
+    if (leaderLink !== this.#leaderLink || areAllRefused) this.failInFlight(turn);
     this.#leaderLink = leaderLink;
     for (const pending of this.#queued) {
       const { command, request, deadline } = pending;
@@ -167,7 +171,7 @@ export class ProposalQueue {
         continue;
       }
       // The command stays queued until there is a leader that can execute it.
-      if (!leaderLink || isLeaderRemoved) continue;
+      if (!leaderLink || isFormerLeader) continue;
       this.#markInFlight(pending);
       this.#forwarded.set(request, pending);
       const withinMs = Math.max(0, Math.ceil(deadline - turn.now));
@@ -191,9 +195,21 @@ export class ProposalQueue {
     if (!pending) return;
     this.#readBarrier.raiseReadIndex(upTo);
     const { error, ...result } = response;
-    if (!error) pending.respond(turn, result);
-    else if (error.code === DECLINED) this.#decline(turn, pending);
-    else pending.respond(turn, new RumeurError(error.code, error.message, error));
+    if (error?.code === 'NOT_LEADER') this.#refused.add(pending);
+    if (error?.code === 'NOT_LEADER' || error?.code === DECLINED) {
+      this.#decline(turn, pending);
+      return;
+    }
+    // The voter leads again, and has executed this command. An earlier one must not take effect after it.
+    if (error?.code !== 'OUTCOME_UNKNOWN') {
+      for (const earlier of this.#refused) earlier.respond(turn, this.#createNotLeaderError());
+    }
+    pending.respond(turn, error ? new RumeurError(error.code, error.message, error) : result);
+  }
+
+  /** Leaves the in-flight reads to the next leader. */
+  declineReads(): void {
+    for (const pending of this.#inFlight) pending.isDeclined ||= isRead(pending);
   }
 
   /** Leaves the in-flight proposals to the next leader. The caller must know that none has had an effect. */
@@ -215,6 +231,7 @@ export class ProposalQueue {
   failInFlight(turn: Turn): void {
     if (this.#leaderLink && isClosedAsSurplus(this.#leaderLink)) this.#declineRecent(turn);
     this.#leaderLink = undefined;
+    this.#refused.clear();
     const repeated: QueuedProposal[] = [];
     for (const pending of this.#inFlight) {
       const wasForwarded = pending.request !== undefined && this.#forwarded.delete(pending.request);
