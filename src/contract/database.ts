@@ -558,8 +558,8 @@ export interface Database extends KeyValueStore, Admin {
    */
   sessionToken(): string;
   /**
-   * Returns a session that sees at least what the session of `token` saw, at every peer. A call waits up to
-   * one second for those writes, and then fails with `SESSION_BEHIND`. See docs/guides/sessions.md.
+   * Returns a session that sees at least what the session of `token` saw, at every peer. A call waits for
+   * those writes within its deadline, and then fails with `SESSION_BEHIND`. See docs/guides/sessions.md.
    *
    * The session shares the connections of this database, and is cheap enough to create for each HTTP request.
    * You need not close it. Closing it ends only its own streams and locks.

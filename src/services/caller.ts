@@ -14,6 +14,7 @@ import type { ServiceName, Services } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { RawWriteOp } from '../model/write-op.js';
 import type { WriteResult } from '../contract/types/rows.js';
+import type { WaitingCaller } from './call-waits.js';
 
 /** The part of `Authorizer` that the stages of a call use. */
 export interface CallAuthorizer {
@@ -90,7 +91,7 @@ export interface RoutedCall<R = Reply> {
    * for it.
    */
   readonly isUnordered?: true;
-  /** Shortens the wait for a holder. */
+  /** How long to wait for a holder. Default: `MAX_HOLDER_WAIT_MS`. */
   readonly timeoutMs?: number | undefined;
   /** Returns the size of the call in bytes. */
   measure?(): number;
@@ -132,7 +133,7 @@ export interface Router {
 }
 
 /** The client or program that calls a handler. `S` names the services that the receiving code may use. */
-export interface Caller<S extends ServiceName = never> extends ParseContext {
+export interface Caller<S extends ServiceName = never> extends ParseContext, WaitingCaller {
   readonly services: Pick<Services, S>;
   readonly router: Router;
   readonly auth: AuthContext;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { encodeMessage } from '../../src/protocol/codec.js';
 import { activeLinks } from '../../src/replica/core/replica-core.js';
-import { MAX_SESSION_WAIT_MS } from '../../src/services/sessions/session-waiters.js';
+import { MAX_SESSION_WAIT_MS } from '../../src/services/call-waits.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { BUCKET, World } from '../../simulator/world.js';
 

@@ -6,6 +6,7 @@ import { waitAtMost, sleep } from '../../contract/abort.js';
 import type { CallHeader, LibraryLimits, ReplayCondition } from '../../contract/client-handshake.js';
 import type { CallContext, Invoker } from '../../contract/invoker.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { isUnanswered } from '../connection.js';
 import { checkInput } from '../request-checks.js';
 import { CallOrder, type OrderTicket } from '../flow/call-order.js';
 import { CallWindow, getRemainingMs, type QueuedCall } from '../flow/call-window.js';
@@ -30,14 +31,25 @@ import { measureArguments } from '../../contract/measure-arguments.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
 const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };
+/** The share of `timeoutMs` that a call keeps in reserve, in case an attempt takes longer than the last one. */
+const RESERVE_SHARE = 0.075;
 
 type AttemptResult<T> = { readonly value: T } | 'failed' | 'no-endpoint' | 'all-tried';
+
+interface FailedAttempt {
+  readonly error: RumeurError;
+  readonly verdict: RetryVerdict;
+  readonly sentAt: number;
+  readonly failedAt: number;
+}
 
 /** What the invoker remembers about one session. */
 interface SessionRouting {
   readonly id: number;
   /** The endpoint that the session prefers after a `SESSION_BEHIND`, and when that preference ends. */
   affinity?: { readonly endpoint: ClusterEndpoint; readonly until: number };
+  /** The session's last attempt with the verdict `wait`. */
+  lastWait?: FailedAttempt;
 }
 
 interface NewCall<T> extends Pick<QueuedCall, 'bytes' | 'signal'> {
@@ -54,7 +66,7 @@ interface PendingCall<T> extends NewCall<T>, QueuedCall {
   /** The time from the start of the call until a peer last rejected it as expired, or 0. */
   ageAtExpiryMs: number;
   /** The last failed attempt. */
-  failure?: { readonly error: RumeurError; readonly verdict: RetryVerdict };
+  failure?: FailedAttempt;
   /** The endpoints that have failed since the last pause. */
   tried?: Set<ClusterEndpoint>;
   /** How often the call has failed at every endpoint that it may use. */
@@ -206,11 +218,14 @@ export class ClusterInvoker implements Invoker {
 
   async #attempt<T>(call: PendingCall<T>, session: SessionRouting | undefined): Promise<AttemptResult<T>> {
     this.#throwIfEnded(call);
+    // A call that was queued behind a waiting one would wait just as long.
+    this.#throwIfTooLate(call, call.failure ?? session?.lastWait);
     const affinity = session?.affinity;
     const preferred = affinity && call.startedAt < affinity.until ? affinity.endpoint : undefined;
     const endpoint = this.#pool.select(call.route, call.tried, preferred);
     if (!endpoint) return 'no-endpoint';
     if (call.tried?.has(endpoint)) return 'all-tried';
+    const sentAt = performance.now();
     try {
       const value = await call.attempt(endpoint, call);
       if (session && call.failure?.error.code === 'SESSION_BEHIND') {
@@ -218,7 +233,8 @@ export class ClusterInvoker implements Invoker {
       }
       return { value };
     } catch (thrown) {
-      this.#recordFailure(call, endpoint, toRumeurError(thrown));
+      this.#recordFailure(call, endpoint, toRumeurError(thrown), sentAt);
+      if (session && call.failure?.verdict === 'wait') session.lastWait = call.failure;
       return 'failed';
     }
   }
@@ -241,6 +257,18 @@ export class ClusterInvoker implements Invoker {
       });
     }
     if (performance.now() >= deadline) throw failure?.error ?? this.#pool.explainOutage();
+  }
+
+  /** A wait that the deadline cuts short would turn the peer's error into `TIMEOUT` or `OUTCOME_UNKNOWN`. */
+  #throwIfTooLate<T>(
+    { startedAt, deadline, rounds, tried }: PendingCall<T>,
+    last: FailedAttempt | undefined,
+  ): void {
+    if (last?.verdict !== 'wait' || last.failedAt < startedAt) return;
+    // A second peer probably need not wait at all.
+    if (rounds === undefined && tried?.size === 1) return;
+    const neededMs = last.failedAt - last.sentAt + RESERVE_SHARE * this.#timeoutMs;
+    if (getRemainingMs(deadline) < neededMs) throw last.error;
   }
 
   async #waitForEndpoint<T>(call: PendingCall<T>): Promise<void> {
@@ -268,7 +296,12 @@ export class ClusterInvoker implements Invoker {
   }
 
   /** @throws the error, unless the call may be retried */
-  #recordFailure<T>(call: PendingCall<T>, endpoint: ClusterEndpoint, error: RumeurError): void {
+  #recordFailure<T>(
+    call: PendingCall<T>,
+    endpoint: ClusterEndpoint,
+    error: RumeurError,
+    sentAt: number,
+  ): void {
     // The bucket has moved, and no attempt has had an effect. The peer may forward the next one.
     if (isConditionNotMet(error) && !call.mayBeApplied && !call.mayRunAnywhere) {
       call.mayRunAnywhere = true;
@@ -286,12 +319,15 @@ export class ClusterInvoker implements Invoker {
       const elapsedMs = performance.now() - call.startedAt;
       if (!canReplay(route, mayMeetCondition, elapsedMs)) throw error;
     }
+    // The deadline has cut another wait short, and the earlier error names the cause.
+    if (error.code === 'TIMEOUT' && isUnanswered(error) && call.failure?.verdict === 'wait')
+      throw call.failure.error;
     if (isNotStarted(error)) {
       call.ageAtExpiryMs = performance.now() - call.startedAt;
       // The estimate of the peer's clock may be old, for example after this machine has slept.
       endpoint.forceProbe();
     }
-    call.failure = { error, verdict };
+    call.failure = { error, verdict, sentAt, failedAt: performance.now() };
     call.tried ??= new Set();
     call.tried.add(endpoint);
   }
@@ -310,7 +346,7 @@ export class ClusterInvoker implements Invoker {
     const { options, isResuming, receiver } = start;
     const route = describeCall(name, args, options);
     const header = { session: start.sessionToken };
-    const attempt: NewCall<void>['attempt'] = async (endpoint, { deadline }) => {
+    const attempt: NewCall<void>['attempt'] = async (endpoint, { deadline, failure }) => {
       // Even a late reply must arrive, because the client needs its id to stop the stream at the peer.
       const opened = endpoint.openStream({ name, args, options, header, timeoutMs: Infinity }, receiver);
       if (isResuming) return opened;
@@ -320,7 +356,7 @@ export class ClusterInvoker implements Invoker {
         hint: 'try again',
       });
       // A second attempt must not share the receiver with this one.
-      receiver.onError(error);
+      receiver.onError(failure?.verdict === 'wait' ? failure.error : error);
     };
     const started = this.#run({
       route,

@@ -8,18 +8,19 @@ import { ERROR_TABLE } from '../../model/base/error-table.js';
 
 /**
  * - `retry`: nothing was executed, and the cause is temporary. Retry until the deadline.
+ * - `wait`: like `retry`, but the peer has waited first. Retry while the deadline allows another such wait.
  * - `elsewhere`: nothing was executed. Try each other endpoint once.
  * - `unknown`: the write may have been applied.
  * - `fail`: the caller gets the error.
  */
-export type RetryVerdict = 'retry' | 'elsewhere' | 'unknown' | 'fail';
+export type RetryVerdict = 'retry' | 'wait' | 'elsewhere' | 'unknown' | 'fail';
 
 /** Where to repeat a call that a peer refused. `ERROR_TABLE` confirms that these codes wrote nothing. */
 const NOT_EXECUTED: Partial<Record<ErrorCode, RetryVerdict>> = {
   NOT_LEADER: 'retry',
   KEY_LOCKED: 'retry',
   TRANSACTION_ABORTED: 'retry',
-  BUCKET_UNAVAILABLE: 'elsewhere',
+  BUCKET_UNAVAILABLE: 'wait',
   CATCHING_UP: 'elsewhere',
   OVERLOADED: 'elsewhere',
   LIMIT_REACHED: 'elsewhere',
@@ -51,7 +52,8 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   const { code, retryable } = error;
   const { isWrite, isLong, effect } = route.traits;
   if (isNotStarted(error)) return 'retry';
-  if (code === 'SESSION_BEHIND' || needsVoters(error)) return 'elsewhere';
+  if (code === 'SESSION_BEHIND') return 'wait';
+  if (needsVoters(error)) return 'elsewhere';
   // A closing peer rejects its pending requests with `PEER_UNREACHABLE`. In the reply to an admin call, that
   // code refers to some other peer.
   const isPeerClosing = code === 'PEER_UNREACHABLE' && !isAdminCall(route);
@@ -67,8 +69,8 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   }
   // A bulk delete may already have deleted some keys.
   if (isLong) return 'fail';
-  // The delete of a set may already have made its first commit.
-  if (effect === 'delete' && !isLeaderBucket) return 'fail';
+  // The delete of a set may already have made its first commit. Without a holder, the router repeats it too.
+  if (effect === 'delete' && !isLeaderBucket && code !== 'BUCKET_UNAVAILABLE') return 'fail';
   // The wait for `acks` follows the write.
   if (code === 'CATCHING_UP' && route.options['acks'] !== undefined) return 'fail';
   return NOT_EXECUTED[code] ?? 'fail';

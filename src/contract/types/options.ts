@@ -136,7 +136,8 @@ export interface CommitOptions {
   readonly acks?: number | 'majority' | 'all' | `zones:${number}` | undefined;
   /**
    * How long to wait for the acknowledgements that `acks` requires, in milliseconds. The default is 5,000. In
-   * a leader bucket, the default is the longer of 5,000 ms and four election timeouts.
+   * a leader bucket, the default is the longer of 5,000 ms and four election timeouts. An embedded peer also
+   * waits this long for a leader, a holder or the writes of a session.
    */
   readonly timeoutMs?: number | undefined;
 }

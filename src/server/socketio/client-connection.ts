@@ -81,6 +81,7 @@ export class ClientConnection implements FullCaller {
   readonly expiry: RequestExpiry | undefined;
   /** Present if the client has asked for it in its handshake. */
   readonly session: ConnectionSession | undefined;
+  readonly sessionWaitMs: number | undefined;
   readonly #shared: ServerState;
   readonly #socket: Socket;
   readonly #outbox: Outbox;
@@ -137,6 +138,7 @@ export class ClientConnection implements FullCaller {
     const timeoutMs: unknown = socket.handshake.auth['timeoutMs'];
     if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
+      this.sessionWaitMs = this.session.waitMs;
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
     this.expiry = new RequestExpiry();

@@ -2,7 +2,7 @@ import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/engine.js';
-import { DEFAULT_ACK_TIMEOUT_MS } from '../kv/writes/write-quorum.js';
+import { DEFAULT_CALL_TIMEOUT_MS } from '../call-waits.js';
 import { ConsensusBucket } from './consensus-bucket.js';
 import { explainNewBucket, VOTERS_ADVICE } from '../../model/placement/bucket-hints.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
@@ -40,7 +40,7 @@ export class ConsensusService {
       return this.#buckets;
     }
     const { name: peerName, leader } = this.#config;
-    const timeoutMs = Math.max(DEFAULT_ACK_TIMEOUT_MS, ELECTIONS_PER_REQUEST * leader.electionTimeoutMs);
+    const timeoutMs = Math.max(DEFAULT_CALL_TIMEOUT_MS, ELECTIONS_PER_REQUEST * leader.electionTimeoutMs);
     const open = (name: BucketName): ConsensusBucket =>
       this.#buckets.get(name) ?? new ConsensusBucket(name, this.#engine, peerName, timeoutMs);
     const held = this.#engine.buckets().filter(({ policy }) => policy.usesConsensus);

@@ -10,6 +10,7 @@ import { toForwardedSession } from '../sessions/session-request.js';
 import type { Forwarder } from './forwarding/forwarder.js';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
 import { measureArguments } from '../../contract/measure-arguments.js';
+import { getHolderWaitMs } from '../call-waits.js';
 
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
 export class BucketRouter implements Router, EngineListener {
@@ -56,7 +57,7 @@ export class BucketRouter implements Router, EngineListener {
     };
     return {
       isWrite: operation.access !== 'read',
-      timeoutMs: options.timeoutMs,
+      timeoutMs: getHolderWaitMs(caller, options),
       measure: () => measureArguments(format()) + (toForwardedSession(caller, options)?.length ?? 0),
       runLocal: () => operation.execute(caller, rawArgs, options),
       runRemote: (channel) => {

@@ -10,7 +10,7 @@ import { SessionState } from '../../model/base/sessions/session-state.js';
 import type { Dot } from '../../model/vector/dot.js';
 import { type CallerSession, formatRequest, type SessionRequest } from './session-request.js';
 import type { SessionService } from './session-service.js';
-import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
+import { MAX_SESSION_WAIT_MS } from '../call-waits.js';
 
 /** The cache of requests is cleared after their texts have reached this total length. */
 const MAX_CACHED_REQUEST_LENGTH = 65_536;
@@ -25,8 +25,9 @@ const WAITS_PER_TIMEOUT = 4;
  * The connection must send the result of `takeUpdate` with each packet that has a reply.
  */
 export class ConnectionSession implements CallerSession {
+  /** How long each call of the connection waits for its session, also for an explicit one. */
+  readonly waitMs: number;
   readonly #sessions: SessionService;
-  readonly #waitMs: number;
   readonly #state = new SessionState();
   /** What the calls have made or read since the last reply packet. */
   readonly #unreported = new SessionState();
@@ -42,7 +43,7 @@ export class ConnectionSession implements CallerSession {
   constructor(sessions: SessionService, timeoutMs: number) {
     this.#sessions = sessions;
     const timeoutShareMs = Math.max(1, Math.floor(timeoutMs / WAITS_PER_TIMEOUT));
-    this.#waitMs = Math.min(MAX_SESSION_WAIT_MS, timeoutShareMs);
+    this.waitMs = Math.min(MAX_SESSION_WAIT_MS, timeoutShareMs);
   }
 
   /** Applies an untrusted `SessionUpdate` of the client. @throws `SESSION_INVALID` */
@@ -88,7 +89,7 @@ export class ConnectionSession implements CallerSession {
     // The client has checked the identity of the cluster, so the token needs none.
     const session = { cluster: '', rows };
     const token = formatWithin(session, [...rows.values()], MAX_WIRE_TOKEN_LENGTH);
-    return { text: formatRequest(token, this.#waitMs), session, plainWaitMs: this.#waitMs };
+    return { text: formatRequest(token, true), session, isPlain: true };
   }
 
   /** Discards the cached requests that lack the changed rows. */

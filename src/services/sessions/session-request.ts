@@ -4,10 +4,8 @@ import { getBucket, type Options } from '../../contract/shared-options.js';
 import { has } from '../../model/base/intervals.js';
 import { parseSession, type Session, type SessionRow } from '../../model/base/session-token.js';
 import type { Dot } from '../../model/vector/dot.js';
-import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
-/** Such as `plain250:`, where the number is `plainWaitMs`. */
-const PLAIN_PREFIX = /^plain(\d{1,4}):/;
+const PLAIN_PREFIX = 'plain:';
 
 /** The option `session` of a call that belongs to `caller.session`. It is no token, and never leaves the peer. */
 export const CONNECTION_SESSION = 'connection';
@@ -46,19 +44,18 @@ export interface SessionRequest {
   /** The request as an option. */
   readonly text: string;
   readonly session: Session;
-  /** How long the call of a plain client may wait. `undefined` for an explicit session. */
-  readonly plainWaitMs: number | undefined;
+  /** False for an explicit session. */
+  readonly isPlain: boolean;
 }
 
-export const formatRequest = (token: string, plainWaitMs: number | undefined): string =>
-  plainWaitMs === undefined ? token : `plain${plainWaitMs}:${token}`;
+export const formatRequest = (token: string, isPlain: boolean): string =>
+  isPlain ? PLAIN_PREFIX + token : token;
 
 /** Parses untrusted input. @throws `SESSION_INVALID` */
 export function parseRequest(text: string): SessionRequest {
-  const [prefix = '', waitMs] = PLAIN_PREFIX.exec(text) ?? [];
-  const session = parseSession(text.slice(prefix.length));
-  const plainWaitMs = waitMs === undefined ? undefined : Math.min(Number(waitMs), MAX_SESSION_WAIT_MS);
-  return { text, session, plainWaitMs };
+  const isPlain = text.startsWith(PLAIN_PREFIX);
+  const session = parseSession(isPlain ? text.slice(PLAIN_PREFIX.length) : text);
+  return { text, session, isPlain };
 }
 
 /** A request has few rows, so a scan is faster than building the key of one. */

@@ -42,14 +42,15 @@ import {
   parseRequest,
   type SessionRequest,
 } from './session-request.js';
-import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
+import { getSessionWaitMs, MAX_SESSION_WAIT_MS, type WaitingCaller } from '../call-waits.js';
+import { SessionWaiters } from './session-waiters.js';
 import { TokenScope } from './token-scope.js';
 import { WriteCauses } from './write-causes.js';
 
 const MAX_CACHED_TOKENS = 128;
 
 /** The part of a `Caller` that sessions use. */
-interface SessionCaller {
+interface SessionCaller extends WaitingCaller {
   readonly auth: { readonly callerId?: string | undefined };
   readonly session?: CallerSession | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -158,8 +159,8 @@ export class SessionService implements EngineListener {
   }
 
   /** A shortcut for `#createReadyCheck`, which nearly all calls of a plain client pass. */
-  #isPlainAndReady({ session, plainWaitMs }: SessionRequest, bucket: BucketState): boolean {
-    if (plainWaitMs === undefined) return false;
+  #isPlainAndReady({ session, isPlain }: SessionRequest, bucket: BucketState): boolean {
+    if (!isPlain) return false;
     if (findCopyError(this.#engine, bucket.name)) return false;
     return !this.#findMissingRow(session, bucket);
   }
@@ -170,7 +171,7 @@ export class SessionService implements EngineListener {
       bucket: call.bucket.name,
       callerId: caller.auth.callerId,
       weight: Math.ceil(request.text.length / MAX_TOKEN_LENGTH),
-      waitMs: request.plainWaitMs,
+      waitMs: getSessionWaitMs(caller, call.options),
       isReady: this.#createReadyCheck(call),
       onTimeout: () => {
         if (!this.#recognizes(request.session)) this.#scope.rejectIfForeign();
@@ -204,7 +205,7 @@ export class SessionService implements EngineListener {
   #execute<R extends Reply>(call: SessionCall<R>): MaybePromise<R> {
     const { operation, request, bucket, handle } = call;
     const isGossipWrite = operation.access === 'write' && !bucket.policy.usesConsensus;
-    const recordsCauses = isGossipWrite && request.plainWaitMs === undefined;
+    const recordsCauses = isGossipWrite && !request.isPlain;
     const reply = recordsCauses ? this.#writeCauses.run(request.session, bucket, handle) : handle();
     // The changes that a stream delivers do not extend the session.
     if (operation.httpStream) return reply;
@@ -240,9 +241,9 @@ export class SessionService implements EngineListener {
     if (options.session === undefined || options.session === CONNECTION_SESSION) {
       return { ...options, bucket };
     }
-    const { session, plainWaitMs } = this.#parse(options.session);
+    const { session, isPlain } = this.#parse(options.session);
     const rows = [...session.rows.values()].filter((row) => row.bucket === bucket);
-    return { ...options, bucket, session: formatRequest(formatSession(session, rows), plainWaitMs) };
+    return { ...options, bucket, session: formatRequest(formatSession(session, rows), isPlain) };
   }
 
   /** Merges the tokens that several holders have returned for the session in `options`. */
@@ -325,7 +326,7 @@ export class SessionService implements EngineListener {
     const token = formatWithin(session, [...session.rows.values()], MAX_WIRE_TOKEN_LENGTH);
     // The next call of the session probably brings this token back.
     if (token.length <= MAX_TOKEN_LENGTH && session.rows.size > 0) {
-      this.#parsed.set(token, { text: token, session, plainWaitMs: undefined });
+      this.#parsed.set(token, { text: token, session, isPlain: false });
     }
     return token;
   }
@@ -345,7 +346,7 @@ export class SessionService implements EngineListener {
     const engine = this.#engine;
     const { name, policy } = before;
     const { access, resource } = call.operation;
-    const withCauses = request.plainWaitMs === undefined;
+    const withCauses = !request.isPlain;
     const copyState = engine.placement.getCopyState(name);
     const bucket = copyState === 'serving' ? engine.bucket(name) : before;
     // The call has succeeded, so a handover or a failure of the store since then must not make it throw.
@@ -370,7 +371,7 @@ export class SessionService implements EngineListener {
   #readsNothingNew({ operation, args, request, bucket }: SessionCall<Reply>): boolean {
     const [key] = args;
     const { name, policy } = bucket;
-    if (request.plainWaitMs === undefined) return false;
+    if (!request.isPlain) return false;
     if (operation.access !== 'read' || typeof key !== 'string' || operation.resource === 'range') {
       return false;
     }
@@ -416,7 +417,7 @@ export class SessionService implements EngineListener {
 /** A peer that is catching up may lack old writes, which the session may have seen although no row names them. */
 function mustWaitForCatchUp({ operation, options, request }: SessionCall<Reply>): boolean {
   // A plain client may have no other peer, and must be able to use one that has just started.
-  if (request.plainWaitMs !== undefined) return false;
+  if (request.isPlain) return false;
   if (request.session.rows.size > 0) return true;
   // Every HTTP write starts a session, and a stream that resumes waits for its cursor instead.
   return operation.access === 'read' && options.since === undefined;

@@ -4,8 +4,6 @@ import { FairShare } from '../../model/base/fair-share.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 
-/** How long a call waits for the writes of its session, in milliseconds. */
-export const MAX_SESSION_WAIT_MS = 1_000;
 export const MAX_SESSION_WAITS = 2_048;
 /** How often a timer checks the waits. It detects timeouts, and received writes that changed no key. */
 const CHECK_INTERVAL_MS = 50;
@@ -16,8 +14,7 @@ export interface WaitRequest {
   readonly callerId: string | undefined;
   /** How many waits the call counts as. A long token uses more memory. */
   readonly weight: number;
-  /** Default: `MAX_SESSION_WAIT_MS`. */
-  readonly waitMs?: number | undefined;
+  readonly waitMs: number;
   /** Runs when the wait has timed out. It may throw a more precise error. */
   readonly onTimeout?: () => void;
   /** Whether this peer has the writes of the session. It runs after every commit, so keep it fast. */
@@ -71,7 +68,7 @@ export class SessionWaiters {
     this.#share.charge(request.callerId, request.weight);
     this.#timer ??= setInterval(() => this.#check(), CHECK_INTERVAL_MS);
     return new Promise((resolve, reject) => {
-      const deadline = performance.now() + (request.waitMs ?? MAX_SESSION_WAIT_MS);
+      const deadline = performance.now() + request.waitMs;
       const start = (): void => resolve(action());
       this.#waiters.add({ ...request, signal: request.getSignal(), deadline, start, reject });
     });

@@ -9,6 +9,7 @@ import { createResponseSchema } from '../../protocol/forwarded-command-codec.js'
 import type { Caller, RoutedCall } from '../define-operation.js';
 import type { ServiceName } from '../services.js';
 import { proposeStep, TRANSACTION_STEP } from './step-operation.js';
+import { getHolderWaitMs } from '../call-waits.js';
 
 const RESPONSE = createResponseSchema();
 
@@ -23,9 +24,10 @@ export interface SentStep {
 
 /** Returns a caller whose steps continue if the client disconnects. */
 export function withoutConnection<S extends ServiceName>(caller: Caller<S | 'kv'>): Caller<S | 'kv'> {
-  const { services, router, auth, limits, codec, session } = caller;
+  const { services, router, auth, limits, codec, session, sessionWaitMs } = caller;
   const write: Caller['write'] = (...args) => services.kv.write(...args);
-  return { services, router, auth, limits, codec, session, write, trackWrite: (_bytes, run) => run() };
+  const trackWrite: Caller['trackWrite'] = (_bytes, run) => run();
+  return { services, router, auth, limits, codec, session, sessionWaitMs, write, trackWrite };
 }
 
 /**
@@ -42,7 +44,7 @@ export async function sendStep(
   const options = { ...stepOptions, bucket };
   const call: RoutedCall<Reply<CommandResult>> = {
     isWrite: command.do === 'commit' || command.do === 'prepare' || command.do === 'decide',
-    timeoutMs: options.timeoutMs,
+    timeoutMs: getHolderWaitMs(caller, options),
     measure: () => JSON.stringify(command).length,
     runLocal: () =>
       options.session === undefined

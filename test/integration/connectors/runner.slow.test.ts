@@ -19,6 +19,9 @@ import type { Database, Peer } from '../../../src/index.js';
 import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import { MemoryTarget } from './memory-target.js';
+import { setSessionWait } from '../../tools/set-session-wait.js';
+
+setSessionWait(1_000);
 
 const CONFIG = { storage: 'memory' } as const;
 const from = { bucket: 'default' };

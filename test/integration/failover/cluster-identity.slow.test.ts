@@ -7,6 +7,9 @@ import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { getOutcomeCode } from '../../tools/voters.js';
+import { setSessionWait } from '../../tools/set-session-wait.js';
+
+setSessionWait(1_000);
 
 jest.setTimeout(60_000);
 let peers: PeerFixture;

@@ -10,6 +10,9 @@ import { getOutcomeCode } from '../../tools/voters.js';
 import { declare, nameBuckets, readAll, writeToAll } from '../sessions/many-buckets.js';
 import { retryWhileBehind } from '../sessions/peer-pair.js';
 import { RemovalCluster } from './removal-cluster.js';
+import { setSessionWait } from '../../tools/set-session-wait.js';
+
+setSessionWait(1_000);
 
 jest.setTimeout(60_000);
 const PLAIN = { security: { mode: 'off' } } as const;

@@ -8,6 +8,9 @@ import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fi
 import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { declare, nameBuckets, readAll, waitForWrites, writeToAll } from './many-buckets.js';
 import { record, retryWhileBehind } from './peer-pair.js';
+import { setSessionWait } from '../../tools/set-session-wait.js';
+
+setSessionWait(1_000);
 
 jest.setTimeout(90_000);
 const names = nameBuckets(50);

@@ -4,6 +4,11 @@ import type { Database } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 import { openPair, type PeerPair, record, retryWhileBehind } from './peer-pair.js';
+import { setSessionWait } from '../../tools/set-session-wait.js';
+
+setSessionWait(1_000);
+
+const CLIENT_TIMEOUT_MS = 6_000;
 
 let pair: PeerPair;
 
@@ -32,6 +37,9 @@ const listCases = (key: string): (readonly [write: Action, read: Action, result:
 describe.each(['embedded', 'remote'])('a session that moves between %s peers', (kind) => {
   let a: Database;
   let b: Database;
+
+  // The client has time for only one attempt, which therefore ends long before its deadline.
+  if (kind === 'remote') setSessionWait(CLIENT_TIMEOUT_MS / 2);
 
   beforeAll(async () => {
     a = kind === 'embedded' ? pair.a : await dial(pair.a.port);
@@ -130,7 +138,8 @@ describe.each(['embedded', 'remote'])('a session that moves between %s peers', (
   });
 });
 
-const dial = (port: number): Promise<Database> => connect(`localhost:${port}`);
+const dial = (port: number): Promise<Database> =>
+  connect(`localhost:${port}`, { timeoutMs: CLIENT_TIMEOUT_MS });
 
 test('a client is a session, and the token of a peer names all its writes', async () => {
   await using client = await dial(pair.a.port);

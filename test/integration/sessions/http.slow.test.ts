@@ -8,6 +8,9 @@ import { getOutcomeCode } from '../../tools/voters.js';
 import { eventually } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import { openPair, type PeerPair, record } from './peer-pair.js';
+import { setSessionWait } from '../../tools/set-session-wait.js';
+
+setSessionWait(1_000);
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

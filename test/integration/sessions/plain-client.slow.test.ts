@@ -151,7 +151,7 @@ test('a client does not go back when its peer forwards to another holder', async
   await front.createBucket('orders', { on: ['tier=data'] });
   await waitForHolders(front, 'orders', 2);
   await one.removePeer(two.id);
-  await using db = await connect(front.url, { timeoutMs: 60_000 });
+  await using db = await connect(front.url);
   await db.bucket('orders').set('k', 1);
   const writer = (await one.bucket('orders').has('k')) ? one : two;
   await writer.close();

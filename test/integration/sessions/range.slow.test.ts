@@ -12,6 +12,9 @@ import { getOutcomeCode } from '../../tools/voters.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import { declare, nameBuckets, writeToAll } from './many-buckets.js';
 import { record, retryWhileBehind } from './peer-pair.js';
+import { setSessionWait } from '../../tools/set-session-wait.js';
+
+setSessionWait(1_000);
 
 jest.setTimeout(60_000);
 const MINUTE_MS = 60_000;
@@ -112,7 +115,7 @@ describe('a row', () => {
     const peer = await open();
     const token = await loseWrite();
     shiftClientClock(minutes * MINUTE_MS);
-    await using client = await connect(peer.url);
+    await using client = await connect(peer.url, { timeoutMs: 5_000 });
     const session = client.session(token);
     await session.set('k', 1, { bucket: 'other' });
     expect(await getOutcomeCode(client.session(session.sessionToken()).get('cart'))).toBe('SESSION_BEHIND');

@@ -9,9 +9,7 @@ import { type Dot, dotFromText } from '../../../model/vector/dot.js';
 import { VersionVector } from '../../../model/vector/version-vector.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Reader } from '../reads/reader.js';
-
-/** The default timeout for a write quorum, in milliseconds. */
-export const DEFAULT_ACK_TIMEOUT_MS = 5_000;
+import { DEFAULT_CALL_TIMEOUT_MS } from '../../call-waits.js';
 
 /** The maximum number of cluster members that an error message lists as not having confirmed the write. */
 const MAX_NAMED_MEMBERS = 8;
@@ -80,7 +78,7 @@ export async function awaitBatchQuorum<W extends Versioned>(
   bucket: string,
   ops: readonly { readonly key: string }[],
   written: W[],
-  { idempotencyKey, acks, timeoutMs = DEFAULT_ACK_TIMEOUT_MS }: CommitOptions,
+  { idempotencyKey, acks, timeoutMs = DEFAULT_CALL_TIMEOUT_MS }: CommitOptions,
 ): Promise<Acknowledged<W>[]> {
   if (acks === undefined) return written;
   const policy = source.policy(bucket);

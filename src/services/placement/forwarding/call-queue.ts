@@ -1,9 +1,8 @@
 import type { Reply } from '../../../contract/operation.js';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import type { Channel, RoutedCall } from '../../define-operation.js';
+import { MAX_HOLDER_WAIT_MS } from '../../call-waits.js';
 
-/** How long a call waits for a holder, in milliseconds. That is enough to dial one. */
-const MAX_HOLDER_WAIT_MS = 3_000;
 const RETRY_MS = 20;
 /** A call fails only after this many attempts, so that a pause of this process does not use up its time. */
 const MIN_ATTEMPTS = 25;
@@ -106,8 +105,8 @@ export class CallQueue {
     let error: RumeurError | undefined;
     this.#waiting = [];
     for (const queued of calls) {
-      const { timeoutMs = Infinity } = queued.call;
-      queued.deadline ??= now + Math.min(timeoutMs, MAX_HOLDER_WAIT_MS);
+      const { timeoutMs = MAX_HOLDER_WAIT_MS } = queued.call;
+      queued.deadline ??= now + timeoutMs;
       queued.attempts++;
       if (queued.attempts < MIN_ATTEMPTS || now < queued.deadline) {
         this.#waiting.push(queued);

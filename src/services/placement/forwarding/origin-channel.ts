@@ -66,6 +66,7 @@ export class OriginChannel implements Channel {
       subjectGrants: caller.auth.subjectGrants,
       owner: owner?.id,
       maxPageBytes: caller.maxPageBytes,
+      sessionWaitMs: caller.sessionWaitMs,
     });
     const deadline = performance.now() + Math.min(options.timeoutMs ?? Infinity, OVERDUE_MS);
     const reply = await new Promise((resolve, reject) =>

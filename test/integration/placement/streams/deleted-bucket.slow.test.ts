@@ -2,6 +2,9 @@ import { describe, expect, test } from '@jest/globals';
 import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
 import { Recorder, waitForBucket, waitForHolders, withPeers } from './fixture.js';
+import { setSessionWait } from '../../../tools/set-session-wait.js';
+
+setSessionWait(1_000);
 
 const UNKNOWN = { code: 'BUCKET_UNKNOWN' };
 

@@ -21,7 +21,7 @@ function classify(error: RumeurError, call: ReturnType<typeof route>, { isLeader
 describe('the retry rules', () => {
   /** Groups all error codes by their verdict, except for the codes that the caller gets at once. */
   function classifyAll(call: ReturnType<typeof route>): Record<string, string> {
-    const verdicts = ['retry', 'elsewhere', 'unknown'].map((verdict) => {
+    const verdicts = ['retry', 'wait', 'elsewhere', 'unknown'].map((verdict) => {
       const codes = ERROR_CODES.filter((code) => classify(createError(code), call) === verdict);
       return [verdict, codes.sort().join(' ')] as const;
     });
@@ -31,8 +31,8 @@ describe('the retry rules', () => {
   test('repeat a write only if it was certainly not executed', () => {
     expect(classifyAll(route('set'))).toEqual({
       retry: 'KEY_LOCKED NOT_LEADER TRANSACTION_ABORTED',
-      elsewhere:
-        'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
+      wait: 'BUCKET_UNAVAILABLE SESSION_BEHIND',
+      elsewhere: 'CATCHING_UP CLOCK_DRIFT LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY',
       unknown: 'OUTCOME_UNKNOWN PEER_UNREACHABLE',
     });
     expect(classify(createError('TIMEOUT', { sent: true }), route('set'))).toBe('unknown');
@@ -47,8 +47,9 @@ describe('the retry rules', () => {
   test('repeat a read after every failure of a peer', () => {
     expect(classifyAll(route('get'))).toEqual({
       retry: 'KEY_LOCKED NOT_LEADER OUTCOME_UNKNOWN PEER_UNREACHABLE TIMEOUT TRANSACTION_ABORTED',
+      wait: 'BUCKET_UNAVAILABLE SESSION_BEHIND',
       elsewhere:
-        'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
+        'CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY',
       unknown: '',
     });
   });

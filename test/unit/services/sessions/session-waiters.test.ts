@@ -2,11 +2,12 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 import {
-  MAX_SESSION_WAIT_MS,
   MAX_SESSION_WAITS,
   SessionWaiters,
   type WaitRequest,
 } from '../../../../src/services/sessions/session-waiters.js';
+
+const WAIT_MS = 1_000;
 
 let tables: TableRegistry;
 let waiters: SessionWaiters;
@@ -31,7 +32,7 @@ async function call(name: string, needed: number, more?: Partial<WaitRequest>): 
   const isReady = (): boolean => received >= needed;
   const request = { bucket: 'b', callerId: undefined, weight: 1, isReady, getSignal: () => undefined };
   try {
-    await waiters.run({ ...request, ...more }, () => started.push(name));
+    await waiters.run({ ...request, waitMs: WAIT_MS, ...more }, () => started.push(name));
     return 'done';
   } catch (error) {
     return (error as RumeurError).code;
@@ -66,7 +67,7 @@ test('a call that times out or is cancelled never runs', async () => {
   const cancelled = call('cancelled', 1, { getSignal: () => AbortSignal.abort() });
   const late = call('late', 2);
   received = 1;
-  jest.advanceTimersByTime(MAX_SESSION_WAIT_MS);
+  jest.advanceTimersByTime(WAIT_MS);
   expect(await cancelled).toBe('SESSION_BEHIND');
   expect(await late).toBe('SESSION_BEHIND');
   expect(started).toEqual([]);

@@ -1,0 +1,19 @@
+import { afterEach, beforeEach } from '@jest/globals';
+import { SessionWaiters } from '../../src/services/sessions/session-waiters.js';
+
+/**
+ * Sets how long the peers of this process wait for a session, in each test of the current file or block. It keeps
+ * a test that expects `SESSION_BEHIND` short, because an embedded read has no option `timeoutMs`.
+ */
+export function setSessionWait(waitMs: number): void {
+  const { prototype } = SessionWaiters;
+  const run = Reflect.get(prototype, 'run');
+  beforeEach(() => {
+    prototype.run = function (this: SessionWaiters, request, action) {
+      return run.bind(this)({ ...request, waitMs }, action);
+    };
+  });
+  afterEach(() => {
+    prototype.run = run;
+  });
+}
