@@ -1,37 +1,24 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import { createServer, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { connect as connectClient } from '../../../src/client/connect.js';
 import type { Peer } from '../../../src/index.js';
+import { CLIENTS_PATH } from '../../../src/net/url-paths.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
-import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
+import { ROOT } from '../../tools/markdown.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { requireProgram } from '../../tools/programs.js';
 import { connect, callForValue } from '../../tools/socket-client.js';
+import type { Terminal } from '../../tools/terminal.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { readProxyConfigs, startProxy } from './start-proxy.js';
 
-/**
- * One function per proxy. Each writes the given configuration to a file, and returns the arguments that run
- * the proxy in the foreground.
- */
-const LAUNCHERS = {
-  nginx(peers: PeerFixture, config: string): string[] {
-    const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
-      (kind) => `${kind}_temp_path ${peers.folder}/${kind};`,
-    );
-    const main = `daemon off; master_process off; pid ${peers.folder}/pid; events {}`;
-    const file = peers.write('nginx.conf', `${main} http { access_log off; ${paths.join(' ')}\n${config} }`);
-    return ['-e', 'stderr', '-c', file];
-  },
-  haproxy: (peers: PeerFixture, config: string): string[] => [
-    '-db',
-    '-f',
-    peers.write('haproxy.cfg', `global\n  maxconn 100\n${config.trimEnd()}\n`),
-  ],
-};
+const BEHIND_PROXY = { trustedProxies: ['127.0.0.1'] };
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());
@@ -42,21 +29,19 @@ describe.each(['nginx', 'haproxy'] as const)(
     const peers = new PeerFixture(SECURE);
     let one: Peer;
     let two: Peer;
-    let proxy: ChildProcess | undefined;
+    let proxy: Terminal;
     let port = 0;
     let token = '';
-    let log = '';
 
     beforeAll(async () => {
-      one = await peers.open('one', { trustedProxies: ['127.0.0.1'] });
-      two = await peers.openInvited('two', one, { trustedProxies: ['127.0.0.1'] });
+      one = await peers.open('one', BEHIND_PROXY);
+      two = await peers.openInvited('two', one, BEHIND_PROXY);
       // A linked peer counts towards `all` only once its member record has arrived.
       await Promise.all([one, two].map((peer) => peer.set('ready', true, { acks: 2 })));
       ({ token } = await one.createToken('app', { grants: ['read,write default:*', 'read @cluster:*'] }));
       [port = 0] = await findFreePorts(1);
       const pem = peers.write('proxy.pem', `${peers.read(one, 'certificate')}\n${peers.read(one, 'key')}\n`);
-      const blocks = parseCodeBlocks(readPage('docs/guides/proxies.md'));
-      const documented = blocks.find(({ language }) => language === name)?.text ?? '';
+      const [documented = ''] = readProxyConfigs(name);
       const config = documented
         .replace(/:?443 ssl/, `127.0.0.1:${port} ssl`)
         .replace(/:300([12])\b/g, (_, n) => {
@@ -64,20 +49,14 @@ describe.each(['nginx', 'haproxy'] as const)(
           return `:${peer.port}`;
         })
         .replaceAll('/etc/ssl/rumeur.pem', pem);
-      proxy = spawn(requireProgram(name), LAUNCHERS[name](peers, config), {
-        stdio: ['ignore', 'ignore', 'pipe'],
-      });
-      proxy.stderr?.on('data', (chunk) => (log += String(chunk)));
+      proxy = startProxy(name, config, peers);
       await eventually('both peers accept the token through the proxy', async () => {
-        if (proxy?.exitCode !== null) throw new Error(log);
+        if (proxy.child.exitCode !== null) throw new Error(proxy.text);
         const responses = [await send('GET', '/status'), await send('GET', '/status')];
         return responses.every(({ status }) => status === 200);
       });
     });
-    afterAll(async () => {
-      if (proxy?.kill('SIGKILL') === true) await once(proxy, 'exit');
-      await peers.close();
-    });
+    afterAll(() => peers.close());
 
     async function open(
       method: string,
@@ -155,14 +134,102 @@ describe.each(['nginx', 'haproxy'] as const)(
       socket.disconnect();
     });
 
-    test('keeps serving when a peer stops', async () => {
+    test('keeps a console login at its peer, until the logout', async () => {
+      const response = await open('POST', '/login');
+      const { proof } = JSON.parse(await text(response)) as { proof: string };
+      const [cookie] = String(response.headers['set-cookie']).split(';');
+      const openConsole = () =>
+        connect(`https://127.0.0.1:${port}`, {
+          path: CLIENTS_PATH,
+          transports: ['websocket'],
+          auth: { proof },
+          extraHeaders: { cookie: `theme=dark; ${cookie}` },
+          rejectUnauthorized: false,
+        });
+      for (let i = 0; i < 4; i++) {
+        const socket = fixture.track(await openConsole());
+        expect(await callForValue(socket, 'get', 'ready')).toBe(true);
+      }
+      await send('POST', '/logout', proof);
+      await expect(openConsole()).rejects.toMatchObject({ data: { code: 'UNAUTHENTICATED' } });
+    });
+
+    test('balances the other requests of that address', async () => {
+      const names = new Set<string>();
+      for (let i = 0; i < 4; i++) {
+        const { body } = await send('GET', '/status');
+        names.add((JSON.parse(body) as { name: string }).name);
+      }
+      expect(names).toEqual(new Set(['one', 'two']));
+    });
+
+    test('keeps serving while each peer restarts in turn', async () => {
       // HAProxy has run several health checks on both peers by now, and all of them must have passed.
-      expect(log).not.toContain('is DOWN');
-      await two.close();
-      for (let i = 0; i < 4; i++) expect((await send('GET', '/readyz')).status).toBe(200);
+      expect(proxy.text).not.toContain('is DOWN');
+      const endpoints = [`https://127.0.0.1:${port}`];
+      const tls = { ca: peers.read(one, 'certificate') };
+      const db = fixture.track(await connectClient({ endpoints, discover: false, token, tls }));
+      for (const peer of [one, two]) {
+        const config = { ...BEHIND_PROXY, port: peer.port };
+        await peer.close();
+        for (let i = 0; i < 4; i++) expect((await send('PUT', '/key/restart', '1')).status).toBe(200);
+        expect(await db.get('ready')).toBe(true);
+        // The proxy must have noticed the first stop, because it may then avoid that peer for too long.
+        if (name === 'haproxy') await proxy.waitForOutput('peer1 is DOWN');
+        const restarted = await peers.open(peer.name, config);
+        await restarted.whenSynced({ timeoutMs: 30_000 });
+      }
+    }, 120_000);
+
+    test('repeats a PUT, but not a POST, that a stopping peer has refused', async () => {
+      const stopping = peers.peers.at(-1) as Peer;
+      const { port: stoppingPort } = stopping;
+      await stopping.close();
+      // This server stays in the short state between the last successful health check and the exit.
+      const refused: unknown[] = [];
+      const server = createServer(({ method, url }, response) => {
+        if (url !== '/readyz') refused.push(method);
+        response.writeHead(url === '/readyz' ? 200 : 503, { connection: 'close' }).end();
+      });
+      await once(fixture.track(server).listen(stoppingPort, '127.0.0.1'), 'listening');
+      await eventually('a POST fails', async () => (await send('POST', '/topics/a', '1')).status === 503);
+      for (let i = 0; i < 4; i++) expect((await send('PUT', '/key/retried', '1')).status).toBe(200);
+      expect(refused).toContain('PUT');
     });
   },
 );
+
+test('three peers that each have a proxy address link again after each restart', async () => {
+  await using peers = new PeerFixture({ ...SECURE, ...BEHIND_PROXY });
+  const ports = await findFreePorts(6);
+  const proxyUrls = ports.slice(3).map((port) => `https://127.0.0.1:${port}`);
+  const buildConfig = (i: number) => ({ port: ports[i] ?? 0, advertise: proxyUrls[i] ?? '' });
+  const first = await peers.open('one', buildConfig(0));
+  const pem = peers.write('proxy.pem', `${peers.read(first, 'certificate')}\n${peers.read(first, 'key')}\n`);
+  const [, location = ''] = readProxyConfigs('nginx');
+  const servers = proxyUrls.map(
+    (url, i) => `server {
+      listen ${new URL(url).host} ssl; ssl_certificate ${pem}; ssl_certificate_key ${pem};
+      ${location.replace('3001', String(ports[i]))}
+    }`,
+  );
+  startProxy('nginx', servers.join('\n'), peers);
+  // nginx also answers plain HTTP on a TLS port, with an error.
+  await eventually('nginx listens', () => fetch(`http://127.0.0.1:${ports[3]}`, { method: 'HEAD' }));
+  const second = await peers.openInvited('two', first, buildConfig(1));
+  const third = await peers.openInvited('three', first, buildConfig(2));
+  const running = [first, second, third];
+  await waitUntilLinked(...running);
+  for (const [i, peer] of running.entries()) {
+    await peer.close();
+    const restarted = await peers.open(peer.name, buildConfig(i));
+    running[i] = restarted;
+    await waitUntilLinked(...running);
+    await restarted.set('restarted', i, { acks: 3 });
+    const urls = (await restarted.getPeers()).map(({ url }) => url);
+    expect(new Set(urls)).toEqual(new Set(proxyUrls.toSpliced(i, 1)));
+  }
+}, 120_000);
 
 test('promtool accepts the metrics and the alert rules', async () => {
   const config = { storage: 'memory' } as const;
