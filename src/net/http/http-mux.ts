@@ -171,7 +171,7 @@ export abstract class HttpMux {
     try {
       const mount = this.#findMount(request);
       if (mount && !mount.inner) {
-        endUpgrade(socket, HTTP_STATUS.serviceUnavailable, NOT_READY);
+        rejectUpgradeAsNotReady(socket);
         return;
       }
       const isHandled = mount?.inner?.emit('upgrade', request, socket, head);
@@ -293,6 +293,10 @@ export function ignoreUpgradeOffer(
 /** Rejects an upgrade that has no handler. */
 export const rejectUpgrade = (request: IncomingMessage, socket: Duplex): void =>
   endUpgrade(socket, HTTP_STATUS.notFound, notFoundError(request));
+
+/** Rejects an upgrade with 503, which lets a load balancer try another peer. */
+export const rejectUpgradeAsNotReady = (socket: Duplex): void =>
+  endUpgrade(socket, HTTP_STATUS.serviceUnavailable, NOT_READY);
 
 function sendError(response: ServerResponse, status: number, error: ErrorBody): void {
   const body = serializeError(error);

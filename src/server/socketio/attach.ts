@@ -3,6 +3,7 @@ import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import { coalesceWrites, createWebSocketEngine, whenWebSocket } from '../../net/engine-internals.js';
+import { rejectUpgradeAsNotReady } from '../../net/http/http-mux.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { checkProtocol, LibraryClients } from './library-clients.js';
@@ -58,7 +59,7 @@ export function attachSocketIo(
   options: SocketIoOptions,
 ): SocketIoServer {
   const limits = { ...DEFAULT_EVENT_LIMITS, ...options.limits };
-  const { report, socketAuth } = options;
+  const { allowedOrigins = [], report, socketAuth } = options;
   const reportBacklog = (bytes: number): void => {
     const message = `disconnected a client that had ${bytes} unread bytes`;
     report(overloaded(message, 'clients must read their responses'), 'responses');
@@ -79,7 +80,6 @@ export function attachSocketIo(
     bytes: 0,
     stopping: false,
   };
-  const { allowedOrigins = [] } = options;
   class BoundedDecoder extends ClientDecoder {
     constructor() {
       super(maxMessageBytes(limits));
@@ -98,7 +98,11 @@ export function attachSocketIo(
     maxHttpBufferSize: maxMessageBytes(limits),
     perMessageDeflate: false,
     httpCompression: false,
-    allowRequest: (_request, callback) => callback(null, canAccept()),
+    allowRequest: ({ headers, socket }, callback) => {
+      // After Engine.IO's 400, the client would fall back to long polling, which a load balancer breaks.
+      if (shared.libraryClients.isDraining && headers.upgrade) rejectUpgradeAsNotReady(socket);
+      else callback(null, canAccept());
+    },
     wsEngine: createWebSocketEngine((websocket, request) => socketAuth?.onWebSocket(websocket, request)),
     ...corsOptions,
   });
