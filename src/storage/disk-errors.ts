@@ -52,9 +52,16 @@ export function toDiskError(thrown: unknown, directory: string): RumeurError {
     });
   }
   return new RumeurError('DISK_FAILED', `the data in ${directory} cannot be read or written: ${reason}`, {
-    hint: 'check the disk and the permissions of the directory; a running peer resumes automatically',
+    hint: `${suggestRemedy(thrown)}; a running peer resumes automatically`,
     cause: thrown,
   });
+}
+
+function suggestRemedy(thrown: unknown): string {
+  // Windows has no user ids.
+  const user = getErrorCode(thrown) === 'EACCES' ? process.geteuid?.() : undefined;
+  if (user === undefined) return 'check the disk and the permissions of the directory';
+  return `this process runs as user ${user}: let that user read and write the directory and its files (for a bind mount, use chown on the host)`;
 }
 
 export const readOnlyDiskError = (directory: string): RumeurError =>

@@ -6,3 +6,8 @@ test.each(['EMFILE', 'ENFILE'])('%s blames the limit on open files, and not the 
   expect(hint).toContain('ulimit -n');
   expect(hint).not.toContain('disk');
 });
+
+test('EACCES names the user that needs the permission', () => {
+  const { hint } = toDiskError(Object.assign(new Error('permission denied'), { code: 'EACCES' }), 'data');
+  expect(hint).toContain(process.geteuid ? `user ${process.geteuid()}` : 'permissions');
+});
