@@ -28,7 +28,9 @@ WORKDIR /data
 # A peer that listens beyond loopback enables security, so it accepts only members and clients with a token.
 ENV PORT=3001 RUMEUR_HOST=0.0.0.0 RUMEUR_DATA_DIR=/data
 EXPOSE 3001
-HEALTHCHECK --interval=5s --timeout=3s --start-period=30s \
-    CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.RUMEUR_PORT ?? process.env.PORT}/readyz`).then(({ ok }) => process.exit(ok ? 0 : 1))"]
+# The check finds the port as `rumeur start` does: RUMEUR_PORT, else rumeur.json, else PORT.
+# It uses neither `fetch` nor the CLI, because loading them costs several times as much as starting Node.js.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=30s \
+    CMD ["node", "-e", "const { env } = process; const config = fs.existsSync('rumeur.json') ? require('./rumeur.json') : { port: env.PORT }; const port = Number(env.RUMEUR_PORT) || config.port; http.get({ host: env.RUMEUR_HOST, port, path: '/readyz', headers: { host: 'localhost' } }, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1))"]
 ENTRYPOINT ["rumeur"]
 CMD ["start"]
