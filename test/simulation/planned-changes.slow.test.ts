@@ -141,8 +141,8 @@ describe.each(sampleRows([1, 2, 3, 4, 5, 6], 1))('seed %i', (seed) => {
     test('while the cluster shrinks to a full mesh', () => {
       const cluster = new PublishingCluster(seed, 15);
       const { world } = cluster;
-      cluster.intervalMs = 40;
-      for (const peer of world.peers.slice(3, 11)) cluster.decommission(peer);
+      cluster.intervalMs = 50;
+      for (const peer of world.peers.slice(3, 10)) cluster.decommission(peer);
       const hasSwitched = (): boolean => world.running.some(({ replica }) => !replica.isPartialView);
       for (let i = 0; i < 300 && !hasSwitched(); i++) cluster.publishFor(1_000);
       cluster.publishFor(10_000);

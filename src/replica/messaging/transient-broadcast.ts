@@ -205,7 +205,8 @@ export class TransientBroadcast implements Component {
     if (this.#core.isPartialView) return links;
     // In a full mesh, every peer gets the message directly from the sender.
     const hasReachedAll = from !== undefined && message.hops <= 1 && isFullMesh(this.#core);
-    const isWantedByDefault = !hasReachedAll;
+    // Peers leave their partial views one by one, so the new mesh may still lack links.
+    const isWantedByDefault = !hasReachedAll || links.some(({ partialViewPeers }) => partialViewPeers > 0);
     return links.filter((link) => wanted?.get(link) ?? isWantedByDefault);
   }
 
