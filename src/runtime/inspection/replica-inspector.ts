@@ -207,6 +207,12 @@ export class ReplicaInspector {
     return createAuthorLookup(this.#replica.core, writerId);
   }
 
+  /** Whether the cluster uses partial views, and a member is live and has an address. */
+  canDialOnDemand(id: PeerId): boolean {
+    const { isPartialView, members } = this.#replica;
+    return isPartialView && Boolean(members.get(id)?.url) && !this.isSuspected(id);
+  }
+
   /** Whether the last link to a peer has closed, and dialling that peer has failed. */
   isUnreachable(id: PeerId): boolean {
     const { core } = this.#replica;

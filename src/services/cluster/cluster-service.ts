@@ -94,6 +94,24 @@ export class ClusterService {
     return outcome ?? { connected: false };
   }
 
+  /**
+   * Links to a live member outside the partial view. It also resolves if the dial fails.
+   * @param target the member's id or url
+   */
+  async dialOnDemand(target: string): Promise<void> {
+    const { inspector } = this.#engine;
+    const findRow = (): PeerInfo | undefined =>
+      inspector.peers().find(({ id, url }) => id === target || url === target);
+    const peer = findRow()?.id;
+    if (!peer || !inspector.canDialOnDemand(peer)) return;
+    this.#engine.enqueue({ kind: 'reach', peers: [peer] });
+    // The first pong shows that the member has accepted the link.
+    await pollUntil(() => findRow()?.rttMs !== null, {
+      intervalMs: LINK_CHECK_INTERVAL_MS,
+      timeoutMs: MAX_LINK_WAIT_MS,
+    });
+  }
+
   /** @throws `INVALID_STATE`, `ARGUMENT_INVALID` */
   invite(options: InviteOptions): InviteResult {
     return requireSecurity(this.#dependencies.admissions).invite(options);
@@ -139,11 +157,12 @@ export class ClusterService {
    */
   async verify(peer: string | undefined, stored?: readonly BucketName[]): Promise<BucketComparison[]> {
     const engine = this.#engine;
-    const target = peer === undefined ? {} : { target: this.#resolveOther(peer) };
+    const named = peer === undefined ? {} : { target: this.#resolveOther(peer) };
+    if (named.target !== undefined) await this.dialOnDemand(named.target);
     const selectors = stored ? this.#selectCopies(stored) : [ALL_BUCKETS];
     const comparisons: VerifyResult[] = [];
     for (const selector of selectors) {
-      const reply = await engine.request({ kind: 'verify', ...target, ...selector });
+      const reply = await engine.request({ kind: 'verify', ...named, ...selector });
       comparisons.push(...reply.comparisons);
     }
     const peers = this.getPeers();

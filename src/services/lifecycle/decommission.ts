@@ -149,6 +149,8 @@ async function planRemoval(
   const isLinked = Boolean(row?.direction);
   const isRunning = survey.hasResponded(id) || isLinked || row?.state === 'alive';
   if (isRunning) {
+    // Only a link authenticates the address at which the caller continues.
+    await cluster.dialOnDemand(id);
     throw new RumeurError('INVALID_STATE', `${name} is running, so it must hand over its own writes`, {
       hint: `run \`rumeur <its config> decommission\` at ${name}`,
       details: {

@@ -121,7 +121,7 @@ async function readVoters({ caller, survey }: VoterChangeContext, stored: Bucket
   }
 }
 
-/** Returns the new voters. If the leader has links to non-voters, the first by name replaces the target. */
+/** Returns the new voters. If the leader can reach non-voters, the first by name replaces the target. */
 function chooseVoters(
   { caller, survey, target }: VoterChangeContext,
   stored: BucketName,
@@ -134,10 +134,10 @@ function chooseVoters(
   const spares = survey
     .listServing(stored)
     .filter(({ id }) => assigned.includes(id) && !isVoter(leadership, id))
-    .filter(({ id }) => !leader || survey.isLinked(id, leader.id))
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   const voters: NamedPeer[] = leadership.voters.filter(({ id }) => id !== target.id);
-  const [replacement] = spares;
+  const linkedSpare = spares.find(({ id }) => !leader || survey.isLinked(id, leader.id));
+  const replacement = linkedSpare ?? spares.find(({ id }) => engine.inspector.canDialOnDemand(id));
   if (replacement) voters.push(replacement);
   if (voters.length === 0) {
     throw new RumeurError('INVALID_STATE', `${target.name} is the last voter of bucket '${bucket}'`, {

@@ -67,7 +67,12 @@ export class TokenScope {
    */
   rejectIfForeign(): void {
     if (!this.#view.isMember) return;
-    if (this.#engine.inspector.knownPeers().every(({ state }) => state === 'connected')) {
+    const { inspector } = this.#engine;
+    const reachesAll = inspector.knownPeers().every(({ id, state }) => {
+      if (state === 'connected') return true;
+      return id !== null && inspector.canDialOnDemand(id);
+    });
+    if (reachesAll) {
       throw createInvalidSessionError('belongs to another cluster with the same name');
     }
   }
