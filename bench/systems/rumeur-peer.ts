@@ -8,7 +8,7 @@ import type { BenchPeer, BenchPeerSettings } from './bench-peer.js';
 
 export const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
 
-type Subpath = '.' | './client' | './express-session' | './rate-limit';
+type Subpath = '.' | './client' | './express-session' | './rate-limit' | './socket.io' | './tls';
 type PackageExports = Record<
   Subpath,
   { readonly import: string; readonly node?: { readonly import: string } }

@@ -27,7 +27,8 @@ const REDIS_CACHE = { RESP: 3, clientSideCache: { maxEntries: 10_000 } } as cons
 export async function openStores(settings: StoreSettings): Promise<AppStores> {
   if (settings.kind === 'none') return createMemoryStores();
   if (settings.kind === 'redis') return openRedisStores(settings);
-  return openRumeurStores(settings);
+  const db = settings.hasCache ? await openWithCache(settings) : await openDatabase(settings);
+  return createRumeurStores(settings.checkout, db);
 }
 
 const parsePage = (json: string | null | undefined): unknown => JSON.parse(json ?? 'null');
@@ -66,11 +67,9 @@ async function openRedisStores({ url, isTuned }: RedisSettings): Promise<AppStor
   };
 }
 
-async function openRumeurStores(settings: RumeurSettings): Promise<AppStores> {
-  const { checkout, hasCache } = settings;
+export async function createRumeurStores(checkout: string, db: Library.Database): Promise<AppStores> {
   const { RumeurStore } = await importLibrary<typeof Sessions>(checkout, './express-session');
   const { RumeurRateLimitStore } = await importLibrary<typeof Limits>(checkout, './rate-limit');
-  const db = hasCache ? await openWithCache(settings) : await openDatabase(settings);
   return {
     sessions: new RumeurStore(db),
     limits: new RumeurRateLimitStore(db.bucket('limits')),

@@ -1,0 +1,130 @@
+/**
+ * One process of the application: that of the benchmark, with broadcasts and locks. It starts and stops exactly as
+ * docs/guides/deploy.md says, so change both together. It prints a line when it is ready.
+ */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { NextFunction, Request, Response } from 'express';
+import { Server } from 'socket.io';
+import { createApp } from '../../../bench/scenarios/app/create-app.js';
+import { createRumeurStores } from '../../../bench/scenarios/app/open-stores.js';
+import { importLibrary } from '../../../bench/systems/rumeur-peer.js';
+import type * as Client from '../../../src/client/connect.js';
+import type * as Library from '../../../src/index.js';
+import type * as Adapter from '../../../src/integrations/socket-io/create-adapter.js';
+import type * as Tls from '../../../src/tls.js';
+import { eventually } from '../../tools/eventually.js';
+import type { AppEvent, AppSettings, UserEvents } from './app-protocol.js';
+
+const SYNC_TIMEOUT_MS = 60_000;
+const JOB_MS = 100;
+
+const { name, port, checkout, database } = JSON.parse(process.argv[2] ?? '') as AppSettings;
+
+function send(event: AppEvent): void {
+  process.send?.(event);
+}
+
+function reportFailure(what: string, error: unknown): void {
+  const { code, message } = error as Library.RumeurError;
+  send({
+    kind: code === 'LOCK_LOST' ? 'lost locks' : 'failed calls',
+    detail: `${what}: ${code}: ${message}`,
+  });
+}
+
+async function openDatabase(): Promise<Library.Database> {
+  if (database.kind === 'proxied') {
+    const { connect } = await importLibrary<typeof Client>(checkout, './client');
+    return connect(database.url, { token: database.token, tls: { ca: database.ca } });
+  }
+  if (database.kind === 'direct') {
+    const { connect } = await importLibrary<typeof Client>(checkout, './client');
+    const { trustFingerprint } = await importLibrary<typeof Tls>(checkout, './tls');
+    const { endpoints, token, fingerprint } = database;
+    return connect({ endpoints, token, tls: trustFingerprint(fingerprint) });
+  }
+  const { Peer, openShared } = await importLibrary<typeof Library>(checkout);
+  if (database.kind === 'embedded') {
+    const peer = await Peer.open(database.configFile);
+    await peer.whenSynced({ timeoutMs: SYNC_TIMEOUT_MS });
+    return peer;
+  }
+  const shared = await openShared(database.configFile);
+  const isReady = async (): Promise<boolean> => {
+    const response = await fetch(`http://127.0.0.1:${database.port}/readyz`, { method: 'HEAD' });
+    return response.ok;
+  };
+  await eventually('the peer is ready', isReady, { withinMs: SYNC_TIMEOUT_MS, everyMs: 100 });
+  return shared;
+}
+
+/** All processes take turns at this job. If two ran at once, the condition of a write would fail. */
+async function runShortJob({ signal }: Library.Lock): Promise<void> {
+  const bucket = db.bucket('locks');
+  const last = await bucket.entry('last-run', { consistency: 'linearizable' });
+  await sleep(JOB_MS);
+  signal.throwIfAborted();
+  await bucket.set('last-run', name, { ifVersion: last?.version ?? null });
+  send({ kind: 'job done' });
+}
+
+/** Lasts as long as the process, so its lock needs renewals throughout the deploy. */
+async function runLongJob({ signal }: Library.Lock): Promise<void> {
+  while (!stopping.signal.aborted) {
+    await sleep(JOB_MS);
+    signal.throwIfAborted();
+  }
+}
+
+async function repeatUnderLock(lockName: string, job: (lock: Library.Lock) => Promise<void>): Promise<void> {
+  const { signal } = stopping;
+  while (!signal.aborted) {
+    try {
+      await db.locks.request(lockName, { signal }, job);
+    } catch (error) {
+      if (error !== signal.reason) reportFailure(lockName, error);
+    }
+    await sleep(JOB_MS);
+  }
+}
+
+function onAdapterError(error: Library.RumeurError): void {
+  if (error.code === 'MESSAGES_LOST') io.local.emit('reload');
+  else reportFailure('adapter', error);
+}
+
+async function shutDown(): Promise<void> {
+  stopping.abort();
+  const closed = once(server.close(), 'close');
+  io.engine.close();
+  const timer = setInterval(() => server.closeIdleConnections(), 50);
+  await Promise.all([closed, ...jobs]);
+  clearInterval(timer);
+  await io.close();
+  await db.close();
+}
+
+const { createAdapter } = await importLibrary<typeof Adapter>(checkout, './socket.io');
+const db = await openDatabase();
+const app = createApp(await createRumeurStores(checkout, db));
+const server = createServer({ keepAliveTimeout: 75_000 }, app);
+const io = new Server<UserEvents>(server, { adapter: createAdapter(db, { onError: onAdapterError }) });
+
+io.on('connection', (socket) => socket.emit('hello', name));
+app.put('/news/:id', (request, response) => {
+  io.emit('news', Number(request.params.id));
+  response.send(name);
+});
+// This also reports a session that could not be saved, although its response had the status 200.
+app.use((error: unknown, _request: Request, _response: Response, next: NextFunction) => {
+  reportFailure('request', error);
+  next(error);
+});
+
+const stopping = new AbortController();
+const jobs = [repeatUnderLock('short-job', runShortJob), repeatUnderLock(`long-job:${name}`, runLongJob)];
+process.once('SIGTERM', () => void shutDown());
+await once(server.listen(port, '127.0.0.1'), 'listening');
+console.log('ready');

@@ -1,0 +1,62 @@
+/** The deploy test. docs/internals/robustness.md explains it. */
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { Command, Option } from 'commander';
+import { THIS_CHECKOUT } from '../../../bench/systems/rumeur-peer.js';
+import { parsePositive } from '../../tools/parse-positive.js';
+import { Recorder } from './recorder.js';
+import { runDeploy } from './run.js';
+import { type SetupName, SETUPS } from './testbed.js';
+
+const SETUP_NAMES = Object.keys(SETUPS);
+
+const command = new Command('npm run torture -- deploy')
+  .description(
+    'Restarts, adds and removes the processes of an application behind nginx, and counts what its users see.',
+  )
+  .addOption(
+    new Option('--setup <names...>', 'the setups to run').choices(SETUP_NAMES).default(SETUP_NAMES, 'all'),
+  )
+  .option('--repeat <n>', 'number of runs of each setup', parsePositive, 1)
+  .option('--checkout <folder>', 'take the build and the config of nginx from another checkout')
+  .option('--keep', 'keep the logs and data of a passed run too', false)
+  .parse();
+const options = command.opts<{ setup: SetupName[]; repeat: number; checkout?: string; keep: boolean }>();
+const checkout = resolve(options.checkout ?? THIS_CHECKOUT);
+if (!Number.isInteger(options.repeat))
+  command.error(`error: --repeat must be an integer, got ${options.repeat}`);
+if (!existsSync(join(checkout, 'dist/lib')))
+  command.error(`error: ${checkout} has no build; run \`npm ci\` there`);
+
+async function runAndReport(setup: SetupName, run: number): Promise<Recorder> {
+  const title = `${setup}, run ${run} of ${options.repeat}`;
+  const folder = mkdtempSync(join(tmpdir(), 'rumeur-deploy-'));
+  const recorder = new Recorder(folder);
+  const startedAt = performance.now();
+  console.error(`${title}: starting`);
+  await runDeploy({ setup, checkout, folder, recorder });
+  const seconds = Math.round((performance.now() - startedAt) / 1000);
+  const hasPassed = recorder.problems.length === 0;
+  console.log(`${title}: ${hasPassed ? 'passed' : 'FAILED'} in ${seconds} s\n${recorder.formatReport()}`);
+  if (hasPassed && !options.keep) rmSync(folder, { recursive: true, force: true });
+  else console.log(`  history, logs and data: ${folder}`);
+  return recorder;
+}
+
+// Without a handler, a signal would skip the exit handler that ends the processes.
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
+
+const summary: string[] = [];
+for (const setup of options.setup) {
+  let passed = 0;
+  let slowestMs = 0;
+  for (let run = 1; run <= options.repeat; run++) {
+    const { problems, slowestRequest } = await runAndReport(setup, run);
+    if (problems.length === 0) passed++;
+    else process.exitCode = 1;
+    slowestMs = Math.max(slowestMs, slowestRequest.ms);
+  }
+  summary.push(`${setup}: ${passed} of ${options.repeat} passed, slowest request ${slowestMs} ms`);
+}
+console.log(`\n${summary.join('\n')}`);
