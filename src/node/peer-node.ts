@@ -43,6 +43,7 @@ import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 import { recoverOverdueTransactions } from '../services/transactions/operations.js';
 import { connectRemoteKeys } from '../services/ephemeral/operations.js';
 import { handOver } from '../services/lifecycle/handover.js';
+import { resignLeadership } from '../services/lifecycle/resign-leadership.js';
 import { releaseWriterIds } from '../services/lifecycle/release-writer-ids.js';
 import type { ReadableStore } from '../storage/store-types.js';
 
@@ -300,6 +301,7 @@ export class PeerNode {
     await Promise.all([this.#socketIo.close(CLIENT_GRACE_MS), this.#router.drain()]);
     await this.services.ephemeral.close();
     const handoverError = await this.#handOver();
+    await resignLeadership(this.#engine, this.services.consensus);
     const leavesForGood = this.config.temporary || this.config.storage === 'memory';
     const departs = leavesForGood && !handoverError;
     if (departs) this.#refuseWrites();

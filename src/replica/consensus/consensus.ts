@@ -72,6 +72,7 @@ export class Consensus implements Component {
     recoverQuorum: (turn, input) =>
       this.#findRequestedGroup(turn, input)?.recoverQuorum(turn, input.request, input.isDryRun),
     flushed: (turn, { mark }) => this.#forEachGroup(({ context }) => context.log.onFlushed(turn, mark)),
+    resign: () => this.#forEachGroup((group) => group.resign()),
     leave: (turn) =>
       this.#forEachGroup((group) => {
         group.stepDown(turn);

@@ -60,6 +60,8 @@ export class Leader {
   readonly leaderRecord: LeaderRecord;
   readonly pending: PendingState;
   voterSets: VoterSets = [];
+  /** Whether this peer is about to shut down. */
+  isStopping = false;
   readonly #context: GroupContext;
   /** The index of the leader record, which is the first write of this term. */
   readonly firstIndex: number;
@@ -103,13 +105,14 @@ export class Leader {
     return this.#commitIndex >= this.firstIndex;
   }
 
-  /** Whether the latest voter change removes this leader. It then starts no further command. */
+  /** Whether this leader is stopping, or the latest voter change removes it. It then starts no further command. */
   get isResigning(): boolean {
+    if (this.isStopping) return true;
     const latestVoters = this.voterSets.at(-1);
     return latestVoters !== undefined && !latestVoters.some(this.#context.peers.isSelf);
   }
 
-  /** Whether this leader's removal is committed, and it has answered every command that it has executed. */
+  /** Whether this resigning leader has finished any voter change, and answered every command that it has executed. */
   get hasResigned(): boolean {
     return this.isResigning && this.voterSets.length === 1 && this.#confirmations.length === 0;
   }

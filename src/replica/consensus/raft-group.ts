@@ -325,6 +325,11 @@ export class RaftGroup {
     );
   }
 
+  /** If this peer is the leader, it steps down once it has answered its commands (rule "stopping leader"). */
+  resign(): void {
+    if (this.#leader) this.#leader.isStopping = true;
+  }
+
   /** Becomes a follower without a leader, and restarts the election timer. */
   stepDown(turn: Turn): void {
     const leader = this.#leader;
@@ -473,7 +478,7 @@ export class RaftGroup {
       this.stepDown(turn);
       return;
     }
-    if (leader.mustStepAside(turn)) {
+    if (leader.hasResigned || leader.mustStepAside(turn)) {
       this.stepDown(turn);
       return;
     }

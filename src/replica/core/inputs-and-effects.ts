@@ -160,6 +160,8 @@ export type ReplicaInput =
   | { readonly kind: 'stopLending' }
   /** Hands the pooled writer ids to a neighbour, and optionally this peer's own. No write may be pending. */
   | { readonly kind: 'releaseWriterIds'; readonly request: number; readonly includesOwn: boolean }
+  /** Makes each leader on this peer answer the commands that it has started, and then step down. */
+  | { readonly kind: 'resign' }
   /** The peer is shutting down. */
   | { readonly kind: 'leave' };
 

@@ -1,0 +1,24 @@
+import { waitAtMost } from '../../contract/abort.js';
+import { pollUntil } from '../../contract/poll-until.js';
+import type { Engine } from '../../runtime/engine.js';
+import type { ConsensusService } from '../consensus/consensus-service.js';
+
+/** A frozen voter or neighbour must not keep the peer from stopping. */
+const MAX_RESIGN_WAIT_MS = 500;
+const POLL_MS = 5;
+
+/**
+ * Steps down in every bucket that this peer leads, so that no forwarded write is left with an unknown outcome.
+ * Call it before the links close. It never rejects.
+ */
+export async function resignLeadership(engine: Engine, consensus: ConsensusService): Promise<void> {
+  const leadsNoBucket = (): boolean =>
+    [...consensus.buckets.values()].every(({ state }) => state.leadership.role !== 'leader');
+  if (engine.failure || engine.inspector.linkCount === 0 || leadsNoBucket()) return;
+  const deadline = performance.now() + MAX_RESIGN_WAIT_MS;
+  engine.enqueue({ kind: 'resign' });
+  await pollUntil(leadsNoBucket, { intervalMs: POLL_MS, timeoutMs: MAX_RESIGN_WAIT_MS });
+  // A neighbour stops forwarding when it learns of the step-down, so its response follows its last command.
+  const compared = engine.request({ kind: 'compare' }).catch(() => undefined);
+  await waitAtMost(compared, Math.max(0, deadline - performance.now()));
+}
