@@ -175,6 +175,12 @@ export class PeerNode {
     });
   }
 
+  /** Whether the starting peer is still dialling its peers, or fetching the writes that it has missed. */
+  get isCatchingUp(): boolean {
+    const { source, isWaiting } = this.#engine.inspector.measureCatchUp();
+    return source !== undefined || isWaiting;
+  }
+
   #getClientOptions(): SocketIoOptions {
     return {
       limits: { ...this.config.limits, pendingWriteBytes: MAX_WRITE_BYTES },

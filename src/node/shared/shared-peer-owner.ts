@@ -11,6 +11,7 @@ import { createServer, get, type IncomingMessage, type ServerResponse } from 'no
 import type { AddressInfo } from 'node:net';
 import process from 'node:process';
 import type { Config } from '../../config/config.js';
+import { pollUntil } from '../../contract/poll-until.js';
 import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
 import { PeerNode } from '../peer-node.js';
 import { digestConfig } from './shared-config.js';
@@ -21,6 +22,8 @@ export const SECRET_HEADER = 'rumeur-secret';
 const PROOF_HEADER = 'rumeur-proof';
 const SERVING_STATUS = 200;
 const BUSY_STATUS = 503;
+/** The limit keeps a silent peer or a long transfer from using up the deadlines of the waiting calls. */
+const CATCH_UP_WAIT = { intervalMs: 10, timeoutMs: 2_000 };
 
 export class SharedPeerOwner {
   readonly #lock: DirectoryLock;
@@ -56,8 +59,11 @@ export class SharedPeerOwner {
     };
     // Publish the address first, so that the other processes can distinguish a long start from a frozen owner.
     await directory.writeOwner(record);
-    this.#node = await PeerNode.open(config, () => Date.now(), { trustedServer: this.#trustedServer });
-    this.#node.logger.info({ event: 'shared-owner' }, `process ${record.pid} runs the shared peer`);
+    const node = await PeerNode.open(config, () => Date.now(), { trustedServer: this.#trustedServer });
+    // The other processes are already serving users. Without links, their messages would reach no other host.
+    await pollUntil(() => !node.isCatchingUp, CATCH_UP_WAIT);
+    this.#node = node;
+    node.logger.info({ event: 'shared-owner' }, `process ${record.pid} runs the shared peer`);
     return record;
   }
 

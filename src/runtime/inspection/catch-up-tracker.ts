@@ -45,8 +45,8 @@ export class CatchUpTracker {
       // Without a link and without a failure, the first dial has not ended yet.
       return core.addresses.get(url)?.failures === 0;
     });
-    // A partial view never dials most of its addresses.
-    const awaitsDial = isDialling && !core.isPartialView;
+    // A partial view never dials most of its addresses, so one link is enough.
+    const awaitsDial = isDialling && (!core.isPartialView || links.length === 0);
     // Only a pong shows that the neighbour has accepted the link, and sends its topic messages on it.
     const awaitsPong = links.some(({ rttMs }) => rttMs === null);
     const expectsOthers = others.length > 0 || core.addresses.awaitsDns;

@@ -1,0 +1,19 @@
+// An owner waits for only 2 seconds, so this test needs an idle machine.
+import { expect, test } from '@jest/globals';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+import { Proxy } from '../../tools/proxy.js';
+import { SharedHost } from './shared-host.js';
+
+test('a new owner catches up with the other hosts before it serves a call', async () => {
+  await using fixture = new PeerFixture();
+  const host = new SharedHost();
+  fixture.track({ close: () => host.remove() });
+  const remote = await fixture.openWith({ ...host.config, name: 'remote', dataDir: fixture.folder });
+  await remote.set('city', 'Lyon');
+  const proxy = await Proxy.to(remote.port);
+  fixture.track(proxy);
+  proxy.delayMs = 50;
+  host.configure({ peers: [proxy.port] });
+  const db = await host.open();
+  expect(await db.get('city')).toBe('Lyon');
+});
