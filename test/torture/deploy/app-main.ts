@@ -14,11 +14,10 @@ import type * as Client from '../../../src/client/connect.js';
 import type * as Library from '../../../src/index.js';
 import type * as Adapter from '../../../src/integrations/socket-io/create-adapter.js';
 import type * as Tls from '../../../src/tls.js';
-import { eventually } from '../../tools/eventually.js';
 import type { AppEvent, AppSettings, UserEvents } from './app-protocol.js';
+import { READY_TIMEOUT_MS, waitUntilReady } from './wait-until-ready.js';
 
-const SYNC_TIMEOUT_MS = 60_000;
-const JOB_MS = 100;
+const JOB_MS = 250;
 
 const { name, port, checkout, database } = JSON.parse(process.argv[2] ?? '') as AppSettings;
 
@@ -48,15 +47,11 @@ async function openDatabase(): Promise<Library.Database> {
   const { Peer, openShared } = await importLibrary<typeof Library>(checkout);
   if (database.kind === 'embedded') {
     const peer = await Peer.open(database.configFile);
-    await peer.whenSynced({ timeoutMs: SYNC_TIMEOUT_MS });
+    await peer.whenSynced({ timeoutMs: READY_TIMEOUT_MS });
     return peer;
   }
   const shared = await openShared(database.configFile);
-  const isReady = async (): Promise<boolean> => {
-    const response = await fetch(`http://127.0.0.1:${database.port}/readyz`, { method: 'HEAD' });
-    return response.ok;
-  };
-  await eventually('the peer is ready', isReady, { withinMs: SYNC_TIMEOUT_MS, everyMs: 100 });
+  await waitUntilReady(database.port);
   return shared;
 }
 

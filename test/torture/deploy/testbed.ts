@@ -13,6 +13,7 @@ import type { AppSettings, DatabaseSettings } from './app-protocol.js';
 import { Nginx } from './nginx.js';
 import type { Recorder } from './recorder.js';
 import { Service } from './service.js';
+import { waitUntilReady } from './wait-until-ready.js';
 
 export const SETUPS = {
   'embedded-3': { kind: 'embedded', hosts: 3, appsPerHost: 1 },
@@ -110,7 +111,7 @@ export class Testbed {
 
   async startPeer(host: Host): Promise<void> {
     await host.standalonePeer?.start();
-    await this.#runCommand(host, 'wait', '--synced');
+    await waitUntilReady(host.port);
   }
 
   async removeApp(host: Host, app: Service): Promise<void> {

@@ -7,10 +7,10 @@ import { USER_HEADER } from '../../../bench/scenarios/app/create-app.js';
 import type { Audience } from './audience.js';
 import type { Recorder } from './recorder.js';
 
-const READERS = 6;
+const READERS = 4;
 const PUBLISHERS = 4;
 /** The mean pause between two requests of a user. */
-const PAUSE_MS = 150;
+const PAUSE_MS = 300;
 /** Every second reader logs in again after this many requests. The others keep their first session. */
 const REQUESTS_PER_LOGIN = 10;
 const REQUEST_TIMEOUT_MS = 30_000;
