@@ -270,7 +270,7 @@ export class Bootstrapper {
     }
     if (this.#hasHadLeader()) {
       return (
-        'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
+        'the bootstrap config was lost when the store was corrupted; start or connect another peer that has the bucket. Only if none is left, ' +
         `run \`rumeur <config> voters ${toUserName(log.bucket.name)} --recover-quorum\``
       );
     }

@@ -167,10 +167,21 @@ export class GroupPeers {
     return { peer, voterId: hello.voterId, name: link.hello.name, url: this.findUrl(peer) };
   }
 
+  /** A `Voter` record keeps the name and URL that its peer had when it became a voter. These are current. */
+  #findProfile(peer: PeerId): Pick<Voter, 'name' | 'url'> | undefined {
+    const { self, options, members } = this.#core;
+    if (peer === self.peer) return options;
+    return this.findLink(peer)?.hello ?? members.get(peer);
+  }
+
+  getName({ peer, name }: Voter): string {
+    return this.#findProfile(peer)?.name ?? name;
+  }
+
   /** Returns the URL that a peer advertises. Falls back to the address book, then to its `Voter` record. */
   findUrl(peer: PeerId): string | null {
-    const { self, options, addresses } = this.#core;
-    const advertised = peer === self.peer ? options.url : this.findLink(peer)?.hello?.url;
+    const { addresses } = this.#core;
+    const advertised = this.#findProfile(peer)?.url;
     if (typeof advertised === 'string') return advertised;
     for (const { record } of addresses.active()) {
       if (record.id === peer) return record.url;

@@ -44,7 +44,7 @@ export class PinnedLinks {
 
   /** Sends the list of pinned peers to the overlay component, if the list has changed. */
   publish(turn: Turn): void {
-    const { log, peers } = this.#context;
+    const { core, log, peers } = this.#context;
     const { voterSets, bucket } = log;
     const pinned: VoterCandidate[] = log.hardState.bootstrapConfig ? [] : [...peers.selected];
     const isVoter = voterSets.some((voters) => voters.some(peers.isSelf));
@@ -60,10 +60,16 @@ export class PinnedLinks {
       pinned.push(target);
       this.dueAt = Math.min(this.dueAt, until);
     }
+    const targets = pinned.map((target) => {
+      // A voter record keeps its URL when the peer restarts at another address.
+      const member = core.members.get(target.peer);
+      return member?.url && member.url !== target.url ? member : target;
+    });
     const isUnchanged =
-      pinned.length === this.#published.length && pinned.every((voter, i) => voter === this.#published[i]);
+      targets.length === this.#published.length &&
+      targets.every((target, i) => target === this.#published[i]);
     if (isUnchanged) return;
-    this.#published = pinned;
-    turn.emit({ kind: 'linksPinned', bucket, peers: pinned });
+    this.#published = targets;
+    turn.emit({ kind: 'linksPinned', bucket, peers: targets });
   }
 }

@@ -27,7 +27,7 @@ export function buildLeadership(
   const { log, peers } = context;
   const toVoterInfo = (voter: Voter): VoterInfo => ({
     id: voter.peer,
-    name: voter.name,
+    name: peers.getName(voter),
     url: peers.findUrl(voter.peer),
     linked: peers.isConnected(voter),
     state: getVoterState(context, voter),
@@ -46,7 +46,7 @@ export function buildLeadership(
     voters,
     failureTolerance: countFailureTolerance(voterSets),
     ...(nextVoters && { nextVoters }),
-    ...(votedFor && { votedFor: votedFor.name }),
+    ...(votedFor && { votedFor: peers.getName(votedFor) }),
     commitIndex: log.commitIndex,
     uncommitted: log.lastIndex - log.commitIndex,
     ...(warning !== undefined && { warning }),

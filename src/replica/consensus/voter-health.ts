@@ -34,6 +34,7 @@ function expectsLink({ core, log, peers }: GroupContext, peer: PeerId): boolean 
   if (core.options.discovery) return true;
   // Without any link, this peer receives no failure reports, so it must not assume that the voter is up.
   if (activeLinks(core).length === 0) return true;
+  if ([...core.addresses.active()].some(({ record }) => record.id === peer)) return true;
   const url = peers.findUrl(peer);
   return url !== null && core.addresses.get(url) !== undefined;
 }
@@ -48,7 +49,7 @@ function hasSuccessor({ core, log, peers }: GroupContext, voter: Voter): boolean
   const sharesNameOrAddress = (other: Voter): boolean => isReplaced(voter, [other]);
   const isAmbiguous = otherVoters.some((other) => peers.isConnected(other) && sharesNameOrAddress(other));
   if (isAmbiguous) return false;
-  return isReplaced({ name: voter.name, url: peers.findUrl(voter.peer) }, running);
+  return isReplaced({ name: peers.getName(voter), url: peers.findUrl(voter.peer) }, running);
 }
 
 /** Used by non-voters. Returns whether the peer named in the stored leader record is still the leader. */
@@ -81,11 +82,12 @@ export function describeMissingVoters(bucket: string, voters: readonly VoterInfo
   const command = `rumeur <config> voters ${bucket}`;
   const recover = `run \`${command} --recover-quorum\` at the peer with the latest data`;
   const lost = `${replaced.join(', ')} came back with an empty or copied data directory and cannot vote`;
-  if (voters.length - replaced.length < quorum) return `${lost}. No leader can be elected: ${recover}`;
   if (countSpareVoters(voters) < 0) {
+    const need = `a leader needs ${quorum} of the ${voters.length} voters`;
+    const problem = replaced.length === 0 ? need : `${lost}, and ${need}`;
     return (
-      `a leader needs ${quorum} of the ${voters.length} voters: bring back ${down.join(' or ')}. ` +
-      `If the voters are lost for good, ${recover}`
+      `${problem}: bring back ${[...down, ...replaced].join(' or ')} with the original data directory. ` +
+      `Only if that data is lost for good, ${recover}`
     );
   }
   if (replaced.length === 0) {

@@ -14,7 +14,7 @@ export const MAX_DIAL_FAILURES = 3;
 /** A status lists at most this many replaced members. */
 const MAX_REPLACED_MEMBERS = 16;
 /** See `rankAddress`. */
-const RANK_WEIGHTS = { inUse: 2, fromOperator: 1 };
+const RANK_WEIGHTS = { inUse: 4, fromOperator: 2, announced: 1 };
 
 /** The replica's knowledge of the other peers. */
 export interface MembershipView {
@@ -33,11 +33,14 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   // no peer id yet. The loop below skips address records that have one of these URLs but no id, so that no
   // peer is listed twice.
   const linkedAt = new Set<string | null | undefined>(links.flatMap(({ url, hello }) => [url, hello?.url]));
-  const addresses = [...core.addresses.active()].sort((a, b) => rankAddress(b, byId) - rankAddress(a, byId));
+  const rank = (address: KnownAddress): number => rankAddress(address, byId, membership.members);
+  const addresses = [...core.addresses.active()].sort((a, b) => rank(b) - rank(a));
   const membersByUrl = new Map(membership.members.listActive().map((member) => [member.url, member]));
   for (const stored of addresses) {
     const { record } = stored;
     if (record.temporary) continue;
+    // A partial view rarely dials an address, so it keeps the former one of a peer for minutes.
+    if (core.isPartialView && !byId.has(record.id) && isOutdated(core, stored)) continue;
     if (record.id === undefined && linkedAt.has(record.url)) continue;
     const address = withPresumedPeer(core, stored, membersByUrl, byId);
     const { id } = address.record;
@@ -64,6 +67,12 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     rows.push(...listUnaddressedMembers(core, listed, membership));
   }
   return rows;
+}
+
+/** Whether the peer of a gossiped address announces another one. */
+function isOutdated({ members }: ReplicaCore, { record: { id, url, source } }: KnownAddress): boolean {
+  const announced = id && members.get(id)?.url;
+  return source === 'gossip' && typeof announced === 'string' && announced !== url;
 }
 
 export const sortByUrl = <Row extends Pick<PeerInfo, 'url'>>(rows: readonly Row[]): Row[] =>
@@ -113,14 +122,19 @@ function compareNaturally(a: string, b: string): number {
 /**
  * Ranks the addresses of one peer. The highest rank goes to the address that is used or advertised on the
  * open link to that peer. Addresses that an operator supplied come next, and addresses learned by gossip come
- * last.
+ * last. The address that the peer has announced wins a tie, because the peer may have left the others.
  */
-function rankAddress({ record }: KnownAddress, links: ReadonlyMap<PeerId | undefined, Link>): number {
+function rankAddress(
+  { record }: KnownAddress,
+  links: ReadonlyMap<PeerId | undefined, Link>,
+  members: MemberTable,
+): number {
   const link = record.id === undefined ? undefined : links.get(record.id);
   const linkedUrl = link?.url ?? link?.hello?.url;
   let rank = 0;
   if (linkedUrl === record.url) rank += RANK_WEIGHTS.inUse;
   if (record.source !== 'gossip') rank += RANK_WEIGHTS.fromOperator;
+  if (record.id && members.get(record.id)?.url === record.url) rank += RANK_WEIGHTS.announced;
   return rank;
 }
 
@@ -130,10 +144,11 @@ function describeAddress(
   membership: MembershipView,
 ): PeerInfo {
   const { record } = address;
+  const member = record.id && membership.members.get(record.id);
   return {
     url: record.url,
     id: record.id ?? null,
-    name: link?.hello?.name ?? record.name ?? null,
+    name: link?.hello?.name ?? member?.name ?? record.name ?? null,
     state: link ? getLinkedState(link, membership) : getUnlinkedState(address, membership),
     rttMs: getRoundTripMs(link),
     direction: link?.direction ?? null,

@@ -199,7 +199,7 @@ export class ReplicaInspector {
     // Every topic message takes this path, so it must not search the address book for a neighbour.
     if (link?.hello) return { id, name: link.hello.name };
     const address = [...core.addresses.active()].find(({ record }) => record.id === id);
-    return { id, name: address?.record.name ?? members.get(id)?.name ?? null };
+    return { id, name: members.get(id)?.name ?? address?.record.name ?? null };
   }
 
   /** Several peers may have held a writer id. The returned function finds the holder at a timestamp. */

@@ -78,7 +78,7 @@ function checkQuorum(survey: Survey, stored: BucketName, report: Leadership): vo
     'INVALID_STATE',
     `bucket '${bucket}' has no quorum without ${formatPeerNames(absent)}`,
     {
-      hint: `start the missing voters. If they are permanently lost, first run \`rumeur <config> voters ${bucket} --recover-quorum\``,
+      hint: `start the missing voters with their original data directories. Only if that data is lost for good, first run \`rumeur <config> voters ${bucket} --recover-quorum\``,
     },
   );
 }
