@@ -314,7 +314,7 @@ export const configSchema = z
       name: stringField(
         NAME,
         '1 to 64 characters without whitespace, slashes or colons',
-        "The display name of this peer. Default: the config file's name without .json.",
+        "The name of this peer. It selects the default dataDir, so set dataDir before you change it. Default: the config file's name without .json.",
       ).optional(),
       port: integerField(0, MAX_PORT, 'The TCP port to listen on; 0 lets the system choose.'),
       host: host

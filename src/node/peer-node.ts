@@ -28,6 +28,7 @@ import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
 import { registerInstance } from './register-instance.js';
+import { reportStart } from './report-start.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { ConnectorHost } from './connector-host.js';
 import type { DnsDiscovery } from './dns-discovery.js';
@@ -247,8 +248,9 @@ export class PeerNode {
         await http.listen(config.host, config.port);
       };
       const initialStore = await openInitialStore(opener, listen, rebuilt);
-      const provenance = 'storage' in initialStore ? initialStore.storage.provenance : 'untouched';
-      if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE_MESSAGES[provenance]);
+      if ('storage' in initialStore) {
+        await reportStart(config, initialStore.storage, logger, server !== undefined);
+      }
       const node = new PeerNode(
         config,
         { logger, opener, initialStore, http, ownAddress, security, dns, decommissionStage },
@@ -398,10 +400,3 @@ function serveOpenNodeSummary(http: HttpMux, { diagnostics }: Services): void {
     response.end(diagnostics.monitor.nodeSummary());
   });
 }
-
-const PROVENANCE_MESSAGES = {
-  new: 'created a new store',
-  unclean: 'the store was not closed cleanly or was modified afterwards; using a new writer id',
-  copied:
-    'the store is a copy of another store; continuing as a new peer. To rejoin the cluster, list a seed in "peers" or run addPeer',
-} as const;

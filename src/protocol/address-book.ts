@@ -115,6 +115,8 @@ export class AddressBook {
       const former = stored.find((record) => record.url === url);
       if (!this.#addresses.get(url)?.record.removed) this.#insert({ ...former, url, source: 'config' });
     }
+    // The next start compares its seeds with the stored ones.
+    this.#changed = stored.some(({ url, source }) => this.get(url)?.record.source !== source);
   }
 
   #insert(record: AddressRecord): KnownAddress {

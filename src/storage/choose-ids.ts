@@ -3,6 +3,11 @@ import { assert } from '../model/base/errors.js';
 import { isId, type WriterId, type PeerId } from '../model/base/ids.js';
 import type { ReplayResult } from './log/replay.js';
 
+export const COPY_WARNING =
+  'the store is a copy, or was moved from another file system, so this is a new peer that cannot vote yet. ' +
+  'To keep the former identity, start from the original data directory. ' +
+  'To rejoin the cluster as a new peer, list a seed in "peers" or run addPeer';
+
 /**
  * Chooses the peer id and writer id to use when a store is opened.
  * @param newId returns a random id

@@ -23,11 +23,12 @@ import type { StoreSizes } from './store-types.js';
 export interface CompactionResult {
   readonly before: StoreSizes;
   readonly after: StoreSizes;
+  readonly isCopy: boolean;
 }
 
 /**
  * Rewrites the current writes, and frees the disk space of all obsolete data. The peer keeps its peer id and
- * writer id.
+ * writer id, unless the store is a copy.
  * @throws RumeurError `IN_USE` if the peer is running; `CONFIG_INVALID` if there is no store; `DISK_FULL` or
  *   `DISK_FAILED`, which leave the data unchanged
  */
@@ -40,7 +41,7 @@ export async function compactStore(directory: string, newId: () => string): Prom
     await writable.compact();
     const after = writable.sizes();
     if (!before || !after) throw new RumeurError('INTERNAL', 'the store on disk reported no size');
-    return { before, after };
+    return { before, after, isCopy: writable.provenance === 'copied' };
   } finally {
     await writable.close();
   }

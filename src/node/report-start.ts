@@ -1,0 +1,63 @@
+import type { Logger } from 'pino';
+import type { Config } from '../config/config.js';
+import { isEvicted } from '../protocol/member-records.js';
+import type { StoredState } from '../replica/state/store-interface.js';
+import { getKeyFilePaths, readIfExists } from '../security/key-files.js';
+import { COPY_WARNING } from '../storage/choose-ids.js';
+import type { Store } from '../storage/store-types.js';
+import { ATTACHED, findFormerDirectory, isDefaultDirectory, recordStart } from './former-directory.js';
+
+const UNCLEAN_MESSAGE = 'the store was not closed cleanly or was modified afterwards; using a new writer id';
+const SEEDS_WARNING =
+  '"peers" no longer lists any former seed, but this peer stays in its cluster, and shares its data with any new seed. To leave the cluster, run decommission';
+const SECURITY_WARNING =
+  'this peer has run in secure mode, but its config no longer turns security on. Set security.mode to "required", or to "off" if you want that';
+
+/**
+ * Logs where the store comes from, and where it disagrees with the config. See docs/guides/change-config.md.
+ * @param isAttached whether the peer uses the application's server
+ */
+export async function reportStart(
+  config: Config,
+  store: Store,
+  logger: Logger,
+  isAttached: boolean,
+): Promise<void> {
+  const { provenance, initial } = store;
+  const isOnDisk = config.storage !== 'memory';
+  const location = isOnDisk ? config.dataDir : 'memory';
+  if (provenance === 'new') logger.info({ provenance }, `created a new store in ${location}`);
+  if (!isOnDisk) return;
+  if (provenance === 'unclean') logger.info({ provenance }, UNCLEAN_MESSAGE);
+  if (provenance === 'copied') logger.warn({ event: 'store-copied', provenance }, COPY_WARNING);
+  if (hasReplacedSeeds(config, initial)) logger.warn({ event: 'seeds-replaced' }, SEEDS_WARNING);
+  if (await hasLostSecurity(config)) logger.warn({ event: 'security-off' }, SECURITY_WARNING);
+
+  const hasFixedAddress = isAttached || config.port !== 0;
+  if (!hasFixedAddress || !isDefaultDirectory(config.dataDir)) return;
+  const address = isAttached ? ATTACHED : `${config.host}:${config.port}`;
+  await recordStart(config.dataDir, address);
+  if (provenance !== 'new') return;
+  const former = await findFormerDirectory(config.dataDir, address);
+  if (former === undefined) return;
+  logger.warn(
+    { event: 'data-left-behind' },
+    `this peer starts empty, because its name selects a new data directory. If you have changed its name, file name or port, stop it and set dataDir to ${former}, which has its data`,
+  );
+}
+
+/** Whether the config has listed a peer of the cluster before, and lists none now. */
+function hasReplacedSeeds({ peers }: Config, { addresses, members }: StoredState): boolean {
+  const evicted = new Set(members.filter(isEvicted).map(({ peer }) => peer));
+  const ofMembers = addresses.filter(({ id, removed }) => id !== undefined && !evicted.has(id) && !removed);
+  const hadSeeds = ofMembers.some(({ source }) => source === 'config');
+  return hadSeeds && !ofMembers.some(({ url }) => peers.includes(url));
+}
+
+/** The default of `security.mode` follows `host` and `cluster.secretFile`. */
+async function hasLostSecurity({ security, dataDir }: Config): Promise<boolean> {
+  if (security.mode !== undefined) return false;
+  // An open peer does not need the file, so it also starts if the file is unreadable.
+  const records = await readIfExists(getKeyFilePaths(dataDir).trustStore).catch(() => undefined);
+  return records !== undefined && records !== '';
+}
