@@ -17,9 +17,9 @@ import type * as Tls from '../../../src/tls.js';
 import type { AppEvent, AppSettings, UserEvents } from './app-protocol.js';
 import { READY_TIMEOUT_MS, waitUntilReady } from './wait-until-ready.js';
 
-const JOB_MS = 250;
+const PAUSE_MS = 250;
 
-const { name, port, checkout, database } = JSON.parse(process.argv[2] ?? '') as AppSettings;
+const { name, port, checkout, jobMs, database } = JSON.parse(process.argv[2] ?? '') as AppSettings;
 
 function send(event: AppEvent): void {
   process.send?.(event);
@@ -59,7 +59,7 @@ async function openDatabase(): Promise<Library.Database> {
 async function runShortJob({ signal }: Library.Lock): Promise<void> {
   const bucket = db.bucket('locks');
   const last = await bucket.entry('last-run', { consistency: 'linearizable' });
-  await sleep(JOB_MS);
+  await sleep(jobMs);
   signal.throwIfAborted();
   await bucket.set('last-run', name, { ifVersion: last?.version ?? null });
   send({ kind: 'job done' });
@@ -68,7 +68,7 @@ async function runShortJob({ signal }: Library.Lock): Promise<void> {
 /** Lasts as long as the process, so its lock needs renewals throughout the deploy. */
 async function runLongJob({ signal }: Library.Lock): Promise<void> {
   while (!stopping.signal.aborted) {
-    await sleep(JOB_MS);
+    await sleep(PAUSE_MS);
     signal.throwIfAborted();
   }
 }
@@ -81,7 +81,7 @@ async function repeatUnderLock(lockName: string, job: (lock: Library.Lock) => Pr
     } catch (error) {
       if (error !== signal.reason) reportFailure(lockName, error);
     }
-    await sleep(JOB_MS);
+    await sleep(PAUSE_MS);
   }
 }
 

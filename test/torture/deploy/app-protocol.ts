@@ -15,6 +15,7 @@ export interface AppSettings {
   readonly name: string;
   readonly port: number;
   readonly checkout: string;
+  readonly jobMs: number;
   readonly database: DatabaseSettings;
 }
 

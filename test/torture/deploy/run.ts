@@ -4,7 +4,7 @@ import { eventually } from '../../tools/eventually.js';
 import { Audience, type StepImpact } from './audience.js';
 import type { Recorder } from './recorder.js';
 import type { Service } from './service.js';
-import { type Host, Testbed, type TestbedOptions } from './testbed.js';
+import { type Host, SETUPS, Testbed, type TestbedOptions } from './testbed.js';
 import { Users } from './users.js';
 
 /** The traffic continues for this long between two steps. */
@@ -28,7 +28,7 @@ export async function runDeploy(options: TestbedOptions): Promise<void> {
     // Sockets behind nginx gather at few processes, so each process also gets one of its own.
     for (let i = 0; i < PROXIED_SOCKETS; i++) audience.add(`proxied${i}`, testbed.appProxy.url, testbed.ca);
     listenAt(testbed.apps, testbed, audience);
-    users = new Users(testbed.appProxy.url, testbed.ca, audience, recorder);
+    users = new Users(testbed.appProxy.url, testbed.ca, SETUPS[options.setup].pace, audience, recorder);
     const steps = planSteps(testbed, audience);
     for (const [i, step] of steps.entries()) {
       console.error(

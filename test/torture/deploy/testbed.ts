@@ -15,11 +15,17 @@ import type { Recorder } from './recorder.js';
 import { Service } from './service.js';
 import { waitUntilReady } from './wait-until-ready.js';
 
+/** The mean pauses between two requests of a user, and the duration of the shared job. */
+const NORMAL_PACE = { readerMs: 300, publisherMs: 300, jobMs: 250 };
+/** Every peer handles every write, and two cores must carry all peers. */
+const SLOW_PACE = { readerMs: 3000, publisherMs: 1000, jobMs: 2000 };
+export type Pace = typeof NORMAL_PACE;
+
 export const SETUPS = {
-  'embedded-3': { kind: 'embedded', hosts: 3, appsPerHost: 1 },
-  'embedded-20': { kind: 'embedded', hosts: 20, appsPerHost: 1 },
-  shared: { kind: 'shared', hosts: 3, appsPerHost: 2 },
-  clients: { kind: 'clients', hosts: 3, appsPerHost: 2 },
+  'embedded-3': { kind: 'embedded', hosts: 3, pace: NORMAL_PACE, appsPerHost: 1 },
+  'embedded-20': { kind: 'embedded', hosts: 20, pace: SLOW_PACE, appsPerHost: 1 },
+  shared: { kind: 'shared', hosts: 3, pace: NORMAL_PACE, appsPerHost: 2 },
+  clients: { kind: 'clients', hosts: 3, pace: NORMAL_PACE, appsPerHost: 2 },
 } as const;
 export type SetupName = keyof typeof SETUPS;
 
@@ -177,10 +183,11 @@ export class Testbed {
 
   async #startApps(host: Host): Promise<void> {
     const { setup, checkout } = this.#options;
+    const { jobMs } = SETUPS[setup].pace;
     const ports = await findFreePorts(SETUPS[setup].appsPerHost);
     for (const [i, port] of ports.entries()) {
       const name = `${host.name}-app${i + 1}`;
-      const settings: AppSettings = { name, port, checkout, database: this.#chooseDatabase(host, i) };
+      const settings: AppSettings = { name, port, checkout, jobMs, database: this.#chooseDatabase(host, i) };
       const app = this.#createService(name, port, [compiled('deploy/app-main.js'), JSON.stringify(settings)]);
       await app.start();
       host.apps.push(app);

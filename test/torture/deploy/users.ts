@@ -6,11 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { USER_HEADER } from '../../../bench/scenarios/app/create-app.js';
 import type { Audience } from './audience.js';
 import type { Recorder } from './recorder.js';
+import type { Pace } from './testbed.js';
 
 const READERS = 4;
 const PUBLISHERS = 4;
-/** The mean pause between two requests of a user. */
-const PAUSE_MS = 300;
 /** Every second reader logs in again after this many requests. The others keep their first session. */
 const REQUESTS_PER_LOGIN = 10;
 const REQUEST_TIMEOUT_MS = 30_000;
@@ -23,14 +22,16 @@ interface Reply {
 /** Sends requests through nginx until `stop`. Readers load pages in a session, and publishers cause broadcasts. */
 export class Users {
   readonly #url: string;
+  readonly #pace: Pace;
   readonly #agent: Agent;
   readonly #recorder: Recorder;
   readonly #loops: Promise<void>[] = [];
   #lastBroadcastId = 0;
   #isStopped = false;
 
-  constructor(url: string, ca: string, audience: Audience, recorder: Recorder) {
+  constructor(url: string, ca: string, pace: Pace, audience: Audience, recorder: Recorder) {
     this.#url = url;
+    this.#pace = pace;
     this.#agent = new Agent({ keepAlive: true, ca });
     this.#recorder = recorder;
     for (let i = 0; i < READERS; i++) {
@@ -59,7 +60,7 @@ export class Users {
         // Like a redirect, the next request follows a login at once.
         continue;
       }
-      await pause();
+      await pause(this.#pace.readerMs);
     }
   }
 
@@ -70,7 +71,7 @@ export class Users {
       const sentAt = performance.now();
       const reply = await this.#send('PUT', `/news/${id}`, { [USER_HEADER]: user });
       if (reply) audience.expect({ id, sentAt, sender: reply.body });
-      await pause();
+      await pause(this.#pace.publisherMs);
     }
   }
 
@@ -108,4 +109,4 @@ export class Users {
   }
 }
 
-const pause = (): Promise<void> => sleep(2 * PAUSE_MS * Math.random());
+const pause = (meanMs: number): Promise<void> => sleep(2 * meanMs * Math.random());
