@@ -366,7 +366,7 @@ export const MESSAGE_TABLE = {
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
   pastWriters: [43, record({ bucket, hash: orNull(hash), except: eachWriterId(writerId, MAX_WRITER_IDS) })],
-  hostAlive: [44, record({ ...transientHeader, host: text })],
+  hostAlive: [44, record({ heartbeats: listOf(record({ ...transientHeader, host: text }), MAX_SENDERS) })],
   bucketHeld: [45, record({ bucket, policy: text, copy: copyState })],
   bucketClosed: [46, record({ bucket, isAck: flag })],
   copyQuery: [47, record({ bucket, round: uint })],
@@ -481,6 +481,7 @@ export type PastWritersMessage = MessageOfType<'pastWriters'>;
 /** A writer id that no peer uses. None of its writes is later than `stamp`. */
 export type IdleWriter = FieldValue<typeof idleWriter>;
 export type WriterTransfer = MessageOfType<'writerTransfer'>;
+export type HostHeartbeat = MessageOfType<'hostAlive'>['heartbeats'][number];
 export type Topic = MessageOfType<'topic'>;
 export type TopicSeqs = MessageOfType<'topicSeqs'>;
 export type TransientHeader = Pick<AckRequest, keyof typeof transientHeader>;

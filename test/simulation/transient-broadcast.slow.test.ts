@@ -69,6 +69,20 @@ test('in a partial view, the heartbeats of a host reach exactly the peers on its
   expect(findUnreached('after')).toHaveLength(0);
 });
 
+test('among 30 hosts, every heartbeat reaches every peer, and a peer sends fewer than 30 messages per second', () => {
+  const peers = startCluster(4, 30, 8);
+  const seconds = 4;
+  for (let second = 0; second < seconds; second++) {
+    for (const peer of peers) {
+      peer.take({ kind: 'hostAlive', host: peer.url });
+      world.run(world.now + 1_000 / peers.length);
+    }
+  }
+  expect(world.network.sent.get('hostAlive')).toBeLessThan(30 * seconds * peers.length);
+  world.run(world.now + 1_000);
+  for (const peer of peers) expect(getReceived(peer)).toHaveLength(seconds * (peers.length - 1));
+});
+
 describe('topics', () => {
   test.each([
     { overlay: 'a full mesh', count: 12, fullMeshMaxPeers: 50, copies: 1 },

@@ -2,7 +2,7 @@ import type { PeerId, PeerSessionId } from '../../model/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
-import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
+import { canPush, type Link } from '../../protocol/link-state.js';
 import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
 import { findLink, gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
@@ -199,7 +199,7 @@ export class TransientBroadcast implements Component {
   }
 
   /** Lists the links on which a message must travel next. */
-  listTargets(turn: Turn, message: TransientMessage, from: Link | undefined): Link[] {
+  listTargets(turn: Turn, message: TransientHeader, from: Link | undefined): Link[] {
     const wanted = this.#get(turn, message.sender)?.wanted;
     const links = gossipLinks(this.#core).filter((link) => link !== from);
     if (this.#core.isPartialView) return links;
@@ -214,16 +214,12 @@ export class TransientBroadcast implements Component {
   send(turn: Turn, message: TransientMessage, from: Link | undefined, targets: readonly Link[]): void {
     const hops = from ? message.hops + 1 : message.hops;
     if (hops > MAX_HOPS) return;
-    // Skipping the heartbeats of a host would hide its keys.
-    const isHeartbeat = message.type === 'hostAlive';
     const needsQuota = from !== undefined && message.type === 'ackRequest';
     let bytes: Uint8Array | undefined;
     for (const link of targets) {
-      if (!isHeartbeat && !canPush(link)) continue;
+      if (!canPush(link)) continue;
       if (needsQuota && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
       bytes ??= encodeMessage({ ...message, hops });
-      // The heartbeats of this host are too few to need a limit.
-      if (isHeartbeat && from && !tryAdmitControl(link, bytes.length)) continue;
       turn.sendBytes(link, bytes);
     }
   }

@@ -329,7 +329,9 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   copyReport: messageOf('copyReport', { bucket, round: count, isServing: fc.boolean(), vector }),
   trust: messageOf('trust', { records: fc.array(fc.json(), { maxLength: 3 }) }),
   relay: messageOf('relay', { payload: fc.uint8Array() }),
-  hostAlive: messageOf('hostAlive', { ...transientHeader, host: text }),
+  hostAlive: messageOf('hostAlive', {
+    heartbeats: fc.array(fc.record({ ...transientHeader, host: text }), { maxLength: 3 }),
+  }),
   bucketHeld: messageOf('bucketHeld', { bucket, policy: text, copy: fc.constantFrom(...COPY_STATES) }),
   bucketClosed: messageOf('bucketClosed', { bucket, isAck: fc.boolean() }),
   pastWriters: messageOf('pastWriters', {
