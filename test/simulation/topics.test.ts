@@ -126,3 +126,17 @@ test('more than 16 MiB of messages do not wait for a lost one', () => {
   run(1_900);
   expect(received.get(third)).toEqual([0, 'gap', ...later]);
 });
+
+test('a restarted publisher does not overtake its own waiting messages', () => {
+  const { world, publisher, third, received, run, publish } = start('chain');
+  world.network.tamper = loseSecondMessage;
+  publish([0, 1, 2]);
+  run(200);
+  publisher.leave();
+  run(100);
+  publisher.start();
+  run(1_000);
+  publish([3]);
+  run(3_000);
+  expect(received.get(third)).toEqual([0, 'gap', 2, 3]);
+});

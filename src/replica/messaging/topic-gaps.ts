@@ -60,6 +60,7 @@ export class TopicGaps {
     const publisher = this.#getOrAdd(message.sender);
     const { early } = publisher;
     if (message.seq <= publisher.deliveredSeq || early.has(message.seq)) return;
+    if (publisher.deliveredSeq === 0) this.#releaseFormerProcess(turn, message);
     if (message.seq <= publisher.settledSeq + 1) {
       let next: Topic | undefined = message;
       while (next) {
@@ -83,6 +84,14 @@ export class TopicGaps {
     return this.#core.isPartialView || (publisher.hops ?? message.hops) > 1;
   }
 
+  /** The first message after the restart of a publisher must not overtake its waiting ones. */
+  #releaseFormerProcess(turn: Turn, { peer, sender }: Topic): void {
+    for (const publisher of this.#awaited.keys()) {
+      const [waiting] = publisher.early.values();
+      if (waiting?.peer === peer && waiting.sender !== sender) this.#releaseEarly(turn, publisher);
+    }
+  }
+
   #releaseEarly(turn: Turn, publisher: Publisher): void {
     const messages = [...publisher.early.values()].sort((a, b) => a.seq - b.seq);
     for (const message of messages) this.#deliverNow(turn, publisher, message);
@@ -104,8 +113,8 @@ export class TopicGaps {
       publisher.lastSeq = seq;
       publisher.lastAt = turn.now;
     }
-    if (seq < publisher.lastSeq || publisher.early.size > 0)
-      this.#awaited.set(publisher, turn.now + GRACE_MS);
+    const expectsMore = seq < publisher.lastSeq || publisher.early.size > 0;
+    if (expectsMore) this.#awaited.set(publisher, turn.now + GRACE_MS);
     else this.#awaited.delete(publisher);
   }
 
