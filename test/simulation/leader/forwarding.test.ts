@@ -83,6 +83,20 @@ describe('a call that reaches a former leader', () => {
     expect(nonVoter.view.get(BUCKET, 'a')).toMatchObject([{ value: '2' }]);
   });
 
+  test('is not repeated after a later write whose outcome is unknown', () => {
+    const { cluster, leader, followers, nonVoter, outcomes, send } = startCluster();
+    const { network } = cluster.world;
+    stall(cluster, leader, followers);
+    send(nonVoter, write('1'));
+    cluster.world.run(cluster.world.now + 2);
+    network.lagBetween(nonVoter, leader, 700, 1);
+    send(nonVoter, write('2'));
+    cluster.within(50);
+    leader.crash();
+    cluster.within(2_000);
+    expect(outcomes).toEqual(['NOT_LEADER', 'OUTCOME_UNKNOWN']);
+  });
+
   test('moves to the new leader, if it is a local read', () => {
     const { cluster, leader, followers, outcomes, send } = startCluster();
     for (const follower of followers) cluster.world.network.partitionOneWay(leader, follower, 'hold');

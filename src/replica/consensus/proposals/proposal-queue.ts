@@ -200,11 +200,28 @@ export class ProposalQueue {
       this.#decline(turn, pending);
       return;
     }
-    // The voter leads again, and has executed this command. An earlier one must not take effect after it.
-    if (error?.code !== 'OUTCOME_UNKNOWN') {
-      for (const earlier of this.#refused) earlier.respond(turn, this.#createNotLeaderError());
-    }
+    const refused = this.#listRefusedBefore(pending);
+    // After an unknown outcome, the voter does not lead, so the reads go to the next leader.
+    this.#failAsNotLeader(turn, error?.code === 'OUTCOME_UNKNOWN' ? refused.filter(mayHaveChanged) : refused);
     pending.respond(turn, error ? new RumeurError(error.code, error.message, error) : result);
+  }
+
+  /**
+   * The voter that has refused some commands may lead again, and execute a later one. The refused commands must
+   * not take effect after it ("Call order" in docs/internals/invariants.md).
+   */
+  #listRefusedBefore(later: QueuedProposal | undefined): QueuedProposal[] {
+    if (!later || this.#refused.size === 0) return [];
+    const refused: QueuedProposal[] = [];
+    for (const earlier of this.#forwarded.values()) {
+      if (earlier === later) break;
+      if (this.#refused.has(earlier)) refused.push(earlier);
+    }
+    return refused;
+  }
+
+  #failAsNotLeader(turn: Turn, proposals: readonly QueuedProposal[]): void {
+    for (const pending of proposals) pending.respond(turn, this.#createNotLeaderError());
   }
 
   /** Leaves the in-flight reads to the next leader. */
@@ -231,6 +248,9 @@ export class ProposalQueue {
   failInFlight(turn: Turn): void {
     if (this.#leaderLink && isClosedAsSurplus(this.#leaderLink)) this.#declineRecent(turn);
     this.#leaderLink = undefined;
+    const unanswered = [...this.#forwarded.values()].filter(({ isDeclined }) => !isDeclined);
+    const lastInDoubt = unanswered.findLast(mayHaveChanged);
+    this.#failAsNotLeader(turn, this.#listRefusedBefore(lastInDoubt).filter(mayHaveChanged));
     this.#refused.clear();
     const repeated: QueuedProposal[] = [];
     for (const pending of this.#inFlight) {
