@@ -49,7 +49,7 @@ interface SessionRouting {
   /** The endpoint that the session prefers after a `SESSION_BEHIND`, and when that preference ends. */
   affinity?: { readonly endpoint: ClusterEndpoint; readonly until: number };
   /** The session's last attempt with the verdict `wait`. */
-  lastWait?: FailedAttempt;
+  lastWait?: FailedAttempt & Pick<CallRoute, 'bucket'>;
 }
 
 interface NewCall<T> extends Pick<QueuedCall, 'bytes' | 'signal'> {
@@ -200,7 +200,11 @@ export class ClusterInvoker implements Invoker {
     };
     this.#pending++;
     try {
-      if (!ticket.isFree || streams) await this.#waitForEarlierCalls(call, streams);
+      if (!ticket.isFree || streams) {
+        await this.#waitForEarlierCalls(call, streams);
+        // If the peer made the earlier calls of this key wait, this call would wait just as long.
+        if (session?.lastWait?.bucket === route.bucket) this.#throwIfTooLate(call, session?.lastWait);
+      }
       for (;;) {
         // The endpoint is selected only when the window has room. A pause takes no room.
         const result = await this.#window.run(call, () => this.#attempt(call, session));
@@ -218,8 +222,7 @@ export class ClusterInvoker implements Invoker {
 
   async #attempt<T>(call: PendingCall<T>, session: SessionRouting | undefined): Promise<AttemptResult<T>> {
     this.#throwIfEnded(call);
-    // A call that was queued behind a waiting one would wait just as long.
-    this.#throwIfTooLate(call, call.failure ?? session?.lastWait);
+    this.#throwIfTooLate(call, call.failure);
     const affinity = session?.affinity;
     const preferred = affinity && call.startedAt < affinity.until ? affinity.endpoint : undefined;
     const endpoint = this.#pool.select(call.route, call.tried, preferred);
@@ -234,7 +237,9 @@ export class ClusterInvoker implements Invoker {
       return { value };
     } catch (thrown) {
       this.#recordFailure(call, endpoint, toRumeurError(thrown), sentAt);
-      if (session && call.failure?.verdict === 'wait') session.lastWait = call.failure;
+      if (session && call.failure?.verdict === 'wait') {
+        session.lastWait = { ...call.failure, bucket: call.route.bucket };
+      }
       return 'failed';
     }
   }

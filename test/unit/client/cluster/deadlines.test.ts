@@ -7,6 +7,8 @@ import { sleep } from '../../../../src/contract/abort.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 
 const TIMEOUT_MS = 10_000;
+/** A write of this key always succeeds. Its value is its duration in milliseconds. */
+const HEALTHY_KEY = 'healthy';
 
 beforeEach(() => {
   jest.useFakeTimers();
@@ -35,7 +37,11 @@ describe.each([
   function openClient(readyTimes: number[], clientTimeoutMs = TIMEOUT_MS): ClusterInvoker {
     const endpoints = readyTimes.map((readyAt) => ({
       reserveExpiry: () => undefined,
-      async send({ timeoutMs }: RemoteRequest<'set'>) {
+      async send({ args, timeoutMs }: RemoteRequest<'set'>) {
+        if (args[0] === HEALTHY_KEY) {
+          await sleep(Number(args[1]));
+          return { value: {} };
+        }
         const lagMs = readyAt - performance.now();
         if (lagMs > 0) await sleep(Math.min(lagMs, waitMs, timeoutMs));
         if (performance.now() >= readyAt) return { value: {} };
@@ -63,6 +69,13 @@ describe.each([
     const client = openClient([6_000]);
     const outcomes = await settle([client.call('get', ['a']), client.call('delete', ['b'])]);
     expect(outcomes).toMatchObject([{ code: 'OK' }, { code: 'OK' }]);
+  });
+
+  test('a queued call of another bucket is still sent', async () => {
+    const client = openClient([Infinity]);
+    const write = (ms: number) => client.call('set', [HEALTHY_KEY, `${ms}`], { bucket: 'other' });
+    const outcomes = await settle([client.call('get', ['k']), write(TIMEOUT_MS - 100), write(1)]);
+    expect(outcomes).toMatchObject([{ code }, { code: 'OK' }, { code: 'OK' }]);
   });
 
   test.each([1, 2, 12])(
