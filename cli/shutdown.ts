@@ -3,9 +3,10 @@ import { EXIT } from './exit-codes.js';
 import { formatError, printDiagnostic } from './output.js';
 
 /**
- * How long a peer may take to close. A process supervisor may kill a peer that takes much longer than this.
+ * How long a peer may take to close. It exceeds the sum of its waits for clients and neighbours, and ends before
+ * Docker kills the process after 10 seconds.
  */
-const CLOSE_TIMEOUT_MS = 2000;
+const CLOSE_TIMEOUT_MS = 9_000;
 
 /** The additional time that a temporary peer may spend on handing over its writes. */
 let handoverMs = 0;

@@ -3,8 +3,8 @@ import { pollUntil } from '../../contract/poll-until.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 
-/** A frozen voter or neighbour must not keep the peer from stopping. */
-const MAX_RESIGN_WAIT_MS = 500;
+/** Allows two round trips on the slowest supported link. A frozen neighbour must not delay the stop further. */
+const MAX_RESIGN_WAIT_MS = 2_500;
 const POLL_MS = 5;
 
 /**
