@@ -53,6 +53,8 @@ export interface ServiceEnvironment {
   readonly decommissionStage: DecommissionStage | undefined;
   /** The dispatcher exists only after the services do. */
   readonly getDispatcher: () => Dispatcher;
+  /** Sends the library clients to other peers. */
+  readonly moveClients: () => Promise<void>;
   /** Present only in a demo cluster. */
   readonly faultInjector: FaultInjector | undefined;
 }
@@ -94,9 +96,15 @@ export function createServices(environment: ServiceEnvironment): Services {
   for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch]) {
     engine.addListener(listener);
   }
-  const state = new DecommissionState(engine, config, environment.decommissionStage, (error) => {
-    watch.refuseStreams(error);
-    pubsub.refuseStreams(error);
+  const state = new DecommissionState(engine, config, environment.decommissionStage, {
+    drainClients: () => {
+      status.markStopping();
+      return environment.moveClients();
+    },
+    onDone: (error) => {
+      watch.refuseStreams(error);
+      pubsub.refuseStreams(error);
+    },
   });
   const decommission: Services['decommission'] = async (peer, isDryRun) => {
     const lifecycle = await import('../services/lifecycle/on-demand.js');

@@ -90,6 +90,8 @@ export class PeerNode {
   readonly ownAddress: AdvertisedAddress;
   readonly dispatcher: Dispatcher;
   readonly logger: Logger;
+  /** Whether the previous process of this peer did not close its store. */
+  readonly followsCrash: boolean;
   readonly #http: HttpMux;
   readonly #engine: LocalEngine;
   readonly #router: BucketRouter;
@@ -114,6 +116,7 @@ export class PeerNode {
   ) {
     this.config = config;
     this.logger = logger;
+    this.followsCrash = 'storage' in initialStore && initialStore.storage.provenance === 'unclean';
     this.#http = http;
     this.ownAddress = ownAddress;
     this.#security = security;
@@ -143,6 +146,7 @@ export class PeerNode {
       decommissionStage,
       faultInjector,
       getDispatcher: () => this.dispatcher,
+      moveClients: () => this.#socketIo.moveClients(),
     });
     dns?.start(engine);
     security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));

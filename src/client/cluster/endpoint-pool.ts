@@ -196,6 +196,8 @@ export class EndpointPool {
     }
     const matches = this.#endpoints.filter(({ report }) => report?.id === leaderId);
     const leader = matches.find(acceptsCalls);
+    // A leader that is being decommissioned refuses the writes of its clients, but executes forwarded ones.
+    if (leader && tried?.has(leader) && !this.#healthy.includes(leader)) return this.#balance(tried, holders);
     if (leader) return leader;
     // A follower would forward the write to the stopping leader, and its outcome could then be unknown.
     const isStopping = matches.some(({ stoppingAt }) => performance.now() - stoppingAt < MAX_STEP_DOWN_MS);

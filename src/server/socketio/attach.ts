@@ -41,6 +41,8 @@ export interface SocketIoOptions {
 }
 
 export interface SocketIoServer {
+  /** Makes the library clients finish their calls and reconnect. Behind a proxy, that leads to another peer. */
+  moveClients(): Promise<void>;
   /**
    * Rejects new clients, and lets the library clients move to other peers. Then rejects new requests, waits at
    * most `graceMs` (default 1,000) for pending requests, and disconnects all clients. The HTTP server stays
@@ -111,6 +113,7 @@ export function attachSocketIo(
   options.tables?.register('client_backlog_bytes', limits.unreadBytes, () => outboxes.size);
   const connections = new ConnectionTracker(httpServer, io, PATH);
   return {
+    moveClients: () => shared.libraryClients.move(),
     close: async (graceMs = 1000) => {
       const drained = shared.libraryClients.drain();
       if (drained) await drained;

@@ -10,7 +10,6 @@ import {
 } from '../../contract/client-handshake.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { MAX_RTT_MS } from '../../model/base/supported-links.js';
-import { DrainSignal } from '../../contract/drain-signal.js';
 
 /** How long a stopping peer waits for its library clients to disconnect, in milliseconds. */
 const MAX_DRAIN_MS = 3_000;
@@ -31,23 +30,25 @@ export class LibraryClients {
   /** Whether the clients have been notified of the shutdown. */
   isDraining = false;
   readonly #sockets = new Set<Socket>();
-  readonly #emptied = new DrainSignal();
 
   add(socket: Socket): void {
     this.#sockets.add(socket);
-    socket.once('disconnect', () => {
-      this.#sockets.delete(socket);
-      if (this.#sockets.size === 0) this.#emptied.notify();
-    });
+    socket.once('disconnect', () => this.#sockets.delete(socket));
     if (this.isDraining) socket.emit(STOPPING_EVENT);
   }
 
-  /** Notifies the clients, and waits until they have received their replies and disconnected. */
+  /** Notifies the current clients, and waits until they have received their replies and disconnected. */
+  async move(): Promise<void> {
+    const sockets = [...this.#sockets];
+    const disconnects = sockets.map((socket) => new Promise((resolve) => socket.once('disconnect', resolve)));
+    for (const socket of sockets) socket.emit(STOPPING_EVENT);
+    await waitAtMost(Promise.all(disconnects), MAX_DRAIN_MS);
+  }
+
+  /** Like `move`, but also notifies the clients that connect later. */
   drain(): Promise<void> | undefined {
     this.isDraining = true;
-    if (this.#sockets.size === 0) return undefined;
-    for (const socket of this.#sockets) socket.emit(STOPPING_EVENT);
-    return waitAtMost(this.#emptied.wait(), MAX_DRAIN_MS);
+    return this.#sockets.size > 0 ? this.move() : undefined;
   }
 }
 

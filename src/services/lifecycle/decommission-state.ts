@@ -18,6 +18,13 @@ export async function readDecommissionStage(config: Config): Promise<Decommissio
   return STAGES.find((stage) => stage === text.trim()) ?? 'draining';
 }
 
+interface DecommissionHooks {
+  /** Sends the clients to other peers. This peer accepts their writes until it resolves. */
+  readonly drainClients: () => Promise<void>;
+  /** Called once this peer has left the cluster, and at each later start. */
+  readonly onDone: (error: RumeurError) => void;
+}
+
 /**
  * How far this peer's own decommission has advanced. The stage is stored in the data directory. A restarted
  * peer therefore stays out of service, but does not exit, which would make its supervisor restart it forever.
@@ -28,23 +35,23 @@ export class DecommissionState {
   eviction: Promise<unknown> | undefined;
   readonly #engine: Engine;
   readonly #config: Config;
-  readonly #onDone: (error: RumeurError) => void;
+  readonly #hooks: DecommissionHooks;
 
-  /** @param onDone called once this peer has left the cluster, and at each later start */
   constructor(
     engine: Engine,
     config: Config,
     stage: DecommissionStage | undefined,
-    onDone: (error: RumeurError) => void,
+    hooks: DecommissionHooks,
   ) {
     this.#engine = engine;
     this.#config = config;
-    this.#onDone = onDone;
+    this.#hooks = hooks;
     if (stage) this.#apply(stage);
   }
 
   async enter(stage: DecommissionStage): Promise<void> {
     if (this.#config.storage !== 'memory') await writeAtomically(getPath(this.#config), `${stage}\n`);
+    if (stage === 'draining') await this.#hooks.drainClients();
     this.#apply(stage);
   }
 
@@ -54,7 +61,7 @@ export class DecommissionState {
     this.#engine.enqueue({ kind: 'retire' });
     if (stage !== 'done') return;
     this.#engine.enqueue({ kind: 'leave' });
-    this.#onDone(this.#engine.writeRefusal);
+    this.#hooks.onDone(this.#engine.writeRefusal);
   }
 }
 

@@ -55,14 +55,14 @@ export class HealthChecker {
       this.#hasSynced = startupProblem === undefined;
     }
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
-    const leaving = this.isStopping ? 'the peer is stopping' : writeRefusal?.message;
+    const stopping = this.isStopping ? 'the peer is stopping' : undefined;
     const evicted = inspector.isEvicted ? 'the peer was evicted from its cluster' : undefined;
     const recovering = state.isComplete ? undefined : 'store is recovering from corruption';
     const stale = isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : undefined;
     return {
       replica: isBroken ? 'the peer failed to recover from an internal error' : undefined,
       store: state.error?.message ?? recovering,
-      sync: leaving ?? evicted ?? stale ?? startupProblem,
+      sync: writeRefusal?.message ?? stopping ?? evicted ?? stale ?? startupProblem,
     };
   }
 

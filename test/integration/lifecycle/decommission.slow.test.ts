@@ -115,6 +115,26 @@ test('the leader retires under load, stays out after a restart, and joins again 
   await waitUntilAllAreMembers([...others, emptied]);
 }, 90_000);
 
+test('a client keeps deleting, publishing and writing while its peer, the leader, starts to retire', async () => {
+  const first = await open(0, 1);
+  const second = await open(1, 1);
+  await waitUntilAllAreMembers([first, second]);
+  await waitForLeader([first, second]);
+  const endpoints = [{ url: first.url, weight: 1_000 }, second.url];
+  await using db = await connect({ endpoints, balance: 'weighted' });
+  const call = (): Promise<unknown> =>
+    Promise.all([db.publish('news', 1), db.delete('key'), db.set('seat', 'Bob', { bucket: 'locks' })]);
+  await call();
+  await http('POST', `${first.url}/peers/p0/decommission`);
+  await expect(first.set('key', 1)).rejects.toMatchObject({ code: 'READ_ONLY' });
+  await call();
+  await eventually('the client has reconnected', async () => {
+    const [endpoint] = await db.endpoints();
+    return endpoint?.state === 'degraded';
+  });
+  await call();
+});
+
 test('an interrupted decommission survives a restart, and the command completes it', async () => {
   const [first, second] = await openAll({ count: 2, voters: 1 });
   await first.set('key', 1);

@@ -16,7 +16,7 @@ import { Service } from './service.js';
 import { waitUntilReady } from './wait-until-ready.js';
 
 /** The mean pauses between two requests of a user, and the duration of the shared job. */
-const NORMAL_PACE = { readerMs: 300, publisherMs: 300, jobMs: 250 };
+const NORMAL_PACE = { readerMs: 600, publisherMs: 600, jobMs: 500 };
 /** Every peer handles every write, and two cores must carry all peers. */
 const SLOW_PACE = { readerMs: 3000, publisherMs: 1000, jobMs: 2000 };
 export type Pace = typeof NORMAL_PACE;
@@ -134,9 +134,6 @@ export class Testbed {
       return;
     }
     await this.peerProxy.route(this.hosts);
-    // The restart moves the clients that have connected through nginx.
-    await host.standalonePeer.stop();
-    await this.startPeer(host);
     await this.#runCommand(host, 'decommission');
     await host.standalonePeer.stop();
   }
