@@ -7,7 +7,7 @@ import { comparePeers, formatComparisons } from '../verify/compare-peers.js';
 
 export const command: CommandModule = {
   usage: {
-    arguments: [['[peer]', 'the address, name or id of a linked peer (default: all of them)']],
+    arguments: [['[peer]', 'the address, name or id of a peer (default: all linked peers)']],
     options: [['--store', 'check the data directory of the config instead; the peer must be stopped']],
     details: `Also reports how many writes each peer is missing. The command changes nothing; the peers repair
       differences automatically within seconds. Compares all buckets unless --bucket is given. With --store,

@@ -13,10 +13,10 @@ const PAUSE_MS = 200;
 export const command: CommandModule = {
   usage: {
     arguments: [],
-    options: [['--synced', 'wait until the peer is in sync with all its neighbours (the default)']],
-    details: `Waits until all linked peers hold the same data, then prints "in sync". After --timeout (10 s by
+    options: [['--synced', 'wait until the peer is in sync with all live peers (the default)']],
+    details: `Waits until all live peers hold the same data, then prints "in sync". After --timeout (10 s by
       default), reports the lag and exits with code 5. Also waits for the target peer to start. Does not wait
-      for peers that are down, but prints their number on stderr.`,
+      for peers that are down, but prints their number on stderr. With discovery off, covers only linked peers.`,
     examples: ['config1 wait --synced', 'config1 wait --synced --timeout 60000'],
   },
 
@@ -24,9 +24,10 @@ export const command: CommandModule = {
     const { timeoutMs } = cliSession.options;
     const deadline = performance.now() + timeoutMs;
     const client = await connectBefore(cliSession, deadline);
-    let check: SyncCheck = { inSync: false };
+    let check: SyncCheck = { inSync: false, timedOut: 1 };
     const isInSync = async (): Promise<boolean> => {
-      check = await checkSyncBefore(client, deadline);
+      // If the deadline interrupts a check, the previous one explains the timeout.
+      check = (await checkSyncBefore(client, deadline)) ?? check;
       return check.inSync;
     };
     // The last check must start before the deadline.
@@ -34,7 +35,7 @@ export const command: CommandModule = {
     const hasSynced = await pollUntil(isInSync, { intervalMs: PAUSE_MS, timeoutMs: pollingMs });
     if (!hasSynced) throw await buildTimeoutError(client, timeoutMs, check);
     const { peers } = await fetchStatus(client);
-    const disconnected = peers.filter(({ state }) => state !== 'connected').length;
+    const disconnected = peers.filter(({ state }) => state !== 'connected' && state !== 'alive').length;
     if (disconnected > 0) {
       printDiagnostic(`${disconnected} of ${peers.length} other peers are not connected and were skipped`);
     }
@@ -57,15 +58,15 @@ function connectBefore(cliSession: CliSession, deadline: number): Promise<Connec
 
 /**
  * Runs one sync check, with the remaining time as its timeout. The timeout is needed because an unresponsive
- * neighbour can stall the check.
+ * neighbour can stall the check. Returns `undefined` after that timeout.
  */
-async function checkSyncBefore(client: Connection, deadline: number): Promise<SyncCheck> {
+async function checkSyncBefore(client: Connection, deadline: number): Promise<SyncCheck | undefined> {
   try {
     const leftMs = Math.max(1, Math.ceil(deadline - performance.now()));
     const { value } = await client.callWithin(leftMs, 'checkSync', {});
     return value;
   } catch (error) {
-    if (error instanceof RumeurError && error.code === 'TIMEOUT') return { inSync: false, timedOut: 1 };
+    if (error instanceof RumeurError && error.code === 'TIMEOUT') return undefined;
     throw error;
   }
 }
@@ -77,7 +78,7 @@ async function buildTimeoutError(
   timeoutMs: number,
   { timedOut = 0 }: SyncCheck,
 ): Promise<RumeurError> {
-  const { peers, buckets } = await fetchStatus(client);
+  const { peers, buckets, activeView } = await fetchStatus(client);
   const unsynced = Object.keys(buckets).filter((name) => !buckets[name]?.inSync);
   const linked = peers.filter(({ state }) => state === 'connected');
   const diverged = linked.filter(({ behind, ahead }) => behind + ahead > 0);
@@ -98,6 +99,9 @@ async function buildTimeoutError(
   }
   if (reasons.length === 0 && unsynced.length > 0) {
     reasons.push(`no other holder of ${unsynced.join(', ')} is linked, or a new copy is still incomplete`);
+  }
+  if (reasons.length === 0 && activeView) {
+    reasons.push('a peer without a link to this one may differ, which "status --cluster" shows');
   }
   return new RumeurError(
     'TIMEOUT',

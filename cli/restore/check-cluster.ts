@@ -126,7 +126,7 @@ async function checkTarget(
 }
 
 /**
- * Waits until the holder of each bucket has the writes of its neighbours.
+ * Waits until the holder of each bucket has the writes of the peers that it reaches.
  * Until then, a key that it lacks may exist.
  * @throws RumeurError `CATCHING_UP`
  */

@@ -52,10 +52,21 @@ export async function comparePeers(
     clearInterval(timer);
     progress.end();
   }
+  if (peer === undefined) await reportUnlinked(client, comparisons);
   if (comparisons.length > 0) return comparisons;
   throw new RumeurError('PEER_UNREACHABLE', 'no other holder is connected: nothing to compare with', {
     hint: '`bucket show` lists the holders of a bucket',
   });
+}
+
+/** In a partial view, a result without differences says nothing about most peers. */
+async function reportUnlinked(client: Connection, comparisons: readonly BucketComparison[]): Promise<void> {
+  const { value: peers } = await client.call('getPeers', {});
+  const compared = new Set<string | null>(comparisons.map(({ peer }) => peer));
+  const skipped = peers.filter(({ id, state }) => state === 'alive' && !compared.has(id));
+  if (skipped.length === 0) return;
+  const names = skipped.map(({ name, id }) => formatName(name ?? id ?? '-')).join(', ');
+  printDiagnostic(`live peers without a link were not compared; run "verify <peer>" for each: ${names}`);
 }
 
 async function countLinked(client: Connection): Promise<number> {

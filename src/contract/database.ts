@@ -449,7 +449,7 @@ export interface Admin {
     options: AbortOption & { readonly bucket: string; readonly acceptDataLoss: true },
   ): Promise<QuorumRecoveryResult>;
   /**
-   * Compares version vectors with every connected peer, so that `status` shows each peer's current lag.
+   * Compares version vectors with every live peer. `status` then shows the current lag of the linked ones.
    *
    * With `bucket`, the holders that answer this peer's reads instead fetch the bucket's writes from all peers.
    * `inSync` is then true if they have every write from before the call, and false if a peer is unreachable.

@@ -77,8 +77,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const { keyring, jwtKeys, secureChannels, admissions } = security ?? {};
   const status = new StatusService({ ...shared, pubsub, keyring, jwtKeys });
   const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
-  const queryPeers = () => diagnostics.monitor.loadQuery().then((query) => query.queryPeers());
-  const cluster = createClusterService(environment, queryPeers);
+  const cluster = createClusterService(environment, diagnostics);
   const onDrop = ({ message, hint }: RumeurError): void =>
     environment.onLog({ level: 'warn', event: 'session-token-full', message, fields: { hint } });
   const sessions = new SessionService({ ...shared, status, onDrop, clusterName: config.cluster.name });
@@ -114,7 +113,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const tokens: Services['tokens'] = () => requireSecurity(security).tokens;
   let restoreService: Promise<RestoreService> | undefined;
   const restore: Services['restore'] = () => {
-    restoreService ??= loadRestoreService({ ...shared, kv });
+    restoreService ??= loadRestoreService({ ...shared, kv, diagnostics });
     return restoreService;
   };
   return {
@@ -154,14 +153,14 @@ function createWriteLimits(
 
 const createClusterService = (
   { engine, config, address, security, getDispatcher }: ServiceEnvironment,
-  queryPeers: ClusterDependencies['queryPeers'],
+  diagnostics: ClusterDependencies['diagnostics'],
 ): ClusterService =>
   new ClusterService({
     engine,
     address,
     name: config.name,
     admissions: security?.admissions,
-    queryPeers,
+    diagnostics,
     replaceVoter: async (target, survey) => {
       const { replaceEvictedVoter } = await import('../services/lifecycle/on-demand.js');
       return replaceEvictedVoter({ caller: getDispatcher().defaultCaller, survey, target });

@@ -392,13 +392,13 @@ export const status = z.strictObject({
 export type Status = Infer<typeof status>;
 
 export const syncCheck = z.strictObject({
-  /** True if all connected peers have responded, and all have seen the same writes. */
+  /** True if all live peers have responded, and all have seen the same writes. */
   inSync: z.boolean(),
-  /** The number of peers that did not respond within 5 seconds; absent if all responded. */
+  /** The number of peers that did not respond in time (5 s for a linked peer); absent if all responded. */
   timedOut: count.exactOptional(),
 });
 /**
- * The result of comparing version vectors with all connected peers.
+ * The result of comparing version vectors with all live peers.
  * @interface
  */
 export type SyncCheck = Infer<typeof syncCheck>;

@@ -155,6 +155,10 @@ export class ReplicaInspector {
     return isUnjoined(this.#replica.core);
   }
 
+  get isPartialView(): boolean {
+    return this.#replica.isPartialView;
+  }
+
   get linkCount(): number {
     return this.#links.length;
   }

@@ -14,13 +14,14 @@ import {
   toQualifiedName,
 } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/engine.js';
+import { isLiveInPartialView } from '../cluster/compare-with-distant-peers.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 
 /** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
 export const MAX_STALL_MS = 12_000;
 export const POLL_MS = 10;
-/** A status query is repeated while a neighbour has not answered, until its link is idle for this many rounds. */
+/** A status query is repeated while a live peer has not answered, until its link is idle for this many rounds. */
 const MAX_IDLE_ROUNDS = 4;
 /** A round takes up to 3 s, so this many outlast the transfer of 1 MiB at 64 kbit/s. */
 const MAX_ROUNDS = 60;
@@ -101,9 +102,11 @@ async function collectVectors({ engine, diagnostics }: CatchUpDependencies) {
     const startedAt = performance.now();
     const query = await diagnostics.monitor.loadQuery();
     const round = await query.queryVectors();
-    const slowNeighbours = round.silent.filter((peer) => isConnected(engine, peer));
-    if (slowNeighbours.length === 0) return round;
-    const links = slowNeighbours.map(({ id }) => engine.inspector.findLinkActivity(id as PeerId));
+    const slowPeers = round.silent.filter(
+      (peer) => isConnected(engine, peer) || isLiveInPartialView(engine, round, peer.id),
+    );
+    if (slowPeers.length === 0) return round;
+    const links = slowPeers.map(({ id }) => engine.inspector.findLinkActivity(id as PeerId));
     const isBusy = links.some((link) => link && link.busyAt > startedAt);
     idleRounds = isBusy ? 0 : idleRounds + 1;
     if (idleRounds === MAX_IDLE_ROUNDS || rounds === MAX_ROUNDS) return round;

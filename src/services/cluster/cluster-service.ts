@@ -11,13 +11,14 @@ import { parseAddedPeer } from '../../config/dns-peers.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { JoinResult } from '../../model/security/join-result.js';
-import type { QueryResult } from '../diagnostics/cluster-query.js';
+import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
 import type { Admissions } from './admissions.js';
 import { PeerRemoval, type VoterReplacer } from './peer-removal.js';
 import { type Survey, takeSurvey } from './survey.js';
 import { resolvePeerTarget } from './peer-target.js';
 import { toBucketComparison } from './bucket-comparison.js';
 import { pollUntil } from '../../contract/poll-until.js';
+import { compareWithDistantPeers } from './compare-with-distant-peers.js';
 import { compareWithNeighbours } from './compare-with-neighbours.js';
 
 const LINK_CHECK_INTERVAL_MS = 20;
@@ -31,7 +32,7 @@ export interface ClusterDependencies {
   readonly name: string;
   readonly address: Pick<AdvertisedAddress, 'url'>;
   readonly replaceVoter: VoterReplacer;
-  readonly queryPeers: () => Promise<QueryResult>;
+  readonly diagnostics: DiagnosticsService;
   /** Absent if security is off. */
   readonly admissions: Admissions | undefined;
 }
@@ -53,8 +54,9 @@ export class ClusterService {
   }
 
   /** Asks all peers for their current state. Call it before a destructive change, and in its dry run. */
-  survey(): Promise<Survey> {
-    return takeSurvey(this.#engine, this.#dependencies.queryPeers);
+  async survey(): Promise<Survey> {
+    const query = await this.#dependencies.diagnostics.monitor.loadQuery();
+    return takeSurvey(this.#engine, () => query.queryPeers());
   }
 
   get peerId(): PeerId {
@@ -143,9 +145,10 @@ export class ClusterService {
     return null;
   }
 
-  /** Compares version vectors with every neighbour. Resolves when all have answered or timed out. */
-  checkSync(): Promise<SyncCheck> {
-    return compareWithNeighbours(this.#engine, 'both');
+  /** Compares version vectors with every live peer. Resolves when all have answered or timed out. */
+  async checkSync(): Promise<SyncCheck> {
+    const check = await compareWithNeighbours(this.#engine, 'both');
+    return check.inSync ? compareWithDistantPeers(this.#dependencies) : check;
   }
 
   /**

@@ -110,7 +110,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'checkSync',
-    summary: 'compares version vectors with every linked peer, and returns whether all are in sync',
+    summary: 'compares version vectors with every live peer, and returns whether all are in sync',
     options: {
       bucket: textOption(
         'instead, make a holder of each shard of this bucket fetch the writes of all peers, and return whether it has them',

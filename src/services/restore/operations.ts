@@ -76,7 +76,7 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
           policy,
           limits: z.strictObject({ valueBytes: count, valueDepth: count, siblings: count }),
           now: z.number().describe('the time of the cluster, in milliseconds since 1970'),
-          isCaughtUp: z.boolean().describe('whether this peer has all writes of its neighbours'),
+          isCaughtUp: z.boolean().describe('whether this peer has all writes of the peers that it reaches'),
           unreachable: count.describe('the number of known holders that this peer cannot reach'),
           shards: count.describe('the number of shards of a sharded bucket').exactOptional(),
         }),

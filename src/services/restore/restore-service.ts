@@ -26,6 +26,8 @@ import {
 import { createControlBucketError, isControlBucket } from './control-state.js';
 import { planKey } from './plan-key.js';
 import { parseKeyEntries } from './restore-entries.js';
+import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
+import { hasDistantWrites } from '../cluster/compare-with-distant-peers.js';
 import { compareWithNeighbours } from '../cluster/compare-with-neighbours.js';
 
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
@@ -58,6 +60,7 @@ export interface RestoreDependencies extends Pick<
   'engine' | 'reads' | 'ephemeral' | 'consensus'
 > {
   readonly kv: KvService;
+  readonly diagnostics: DiagnosticsService;
   readonly config: Config;
 }
 
@@ -80,12 +83,13 @@ export class RestoreService {
     const { valueBytes, valueDepth, siblings } = config.limits;
     const { policy, name: stored } = this.#getTarget(name);
     const { inSync } = await compareWithNeighbours(engine, 'incoming');
+    const isCaughtUp = inSync && (await hasDistantWrites(this.#peer, stored));
     return {
       cluster: config.cluster.name,
       policy: policy.name,
       limits: { valueBytes, valueDepth, siblings },
       now: engine.now(),
-      isCaughtUp: inSync,
+      isCaughtUp,
       unreachable: this.#countUnreachableHolders(stored),
     };
   }

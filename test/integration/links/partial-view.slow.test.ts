@@ -1,7 +1,11 @@
 /** Calls that concern a peer outside the partial view must behave as in a full mesh. */
 import { afterEach, expect, jest, test } from '@jest/globals';
 import type { ConfigInput, Peer } from '../../../src/index.js';
+import type { WriterId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { Survey } from '../../../src/services/cluster/survey.js';
+import { ClusterQuery } from '../../../src/services/diagnostics/cluster-query.js';
+import type { PeerResponse } from '../../../src/services/diagnostics/response-collector.js';
 import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
 import { cli } from '../../tools/test-peer.js';
@@ -31,6 +35,90 @@ async function findNonNeighbour(peer: Peer): Promise<string> {
   });
   return String(name);
 }
+
+/** Returns a peer that has written a key, is in sync, and lacks a link to some other peer. */
+async function startSyncedCluster(): Promise<Peer> {
+  await startCluster({ security: { mode: 'off' } });
+  const last = fixture.peers[SIZE - 1] as Peer;
+  await findNonNeighbour(last);
+  await last.set('key', 1);
+  await eventually('the peers are in sync', async () => (await last.checkSync()).inSync);
+  return last;
+}
+
+/** Edits what the peers without a link to the caller report. A peer is silent if `edit` returns nothing. */
+function editDistantResponses(edit: (response: PeerResponse) => PeerResponse | undefined) {
+  const spy = jest.spyOn(ClusterQuery.prototype, 'queryVectors');
+  return spy.mockImplementation(async function (this: ClusterQuery) {
+    const result = await this.queryPeers();
+    const own = result.responses[0] as PeerResponse;
+    const near = new Set([own.id, ...own.status.links.map(({ peer }) => peer)]);
+    const responses: PeerResponse[] = [];
+    const silent = [...result.silent];
+    for (const response of result.responses) {
+      const edited = near.has(response.id) ? response : edit(response);
+      if (edited) responses.push(edited);
+      else silent.push({ ...response, disconnectedMs: 0 });
+    }
+    return { ...result, responses, silent };
+  });
+}
+
+const reportVector = (vector: VersionVector) =>
+  editDistantResponses((response) => ({ ...response, vectors: new Map([['default', vector]]) }));
+
+test('wait covers the peers without a link', async () => {
+  const peer = await startSyncedCluster();
+  const spy = reportVector(new VersionVector());
+  await eventuallyPasses('wait reports the lag', async () => {
+    const { stderr } = await cli(['--url', peer.url, 'wait', '--timeout', '1000']);
+    expect(stderr).toContain('a peer without a link to this one may differ');
+  });
+  spy.mockRestore();
+  await eventuallyPasses('wait skips no peer', async () => {
+    expect(await cli(['--url', peer.url, 'wait'])).toEqual({ code: 0, stdout: 'in sync\n', stderr: '' });
+  });
+});
+
+test('a restore waits for the writes of a peer without a link', async () => {
+  const peer = await startSyncedCluster();
+  const expectCaughtUp = async (isCaughtUp: boolean): Promise<void> => {
+    const response = await fetch(`${peer.url}/restore/check`, { method: 'POST' });
+    expect(await response.json()).toMatchObject({ isCaughtUp });
+  };
+  await eventuallyPasses('the peer has all writes', () => expectCaughtUp(true));
+  const spy = reportVector(new VersionVector([['distant' as WriterId, [1, 1]]]));
+  await eventuallyPasses('the peer lacks a write', async () => {
+    await expectCaughtUp(false);
+    expect(spy).toHaveBeenCalled();
+  });
+});
+
+test('the catch-up of a backup asks a slow peer without a link again', async () => {
+  const peer = await startSyncedCluster();
+  const catchUpAfterSilence = async (): Promise<void> => {
+    let hasDropped = false;
+    editDistantResponses((response) => {
+      if (hasDropped) return response;
+      hasDropped = true;
+      return undefined;
+    });
+    expect(await peer.checkSync({ bucket: 'default' })).toEqual({ inSync: true });
+    expect(hasDropped).toBe(true);
+  };
+  await eventuallyPasses('no peer counts as unreachable', async () => {
+    // One success proves little, because the slow peer may just have become a neighbour.
+    for (let i = 0; i < 3; i++) await catchUpAfterSilence();
+  });
+});
+
+test('verify names the live peers that it has not compared', async () => {
+  const peer = await startSyncedCluster();
+  await eventuallyPasses('verify prints a note', async () => {
+    const { stderr } = await cli(['--url', peer.url, 'verify']);
+    expect(stderr).toMatch(/not compared.*: p\d/);
+  });
+});
 
 test('verify compares with a named peer', async () => {
   await startCluster();

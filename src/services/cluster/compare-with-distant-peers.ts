@@ -1,0 +1,83 @@
+/*
+ * In a partial view, a comparison with the neighbours misses most peers. A status query returns the version
+ * vectors of the others, and needs no further links.
+ */
+import { pollUntil } from '../../contract/poll-until.js';
+import type { SyncCheck } from '../../contract/schemas/status.js';
+import type { BucketName, PeerId } from '../../model/base/ids.js';
+import type { Engine } from '../../runtime/engine.js';
+import type { QueryResult } from '../diagnostics/cluster-query.js';
+import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
+import type { PeerResponse } from '../diagnostics/response-collector.js';
+
+/** A response can overtake the writes that it reports. */
+const WAIT_FOR_WRITES = { intervalMs: 20, timeoutMs: 500 };
+
+interface Dependencies {
+  readonly engine: Engine;
+  readonly diagnostics: DiagnosticsService;
+}
+
+/** Whether a peer would be connected in a full mesh: it is not suspected, and some peer has a link to it. */
+export function isLiveInPartialView({ inspector }: Engine, { responses }: QueryResult, id: string): boolean {
+  if (!inspector.isPartialView || inspector.isSuspected(id as PeerId)) return false;
+  return responses.some(({ status }) => status.links.some(({ peer }) => peer === id));
+}
+
+/** Checks that this peer and all live peers have each other's writes from before the call. */
+export async function compareWithDistantPeers(dependencies: Dependencies): Promise<SyncCheck> {
+  const { engine } = dependencies;
+  if (!engine.inspector.isPartialView) return { inSync: true };
+  const copies = engine.buckets().map(({ name, vector }) => ({ name, vector: vector.clone() }));
+  const { peers, silent } = await queryLivePeers(dependencies);
+  if (silent.length > 0) return { inSync: false, timedOut: silent.length };
+  for (const { name, vector } of copies) {
+    const assigned = new Set<string>(engine.placement.listAssigned(name));
+    const hasLocalWrites = (peer: PeerResponse): boolean => {
+      const remote = peer.vectors.get(name);
+      if (!remote) return !assigned.has(peer.id);
+      return peer.copies?.[name] !== 'joining' && vector.within(remote);
+    };
+    if (!peers.every(hasLocalWrites)) return { inSync: false };
+    if (!(await waitForWrites(engine, peers, name))) return { inSync: false };
+  }
+  return { inSync: true };
+}
+
+/** Checks that this peer has the writes that the live holders of a bucket had before the call. */
+export async function hasDistantWrites(dependencies: Dependencies, stored: BucketName): Promise<boolean> {
+  const { engine } = dependencies;
+  const { inspector, placement, peerId } = engine;
+  if (!inspector.isPartialView) return true;
+  // The few holders of a shard are neighbours, which saves a query for each shard.
+  const isDistant = (peer: PeerId): boolean =>
+    peer !== peerId && !inspector.findLinkActivity(peer) && !inspector.isSuspected(peer);
+  const hasDistantHolder = placement.listCopies(stored).some(({ peer }) => isDistant(peer));
+  if (placement.isPlaced(stored) && !hasDistantHolder) return true;
+  const { peers, silent } = await queryLivePeers(dependencies);
+  if (silent.length > 0) return false;
+  return waitForWrites(engine, peers, stored);
+}
+
+async function queryLivePeers({ engine, diagnostics }: Dependencies) {
+  const query = await diagnostics.monitor.loadQuery();
+  const round = await query.queryVectors();
+  const isLive = ({ id }: { id: string }): boolean => isLiveInPartialView(engine, round, id);
+  return { peers: round.responses.filter(isLive), silent: round.silent.filter(isLive) };
+}
+
+/** Returns whether the reported writes of a bucket have arrived. */
+async function waitForWrites(
+  engine: Engine,
+  peers: readonly PeerResponse[],
+  stored: BucketName,
+): Promise<boolean> {
+  const hasWrites = (): boolean => {
+    const local = engine.buckets().find(({ name }) => name === stored);
+    if (!local) return false;
+    // Copies with different policies do not replicate.
+    const holders = peers.filter(({ status }) => status.buckets[stored]?.policy === local.policy.name);
+    return holders.every(({ vectors }) => vectors.get(stored)?.within(local.vector));
+  };
+  return (await pollUntil(hasWrites, WAIT_FOR_WRITES)) ?? false;
+}
