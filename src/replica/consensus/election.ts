@@ -37,6 +37,8 @@ export class Election {
   readonly #context: GroupContext;
   readonly #onWon: (turn: Turn, voterSets: VoterSets) => void;
   #campaign: Campaign | undefined;
+  /** The last term in which this voter has given way to another candidate. */
+  #yieldedTerm = 0;
 
   constructor(context: GroupContext, onWon: (turn: Turn, voterSets: VoterSets) => void) {
     this.#context = context;
@@ -131,11 +133,25 @@ export class Election {
       if (votedFor !== voterId) log.saveHardState(turn, { votedFor: voterId });
       this.#waitForResult(turn);
     }
+    if (granted && preVote) this.#breakTie(turn, voterId);
     // A refusal carries the local term, from which an outdated candidate learns it.
     const replyTerm = granted ? request.term : term;
     log.whenDurable(turn, (later) =>
       later.send(link, { type: 'vote', bucket, term: replyTerm, preVote, granted }),
     );
+  }
+
+  /**
+   * Two voters whose pre-votes cross would both pass, and then split the votes. The one with the higher id
+   * therefore waits for the other's result (rule "tie break").
+   */
+  #breakTie(turn: Turn, rivalId: string): void {
+    const request = this.#campaign?.request;
+    if (!request?.preVote || rivalId > this.#context.log.voterId) return;
+    // A rival that cannot win must not delay this voter again.
+    if (request.term === this.#yieldedTerm) return;
+    this.#yieldedTerm = request.term;
+    this.#waitForResult(turn);
   }
 
   #canVote(candidateId: string, request: RequestVote): boolean {

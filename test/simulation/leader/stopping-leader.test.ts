@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
-import { LeaderCluster } from './cluster.js';
+import { ELECTION_MS, getRaftGroup, LeaderCluster } from './cluster.js';
 
 const WRITES = 100;
 const RESIGN_AT = 20;
@@ -30,4 +30,16 @@ test.each([
   cluster.within(2_000);
   expect(outcomes).toEqual(Array.from({ length: WRITES }, (_unused, n) => n));
   expect(writer.view.get(BUCKET, 'a')).toMatchObject([{ value: String(WRITES - 1) }]);
+});
+
+test.each([1, 2, 3, 4, 5, 6])('the two remaining voters do not split their votes (seed %i)', (seed) => {
+  const delayMs = ELECTION_MS / 4;
+  const cluster = new LeaderCluster(seed, { delayMs: [delayMs, delayMs] });
+  for (let i = 0; i < 3; i++) cluster.add([0, 1, 2]);
+  cluster.within(3_000);
+  const leader = cluster.leaders[0] as SimPeer;
+  const { term } = getRaftGroup(leader).leadership;
+  leader.leave();
+  cluster.within(3_000);
+  expect(cluster.leaders.map((peer) => getRaftGroup(peer).leadership.term)).toEqual([term + 1]);
 });
