@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { NextFunction, Request, Response } from 'express';
+import express, { type NextFunction, type Request, type Response } from 'express';
 import { Server } from 'socket.io';
 import { createApp } from '../../../bench/scenarios/app/create-app.js';
 import { createRumeurStores } from '../../../bench/scenarios/app/open-stores.js';
@@ -103,7 +103,7 @@ async function shutDown(): Promise<void> {
 
 const { createAdapter } = await importLibrary<typeof Adapter>(checkout, './socket.io');
 const db = await openDatabase();
-const app = createApp(await createRumeurStores(checkout, db));
+const app = express();
 const server = createServer({ keepAliveTimeout: 75_000 }, app);
 const io = new Server<UserEvents>(server, { adapter: createAdapter(db, { onError: onAdapterError }) });
 
@@ -112,6 +112,7 @@ app.put('/news/:id', (request, response) => {
   io.emit('news', Number(request.params.id));
   response.send(name);
 });
+app.use(createApp(await createRumeurStores(checkout, db)));
 // This also reports a session that could not be saved, although its response had the status 200.
 app.use((error: unknown, _request: Request, _response: Response, next: NextFunction) => {
   reportFailure('request', error);

@@ -1,4 +1,5 @@
 import { closeSync, openSync } from 'node:fs';
+import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import { PeerProcess } from '../../../cli/demo/peer-process.js';
 import { waitAtMost } from '../../../src/contract/abort.js';
@@ -9,6 +10,10 @@ import type { Recorder } from './recorder.js';
 const START_TIMEOUT_MS = 90_000;
 /** The default grace period of Kubernetes. */
 const STOP_TIMEOUT_MS = 30_000;
+/** The processes live too briefly to repay the optimizing compiler, which took a quarter of their CPU time. */
+const NODE_FLAGS = ['--no-opt'];
+/** Linux gives this nice value about a quarter of the normal share. */
+const LOW_PRIORITY = 6;
 
 export interface ServiceOptions {
   readonly name: string;
@@ -16,6 +21,8 @@ export interface ServiceOptions {
   readonly port: number;
   /** The script and its arguments. The script must print a line when it listens. */
   readonly args: readonly string[];
+  /** Whether the process gets a smaller share of the CPU once it is ready. */
+  readonly hasLowPriority: boolean;
   readonly folder: string;
   readonly recorder: Recorder;
 }
@@ -36,7 +43,7 @@ export class Service {
   async start(): Promise<void> {
     const { name, args, folder, recorder } = this.#options;
     const log = openSync(join(folder, `${name}.log`), 'a');
-    const started = new PeerProcess(args, { command: [NODE], ipc: 'json', stderr: log });
+    const started = new PeerProcess(args, { command: [NODE, ...NODE_FLAGS], ipc: 'json', stderr: log });
     closeSync(log);
     this.#process = started;
     started.child.on('message', (event: AppEvent) => {
@@ -49,6 +56,7 @@ export class Service {
     });
     const line = await waitAtMost(started.firstLine, START_TIMEOUT_MS);
     if (line === undefined) throw new Error(`${name} did not start`);
+    if (this.#options.hasLowPriority) setPriority(started.child.pid as number, LOW_PRIORITY);
   }
 
   /** @throws Error unless SIGTERM makes the process exit with code 0 */

@@ -18,7 +18,7 @@ import { waitUntilReady } from './wait-until-ready.js';
 /** The mean pauses between two requests of a user, and the duration of the shared job. */
 const NORMAL_PACE = { readerMs: 600, publisherMs: 600, jobMs: 500 };
 /** Every peer handles every write, and two cores must carry all peers. */
-const SLOW_PACE = { readerMs: 3000, publisherMs: 1000, jobMs: 2000 };
+const SLOW_PACE = { readerMs: 6000, publisherMs: 2000, jobMs: 2000 };
 export type Pace = typeof NORMAL_PACE;
 
 export const SETUPS = {
@@ -31,6 +31,11 @@ export type SetupName = keyof typeof SETUPS;
 
 /** The first hosts are the seeds and the voters. */
 const SEED_COUNT = 3;
+/**
+ * The first hosts are voters, or replace one. The others have a lower priority: with a twentieth of two cores, a
+ * new leader needs seconds for the TLS handshakes of all lock holders.
+ */
+const PRIORITY_HOSTS = 5;
 const COMMAND_TIMEOUT_MS = 90_000;
 
 /** One peer, and the processes of the application that come and go with it. */
@@ -202,7 +207,8 @@ export class Testbed {
 
   #createService(name: string, port: number, args: readonly string[]): Service {
     const { folder, recorder } = this.#options;
-    const service = new Service({ name, port, args, folder, recorder });
+    const hasLowPriority = this.#hostCount > PRIORITY_HOSTS;
+    const service = new Service({ name, port, args, hasLowPriority, folder, recorder });
     this.#services.push(service);
     return service;
   }
