@@ -7,6 +7,7 @@ import type { Options } from '../../contract/shared-options.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { type Caller, type Definition, buildOperation, type Operation } from '../define-operation.js';
 import type { ServiceName } from '../services.js';
+import { getHolderWaitMs } from '../call-waits.js';
 
 /** The fields of a `Definition` that a peer operation sets. The others matter only to clients. */
 type PeerOperationField = 'name' | 'args' | 'options' | 'access' | 'uses' | 'handler';
@@ -39,6 +40,7 @@ export const callHolder = <R extends Reply>(
 ): MaybePromise<R> =>
   caller.router.submit(caller, options.bucket as BucketName, {
     isWrite: false,
+    timeoutMs: getHolderWaitMs(caller, options),
     runLocal: () => operation.execute(caller, args, options),
     runRemote: (channel) => channel.call<R>(caller, operation.name, args, options),
   });

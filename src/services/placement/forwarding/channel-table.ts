@@ -10,7 +10,7 @@ import { processHeap } from '../../../runtime/js-heap.js';
 import type { Caller } from '../../define-operation.js';
 import { HeldCalls } from '../../held-calls.js';
 import { getMaxBacklog, HolderChannel } from './holder-channel.js';
-import { OriginChannel } from './origin-channel.js';
+import { createStoppingError, OriginChannel } from './origin-channel.js';
 import { type Packet, type PacketOf, RelayStream } from './relay-stream.js';
 
 /** The limits that a holder applies to each link. */
@@ -35,8 +35,11 @@ interface LinkChannels {
   readonly stream: RelayStream;
   readonly opened: Map<number, OriginChannel>;
   readonly accepted: Map<number, AcceptedChannel>;
-  readonly pending: Set<Promise<void>>;
+  /** The calls that this peer is running, with their ids. */
+  readonly pending: Map<Promise<void>, number>;
   readonly timer: NodeJS.Timeout;
+  /** Set once the remote peer is stopping: the ids of the only calls that it may still execute. */
+  lastCalls?: ReadonlySet<number>;
 }
 
 /** Opens and accepts the channels of all links, and passes each packet to its channel. */
@@ -78,7 +81,7 @@ export class ChannelTable {
       stream: new RelayStream(this.#engine, link),
       opened: new Map<number, OriginChannel>(),
       accepted: new Map<number, AcceptedChannel>(),
-      pending: new Set<Promise<void>>(),
+      pending: new Map<Promise<void>, number>(),
       timer: setInterval(() => this.#closeOverdue(link), SUSPECT_CHECK_MS).unref(),
     }));
   }
@@ -88,8 +91,9 @@ export class ChannelTable {
    * holder enforces the timeouts itself, but the link of a frozen one stays open for much longer.
    */
   #closeOverdue(link: LinkId): void {
-    const { opened } = this.#getLink(link);
-    const overdue = [...opened.values()].filter(({ isOverdue }) => isOverdue);
+    const channels = this.#getLink(link);
+    refuseUnstartedCalls(channels);
+    const overdue = [...channels.opened.values()].filter(({ isOverdue }) => isOverdue);
     if (overdue.length === 0) return;
     if (this.#engine.inspector.relayLinks.isResponsive(link)) {
       this.#engine.enqueue({ kind: 'checkLink', link });
@@ -132,6 +136,9 @@ export class ChannelTable {
       if (!isHeld) this.#serve(channels, packet);
     } else if (packet.type === 'close') {
       closeAccepted(channels, packet.channel);
+    } else if (packet.type === 'stopping') {
+      channels.lastCalls = new Set(packet.running);
+      refuseUnstartedCalls(channels);
     } else {
       channels.opened.get(packet.channel)?.receive(packet);
     }
@@ -165,7 +172,7 @@ export class ChannelTable {
       stream.send({ type: 'error', channel, id, error });
     };
     try {
-      if (this.#isStopping) throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder is stopping');
+      if (this.#isStopping) throw createStoppingError();
       const holder = accepted.get(channel)?.holder;
       if (!holder || pending.size >= MAX_PENDING_CALLS) {
         throw new RumeurError('OVERLOADED', 'the holder has too many forwarded calls from this peer', {
@@ -175,7 +182,7 @@ export class ChannelTable {
       const replied = holder.execute(call);
       if (!(replied instanceof Promise)) return;
       const done: Promise<void> = replied.catch(fail).finally(() => pending.delete(done));
-      pending.add(done);
+      pending.set(done, id);
     } catch (thrown) {
       fail(thrown);
     }
@@ -205,6 +212,7 @@ export class ChannelTable {
     this.#links.delete(link);
     clearInterval(channels.timer);
     channels.stream.close();
+    refuseUnstartedCalls(channels);
     const error =
       this.#engine.closedError ?? new RumeurError('PEER_UNREACHABLE', 'the link to the holder has closed');
     for (const channel of [...channels.opened.values()]) channel.close(error);
@@ -220,9 +228,18 @@ export class ChannelTable {
     this.#isStopping = true;
     const channels = [...this.#links.values()].flatMap(({ accepted }) => [...accepted.values()]);
     for (const { held } of channels) held.releaseAll();
-    const calls = [...this.#links.values()].flatMap(({ pending }) => [...pending]);
+    for (const { stream, pending } of this.#links.values()) {
+      stream.send({ type: 'stopping', running: [...pending.values()] });
+    }
+    const calls = [...this.#links.values()].flatMap(({ pending }) => [...pending.keys()]);
     await waitAtMost(Promise.all(calls), MAX_DRAIN_MS);
   }
+}
+
+/** The link may close before a stopping holder has refused these calls, which would leave their outcome unknown. */
+function refuseUnstartedCalls({ opened, lastCalls }: LinkChannels): void {
+  if (!lastCalls) return;
+  for (const channel of opened.values()) channel.refuseAllExcept(lastCalls);
 }
 
 function closeAccepted({ accepted }: LinkChannels, id: number): void {

@@ -82,6 +82,15 @@ export class OriginChannel implements Channel {
     else call?.reject(new RumeurError(packet.error.code, packet.error.message, packet.error));
   }
 
+  /** Makes the calls that a stopping holder has not started try another holder. */
+  refuseAllExcept(running: ReadonlySet<number>): void {
+    for (const [id, call] of this.#pending) {
+      if (running.has(id)) continue;
+      this.#pending.delete(id);
+      call.reject(createStoppingError());
+    }
+  }
+
   /** Rejects the pending calls, and makes the holder cancel those that wait. */
   close(error: RumeurError): void {
     if (this.#closedError) return;
@@ -92,3 +101,6 @@ export class OriginChannel implements Channel {
     this.#onClose();
   }
 }
+
+export const createStoppingError = (): RumeurError =>
+  new RumeurError('BUCKET_UNAVAILABLE', 'the holder is stopping');

@@ -66,6 +66,8 @@ const packet = z.discriminatedUnion('type', [
   // The holder sends these.
   z.object({ type: z.literal('reply'), channel: id, id, reply }),
   z.object({ type: z.literal('error'), channel: id, id, error: errorBody }),
+  // The holder starts no further call. `running` lists those that it has started, but not answered.
+  z.object({ type: z.literal('stopping'), running: z.array(id) }),
 ]);
 
 export type Packet = z.output<typeof packet>;
