@@ -394,7 +394,7 @@ export type Status = Infer<typeof status>;
 export const syncCheck = z.strictObject({
   /** True if all live peers have responded, and all have seen the same writes. */
   inSync: z.boolean(),
-  /** The number of peers that did not respond in time (5 s for a linked peer); absent if all responded. */
+  /** The number of peers that did not respond within 5 seconds; absent if all responded. */
   timedOut: count.exactOptional(),
 });
 /**

@@ -14,7 +14,7 @@ import {
   toQualifiedName,
 } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/engine.js';
-import { isLiveInPartialView } from '../cluster/compare-with-distant-peers.js';
+import { isLiveInPartialView } from '../cluster/compare-with-unlinked-peers.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 

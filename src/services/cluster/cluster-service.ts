@@ -18,7 +18,7 @@ import { type Survey, takeSurvey } from './survey.js';
 import { resolvePeerTarget } from './peer-target.js';
 import { toBucketComparison } from './bucket-comparison.js';
 import { pollUntil } from '../../contract/poll-until.js';
-import { compareWithDistantPeers } from './compare-with-distant-peers.js';
+import { compareWithUnlinkedPeers } from './compare-with-unlinked-peers.js';
 import { compareWithNeighbours } from './compare-with-neighbours.js';
 
 const LINK_CHECK_INTERVAL_MS = 20;
@@ -148,7 +148,7 @@ export class ClusterService {
   /** Compares version vectors with every live peer. Resolves when all have answered or timed out. */
   async checkSync(): Promise<SyncCheck> {
     const check = await compareWithNeighbours(this.#engine, 'both');
-    return check.inSync ? compareWithDistantPeers(this.#dependencies) : check;
+    return check.inSync ? compareWithUnlinkedPeers(this.#dependencies) : check;
   }
 
   /**

@@ -92,6 +92,8 @@ export class ClusterQuery {
   #next: Promise<QueryResult> | undefined;
   #traced = new Map<string, TraceBuilder>();
   #wantsCheckup = false;
+  /** How long the next round waits at least, while a response is missing. */
+  #minWaitMs = QUIET_MS;
   #last: Promise<unknown> = Promise.resolve();
   #readyAt = 0;
   /** The callers of one round also share its whole vectors. */
@@ -105,6 +107,7 @@ export class ClusterQuery {
   /** @param checkup whether each peer adds a `Checkup` to its summary */
   async clusterStatus(checkup = false): Promise<ClusterStatus> {
     this.#wantsCheckup ||= checkup;
+    if (checkup) this.#minWaitMs = Math.max(this.#minWaitMs, QUIET_MS + CHECKUP_TIMEOUT_MS);
     return (await this.queryPeers()).status;
   }
 
@@ -117,8 +120,12 @@ export class ClusterQuery {
     return this.#next;
   }
 
-  /** Like `queryPeers`, but no vector is shortened. A peer whose vectors do not arrive counts as silent. */
-  async queryVectors(): Promise<QueryResult> {
+  /**
+   * Like `queryPeers`, but no vector is shortened. A peer whose vectors do not arrive counts as silent.
+   * @param minWaitMs how long to wait at least for a missing response
+   */
+  async queryVectors(minWaitMs = QUIET_MS): Promise<QueryResult> {
+    this.#minWaitMs = Math.max(this.#minWaitMs, minWaitMs);
     const result = await this.queryPeers();
     return getOrCreate(this.#completed, result, () => this.#complete(result));
   }
@@ -182,11 +189,13 @@ export class ClusterQuery {
     this.#traced = new Map<string, TraceBuilder>();
     const checkupFor = this.#wantsCheckup ? this.#context.readState().engine.peerId : undefined;
     this.#wantsCheckup = false;
+    const minWaitMs = this.#minWaitMs;
+    this.#minWaitMs = QUIET_MS;
     const startedAt = performance.now();
     const traced = builders.map((builder) => builder.traced);
     const pendingCheckup = checkupFor ? this.#checkups.run(checkupFor) : undefined;
     if (pendingCheckup) await Promise.race([pendingCheckup, sleep(CHECKUP_HEAD_START_MS)]);
-    const pendingRound = this.#gather(traced, checkupFor);
+    const pendingRound = this.#gather(traced, checkupFor, minWaitMs);
     const [round, checkup] = await Promise.all([pendingRound, pendingCheckup]);
     const { responses, expected, demo } = round;
     const local = this.#context.readState();
@@ -207,7 +216,11 @@ export class ClusterQuery {
     return { status: named, responses, silent: findMissing(responses, expected) };
   }
 
-  async #gather(traced: readonly TracedWrite[], checkupFor: PeerId | undefined): Promise<RoundResult> {
+  async #gather(
+    traced: readonly TracedWrite[],
+    checkupFor: PeerId | undefined,
+    minWaitMs: number,
+  ): Promise<RoundResult> {
     const context = this.#context;
     const local = context.readState();
     const own = buildNodeSummary(local, { traced });
@@ -220,7 +233,7 @@ export class ClusterQuery {
       const expected = [...listExpectedPeers(context.readState()), ...demoPeers];
       return { responses: collector.responses, expected, demo };
     }
-    await this.#queryLinkedPeers(collector, traced, checkupFor);
+    await this.#queryLinkedPeers(collector, traced, checkupFor, minWaitMs);
     // If a response reports another peer as unreachable, include that peer in the result without probing it.
     const reportedUnreachable = collector.responses.flatMap(({ unreachable }) =>
       unreachable.map((peer) => ({ ...peer, disconnectedMs: 0 })),
@@ -250,6 +263,7 @@ export class ClusterQuery {
     collector: ResponseCollector,
     traced: readonly TracedWrite[],
     checkupFor: PeerId | undefined,
+    minWaitMs: number,
   ): Promise<void> {
     if (collector.isComplete) return;
     this.#round++;
@@ -259,7 +273,6 @@ export class ClusterQuery {
       traced,
       ...(checkupFor && { checkupFor }),
     });
-    const minWaitMs = QUIET_MS + (checkupFor ? CHECKUP_TIMEOUT_MS : 0);
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       // Count timer ticks, not elapsed time, so that a pause of this process does not end the round.

@@ -27,7 +27,7 @@ import { createControlBucketError, isControlBucket } from './control-state.js';
 import { planKey } from './plan-key.js';
 import { parseKeyEntries } from './restore-entries.js';
 import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
-import { hasDistantWrites } from '../cluster/compare-with-distant-peers.js';
+import { hasWritesOfUnlinkedPeers } from '../cluster/compare-with-unlinked-peers.js';
 import { compareWithNeighbours } from '../cluster/compare-with-neighbours.js';
 
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
@@ -83,7 +83,7 @@ export class RestoreService {
     const { valueBytes, valueDepth, siblings } = config.limits;
     const { policy, name: stored } = this.#getTarget(name);
     const { inSync } = await compareWithNeighbours(engine, 'incoming');
-    const isCaughtUp = inSync && (await hasDistantWrites(this.#peer, stored));
+    const isCaughtUp = inSync && (await hasWritesOfUnlinkedPeers(this.#peer, stored));
     return {
       cluster: config.cluster.name,
       policy: policy.name,

@@ -10,6 +10,8 @@ import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 
+/** As long as a neighbour may take. It allows for relays and a slow link. */
+const RESPONSE_TIMEOUT_MS = 5_000;
 /** A response can overtake the writes that it reports. */
 const WAIT_FOR_WRITES = { intervalMs: 20, timeoutMs: 500 };
 
@@ -25,7 +27,7 @@ export function isLiveInPartialView({ inspector }: Engine, { responses }: QueryR
 }
 
 /** Checks that this peer and all live peers have each other's writes from before the call. */
-export async function compareWithDistantPeers(dependencies: Dependencies): Promise<SyncCheck> {
+export async function compareWithUnlinkedPeers(dependencies: Dependencies): Promise<SyncCheck> {
   const { engine } = dependencies;
   if (!engine.inspector.isPartialView) return { inSync: true };
   const copies = engine.buckets().map(({ name, vector }) => ({ name, vector: vector.clone() }));
@@ -45,15 +47,18 @@ export async function compareWithDistantPeers(dependencies: Dependencies): Promi
 }
 
 /** Checks that this peer has the writes that the live holders of a bucket had before the call. */
-export async function hasDistantWrites(dependencies: Dependencies, stored: BucketName): Promise<boolean> {
+export async function hasWritesOfUnlinkedPeers(
+  dependencies: Dependencies,
+  stored: BucketName,
+): Promise<boolean> {
   const { engine } = dependencies;
   const { inspector, placement, peerId } = engine;
   if (!inspector.isPartialView) return true;
   // The few holders of a shard are neighbours, which saves a query for each shard.
-  const isDistant = (peer: PeerId): boolean =>
+  const isUnlinked = (peer: PeerId): boolean =>
     peer !== peerId && !inspector.findLinkActivity(peer) && !inspector.isSuspected(peer);
-  const hasDistantHolder = placement.listCopies(stored).some(({ peer }) => isDistant(peer));
-  if (placement.isPlaced(stored) && !hasDistantHolder) return true;
+  const hasUnlinkedHolder = placement.listCopies(stored).some(({ peer }) => isUnlinked(peer));
+  if (placement.isPlaced(stored) && !hasUnlinkedHolder) return true;
   const { peers, silent } = await queryLivePeers(dependencies);
   if (silent.length > 0) return false;
   return waitForWrites(engine, peers, stored);
@@ -61,7 +66,7 @@ export async function hasDistantWrites(dependencies: Dependencies, stored: Bucke
 
 async function queryLivePeers({ engine, diagnostics }: Dependencies) {
   const query = await diagnostics.monitor.loadQuery();
-  const round = await query.queryVectors();
+  const round = await query.queryVectors(RESPONSE_TIMEOUT_MS);
   const isLive = ({ id }: { id: string }): boolean => isLiveInPartialView(engine, round, id);
   return { peers: round.responses.filter(isLive), silent: round.silent.filter(isLive) };
 }
