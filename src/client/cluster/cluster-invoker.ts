@@ -234,6 +234,7 @@ export class ClusterInvoker implements Invoker {
       if (session && call.failure?.error.code === 'SESSION_BEHIND') {
         session.affinity = { endpoint, until: performance.now() + SESSION_AFFINITY_MS };
       }
+      if (session?.lastWait && session.lastWait.bucket === call.route.bucket) delete session.lastWait;
       return { value };
     } catch (thrown) {
       this.#recordFailure(call, endpoint, toRumeurError(thrown), sentAt);
@@ -266,12 +267,13 @@ export class ClusterInvoker implements Invoker {
 
   /** A wait that the deadline cuts short would turn the peer's error into `TIMEOUT` or `OUTCOME_UNKNOWN`. */
   #throwIfTooLate<T>(
-    { startedAt, deadline, rounds, tried }: PendingCall<T>,
+    { route, startedAt, deadline, rounds, tried }: PendingCall<T>,
     last: FailedAttempt | undefined,
   ): void {
     if (last?.verdict !== 'wait' || last.failedAt < startedAt) return;
-    // A second peer probably need not wait at all.
-    if (rounds === undefined && tried?.size === 1) return;
+    const isFirstRound = rounds === undefined && tried !== undefined;
+    // Another endpoint can probably answer at once. A write takes that chance once, and a read at each endpoint.
+    if (isFirstRound && (tried.size === 1 || !route.traits.isWrite)) return;
     const neededMs = last.failedAt - last.sentAt + RESERVE_SHARE * this.#timeoutMs;
     if (getRemainingMs(deadline) < neededMs) throw last.error;
   }
@@ -325,8 +327,9 @@ export class ClusterInvoker implements Invoker {
       if (!canReplay(route, mayMeetCondition, elapsedMs)) throw error;
     }
     // The deadline has cut another wait short, and the earlier error names the cause.
-    if (error.code === 'TIMEOUT' && isUnanswered(error) && call.failure?.verdict === 'wait')
+    if (error.code === 'TIMEOUT' && isUnanswered(error) && call.failure?.verdict === 'wait') {
       throw call.failure.error;
+    }
     if (isNotStarted(error)) {
       call.ageAtExpiryMs = performance.now() - call.startedAt;
       // The estimate of the peer's clock may be old, for example after this machine has slept.

@@ -69,7 +69,7 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   }
   // A bulk delete may already have deleted some keys.
   if (isLong) return 'fail';
-  // The delete of a set may already have made its first commit. Without a holder, the router repeats it too.
+  // The delete of a set may already have made its first commit. After `BUCKET_UNAVAILABLE`, it is safe to repeat.
   if (effect === 'delete' && !isLeaderBucket && code !== 'BUCKET_UNAVAILABLE') return 'fail';
   // The wait for `acks` follows the write.
   if (code === 'CATCHING_UP' && route.options['acks'] !== undefined) return 'fail';

@@ -71,6 +71,17 @@ describe.each([
     expect(outcomes).toMatchObject([{ code: 'OK' }, { code: 'OK' }]);
   });
 
+  test('a read reaches the third peer, even with little time left', async () => {
+    const outcomes = await settle([openClient([Infinity, Infinity, 0], 2.5 * waitMs).call('get', ['k'])]);
+    expect(outcomes).toMatchObject([{ code: 'OK' }]);
+  });
+
+  test('a queued call is sent once the call before it has succeeded', async () => {
+    const client = openClient([1.9 * waitMs], 2.5 * waitMs);
+    const outcomes = await settle([client.call('set', ['k', '1']), client.call('set', ['k', '2'])]);
+    expect(outcomes).toMatchObject([{ code: 'OK' }, { code: 'OK' }]);
+  });
+
   test('a queued call of another bucket is still sent', async () => {
     const client = openClient([Infinity]);
     const write = (ms: number) => client.call('set', [HEALTHY_KEY, `${ms}`], { bucket: 'other' });
