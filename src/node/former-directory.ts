@@ -16,7 +16,9 @@ export const isDefaultDirectory = (dataDir: string): boolean => basename(dirname
 
 /** Ignores errors, because a peer must start on a full disk, and the file only serves a warning. */
 export const recordStart = (dataDir: string, address: string): Promise<void> =>
-  writeFile(join(dataDir, LAST_START_FILE), `${address} ${process.pid}\n`).catch(() => undefined);
+  writeFile(join(dataDir, LAST_START_FILE), `${address} ${process.pid} ${performance.timeOrigin}\n`).catch(
+    () => undefined,
+  );
 
 /** Returns a sibling of a new data directory that the same peer has probably used. It skips unreadable ones. */
 export async function findFormerDirectory(dataDir: string, address: string): Promise<string | undefined> {
@@ -29,18 +31,20 @@ export async function findFormerDirectory(dataDir: string, address: string): Pro
     if (hasConfigFile(name) && hasConfigFile(ownName)) continue;
     const sibling = join(parent, name);
     const lastStart = await readFile(join(sibling, LAST_START_FILE), 'utf8').catch(() => '');
-    const [formerAddress, pid] = lastStart.split(' ');
+    const [formerAddress, pid, startedAt] = lastStart.split(' ');
     if (pid === undefined) continue;
     const isSameAddress = formerAddress === address;
     if (isSameAddress && address !== ATTACHED) return sibling;
     // In the remaining cases, the two peers could run side by side.
     const areNamedByPort = NAME_FROM_PORT.test(name) && NAME_FROM_PORT.test(ownName);
-    if ((isSameAddress || areNamedByPort) && hasExited(Number(pid))) return sibling;
+    if ((isSameAddress || areNamedByPort) && hasExited(Number(pid), Number(startedAt))) return sibling;
   }
   return undefined;
 }
 
-function hasExited(pid: number): boolean {
+function hasExited(pid: number, startedAt: number): boolean {
+  // In a container, each start gets the same process id.
+  if (pid === process.pid) return startedAt !== performance.timeOrigin;
   try {
     // Signal 0 only tests whether the process exists.
     process.kill(pid, 0);

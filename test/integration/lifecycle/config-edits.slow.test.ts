@@ -31,11 +31,13 @@ beforeEach(async () => {
   cluster = { name: `edits-${randomUUID().slice(0, 8)}` };
   warnings = [];
   [port, otherPort] = (await findFreePorts(2)) as [number, number];
-  const write = (line: string): void => {
+  const destination = pino.destination({ sync: true });
+  destination.write = (line) => {
     const entry = JSON.parse(line) as (typeof warnings)[number];
     if (START_EVENTS.includes(entry.event)) warnings.push(entry);
+    return true;
   };
-  jest.spyOn(pino, 'destination').mockReturnValue({ write } as ReturnType<typeof pino.destination>);
+  jest.spyOn(pino, 'destination').mockReturnValue(destination);
 });
 
 afterEach(async () => {
@@ -100,11 +102,10 @@ const expectHarmlessHintFirst = (peer: Peer): Promise<unknown> =>
     expect(warning).toMatch(/original data directory.*lost for good.*--recover-quorum/);
   });
 
-/** All peers of this file run in one process, which stays alive. */
+/** All peers of this file run in one process. This makes it look like a restarted container. */
 function endEarlierProcesses(): void {
-  jest.spyOn(process, 'kill').mockImplementation(() => {
-    throw Object.assign(new Error('no such process'), { code: 'ESRCH' });
-  });
+  const later = performance.timeOrigin + 1;
+  jest.spyOn(performance, 'timeOrigin', 'get').mockReturnValue(later);
 }
 
 describe.each(['open', 'secure'])('in %s mode', (mode) => {
@@ -143,10 +144,10 @@ describe.each(['open', 'secure'])('in %s mode', (mode) => {
   });
 
   test('several config files in one folder cause no warning', async () => {
-    endEarlierProcesses();
     await start('a', { name: 'first' });
     await start('b', { name: 'second', port: 0 });
     await fixture.closePeers();
+    endEarlierProcesses();
     await start('c', { name: 'third', port: 0 });
     await start('development', { port: otherPort });
     await fixture.closePeers();
