@@ -3,7 +3,7 @@ import { EXIT } from './exit-codes.js';
 import { formatError, printDiagnostic } from './output.js';
 
 /**
- * How long a peer may take to close. It exceeds the sum of its waits for clients and neighbours, and ends before
+ * How long a peer may take to close. It allows for slow clients and slow links, and ends before
  * Docker kills the process after 10 seconds.
  */
 const CLOSE_TIMEOUT_MS = 9_000;

@@ -11,8 +11,8 @@ import {
   type ReadyPeer,
 } from './peer-process.js';
 
-/** How long `stop` waits before it sends SIGKILL. A peer normally closes within two seconds. */
-const STOP_TIMEOUT_MS = 5000;
+/** How long `stop` waits before it sends SIGKILL. A peer exits by itself within 9 seconds. */
+const STOP_TIMEOUT_MS = 10_000;
 
 export interface ProcessOptions extends Pick<PeerProcessOptions, 'env' | 'ipc' | 'onOutput'> {
   /** The script to run, relative to the package root. Default: `cli.js`. */

@@ -74,7 +74,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const kv = new KvService({ ...shared, limits: config.limits });
   const watch = new WatchService(shared);
   const pubsub = new PubSubService(engine, tables);
-  const { keyring, jwtKeys, secureChannels, admissions } = security ?? {};
+  const { keyring, jwtKeys, secureChannels } = security ?? {};
   const status = new StatusService({ ...shared, pubsub, keyring, jwtKeys });
   const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
   const cluster = createClusterService(environment, diagnostics);
@@ -95,21 +95,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch]) {
     engine.addListener(listener);
   }
-  const state = new DecommissionState(engine, config, environment.decommissionStage, {
-    drainClients: () => {
-      status.markStopping();
-      return environment.moveClients();
-    },
-    onDone: (error) => {
-      watch.refuseStreams(error);
-      pubsub.refuseStreams(error);
-    },
-  });
-  const decommission: Services['decommission'] = async (peer, isDryRun) => {
-    const lifecycle = await import('../services/lifecycle/on-demand.js');
-    const caller = getDispatcher().defaultCaller;
-    return lifecycle.decommission({ engine, cluster, state, config, admissions, caller }, peer, isDryRun);
-  };
+  const decommission = createDecommission(environment, { status, watch, pubsub, cluster });
   const tokens: Services['tokens'] = () => requireSecurity(security).tokens;
   let restoreService: Promise<RestoreService> | undefined;
   const restore: Services['restore'] = () => {
@@ -148,6 +134,29 @@ function createWriteLimits(
   return {
     subjectStorage,
     storedBytes: new StoredBytesLimiter(engine, reads, config, subjectStorage.pendingBytes),
+  };
+}
+
+function createDecommission(
+  environment: ServiceEnvironment,
+  { status, watch, pubsub, cluster }: Pick<Services, 'status' | 'watch' | 'pubsub' | 'cluster'>,
+): Services['decommission'] {
+  const { engine, config, getDispatcher } = environment;
+  const admissions = environment.security?.admissions;
+  const state = new DecommissionState(engine, config, environment.decommissionStage, {
+    drainClients: () => {
+      status.markStopping();
+      return environment.moveClients();
+    },
+    onDone: (error) => {
+      watch.refuseStreams(error);
+      pubsub.refuseStreams(error);
+    },
+  });
+  return async (peer, isDryRun) => {
+    const lifecycle = await import('../services/lifecycle/on-demand.js');
+    const caller = getDispatcher().defaultCaller;
+    return lifecycle.decommission({ engine, cluster, state, config, admissions, caller }, peer, isDryRun);
   };
 }
 

@@ -152,7 +152,7 @@ export class PeerNode {
     security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
     if (security) serveNodeSummary(security, this.services);
     else serveOpenNodeSummary(http, this.services);
-    const { limits, report } = this.#getClientOptions();
+    const { report } = this.#getClientOptions();
     this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
     this.dispatcher = new Dispatcher(this.services, config.limits, this.#router);
     connectRemoteKeys(this.dispatcher.defaultCaller);
@@ -171,19 +171,22 @@ export class PeerNode {
       readActivity: () => engine.inspector.activity,
       readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });
-    this.#socketIo = attachSocketIo(http.mount('/socket.io/'), this.dispatcher, {
-      socketAuth: security?.socketAuth,
-      limits,
-      allowedOrigins: config.allowedOrigins,
-      report,
-      tables,
-    });
+    this.#socketIo = this.#attachClients(tables);
   }
 
   /** Whether the starting peer is still dialling its peers, or fetching the writes that it has missed. */
   get isCatchingUp(): boolean {
     const { source, isWaiting } = this.#engine.inspector.measureCatchUp();
     return source !== undefined || isWaiting;
+  }
+
+  #attachClients(tables: TableRegistry): SocketIoServer {
+    return attachSocketIo(this.#http.mount('/socket.io/'), this.dispatcher, {
+      ...this.#getClientOptions(),
+      socketAuth: this.#security?.socketAuth,
+      allowedOrigins: this.config.allowedOrigins,
+      tables,
+    });
   }
 
   #getClientOptions(): SocketIoOptions {

@@ -45,7 +45,7 @@ export const MAX_LISTED_ENTRIES = 4096;
 export const MAX_MEMBERS = 4096;
 /** The maximum number of writer ids in one member record. */
 export const MAX_MEMBER_WRITER_IDS = 16;
-/** The maximum number of senders in a `seenSeqs` or `subscribeSender` message. */
+/** The maximum number of senders that one message lists. */
 export const MAX_SENDERS = 1024;
 /**
  * The maximum nesting depth of lists, with room for later protocol versions. The deepest nesting today is

@@ -302,7 +302,7 @@ export class EagerPush {
       }
     }
     this.#lazyPush.announce(turn, bucket, writerId, seqs);
-    // Concurrent prunes can cut a peer off from the tree. A session at that peer would time out before
+    // Concurrent prunes can cut a peer off from the tree. A session at that peer would wait until
     // the next regular round.
     const wasPruned = this.#broadcast.consumePrune?.(tree);
     if (wasMissed || wasPruned) this.#lazyPush.hurry(turn);

@@ -83,7 +83,7 @@ export class HostHeartbeats implements Component {
     for (const [link, heartbeats] of batches) {
       if (link.closing) continue;
       const bytes = encodeMessage({ type: 'hostAlive', heartbeats });
-      // Skipping every full link would hide the keys of these hosts.
+      // Send even on a full link, because missed heartbeats hide the keys of their hosts.
       if (tryAdmitControl(link, bytes.length)) turn.sendBytes(link, bytes);
     }
   }

@@ -70,7 +70,7 @@ function closeOldestGap(numbers: Intervals): Intervals {
 
 /**
  * Broadcasts messages that are not stored. They flood all links, so that no peer depends on a single relay,
- * which may restart or pause. Only a peer with a lasting link to the sender does without relays.
+ * which may restart or pause. Without a partial view, a neighbour of the sender unsubscribes from the relays.
  *
  * Lost messages are not resent. However, if a neighbour reports messages that this peer has missed, this peer
  * subscribes to that neighbour for future messages.

@@ -121,7 +121,7 @@ async function readVoters({ caller, survey }: VoterChangeContext, stored: Bucket
   }
 }
 
-/** Returns the new voters. If the leader can reach non-voters, the first by name replaces the target. */
+/** Returns the new voters. A non-voter replaces the target, preferably one that is linked to the leader. */
 function chooseVoters(
   { caller, survey, target }: VoterChangeContext,
   stored: BucketName,

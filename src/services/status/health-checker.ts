@@ -55,7 +55,7 @@ export class HealthChecker {
       this.#hasSynced = startupProblem === undefined;
     }
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
-    const stopping = this.isStopping ? 'the peer is stopping' : undefined;
+    const stopping = this.isStopping ? 'this peer is stopping' : undefined;
     const evicted = inspector.isEvicted ? 'the peer was evicted from its cluster' : undefined;
     const recovering = state.isComplete ? undefined : 'store is recovering from corruption';
     const stale = isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : undefined;

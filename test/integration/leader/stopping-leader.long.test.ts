@@ -1,4 +1,4 @@
-// A stopping leader waits for only half a second, so this test needs an idle machine.
+// A stopping leader waits for only 2.5 seconds, so this test needs an idle machine.
 import { expect, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';

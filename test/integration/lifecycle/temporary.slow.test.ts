@@ -72,7 +72,7 @@ test('close refuses new writes, fails the readiness probe, and waits for a membe
     return (await response.text()).includes('READ_ONLY');
   });
   const readiness = await fetch(`${sidecar.url}/readyz`);
-  expect(await readiness.text()).toContain('the peer is stopping');
+  expect(await readiness.text()).toContain('this peer is stopping');
   expect((await fetch(`${sidecar.url}/livez`)).status).toBe(200);
   proxy.heal();
   await closed;

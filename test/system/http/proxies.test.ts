@@ -178,6 +178,7 @@ describe.each(['nginx', 'haproxy'] as const)(
         if (name === 'haproxy') await proxy.waitForOutput('peer1 is DOWN');
         const restarted = await peers.open(peer.name, config);
         await restarted.whenSynced({ timeoutMs: 30_000 });
+        if (name === 'haproxy') await proxy.waitForOutput('peer1 is UP');
       }
     }, 120_000);
 

@@ -97,12 +97,14 @@ export class Audience {
       const isReported = ({ sentAt }: Broadcast): boolean => mayReload && connection.reloadedAt > sentAt;
       while (!broadcasts.filter(isMissing).every(isReported) && performance.now() < deadline) await sleep(20);
       for (const broadcast of broadcasts.filter(isMissing)) {
-        if (isReported(broadcast)) this.#recorder.reportedMisses++;
-        else
+        if (isReported(broadcast)) {
+          this.#recorder.reportedMisses++;
+        } else {
           this.#recorder.addProblem(
             'missed broadcasts',
             `${broadcast.id} from ${broadcast.sender} at ${appName}`,
           );
+        }
       }
     }
   }

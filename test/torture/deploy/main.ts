@@ -24,10 +24,12 @@ const command = new Command('npm run torture -- deploy')
   .parse();
 const options = command.opts<{ setup: SetupName[]; repeat: number; checkout?: string; keep: boolean }>();
 const checkout = resolve(options.checkout ?? THIS_CHECKOUT);
-if (!Number.isInteger(options.repeat))
+if (!Number.isInteger(options.repeat)) {
   command.error(`error: --repeat must be an integer, got ${options.repeat}`);
-if (!existsSync(join(checkout, 'dist/lib')))
+}
+if (!existsSync(join(checkout, 'dist/lib'))) {
   command.error(`error: ${checkout} has no build; run \`npm ci\` there`);
+}
 
 async function runAndReport(setup: SetupName, run: number): Promise<Recorder> {
   const title = `${setup}, run ${run} of ${options.repeat}`;

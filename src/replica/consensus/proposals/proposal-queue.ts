@@ -47,7 +47,7 @@ export class ProposalQueue {
   readonly #inFlight = new Set<QueuedProposal>();
   /** Forwarded proposals by request id. All were sent over `#leaderLink`. */
   readonly #forwarded = new Map<number, QueuedProposal>();
-  /** The forwarded proposals that a voter has declined. Unlike a removed leader, it may be elected again. */
+  /** The forwarded proposals that a voter has answered with `NOT_LEADER`. That voter may lead again. */
   readonly #refused = new Set<QueuedProposal>();
   #leaderLink: Link | undefined;
   #bytes = 0;
