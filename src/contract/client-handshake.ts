@@ -9,7 +9,7 @@ export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.js';
  * `protocol` with `PROTOCOL_MISMATCH`. It treats the client differently from a plain Socket.IO client:
  * - It sends `LIMITS_EVENT` first, and exchanges values as their stored text.
  * - It accepts pipelined calls, each with a `CallHeader`.
- * - It sends `STOPPING_EVENT` before it shuts down, and keeps serving until the client disconnects.
+ * - It sends `STOPPING_EVENT` before a shutdown or a decommission, and serves the client until it disconnects.
  * - It starts every stream with a marker, which is an event without a key or topic. The marker of a watch has
  *   the cursor at which the watch starts, and further markers bring that cursor up to date.
  */

@@ -19,7 +19,7 @@ export class Recorder {
   step = 'start';
   jobs = 0;
   deliveries = 0;
-  /** Broadcasts that a socket missed because its server changed peers, and for which it was told to reload. */
+  /** Broadcasts that a socket missed because its server changed peers, and for which it received `reload`. */
   reportedMisses = 0;
   slowestRequest = { ms: 0, step: '' };
   readonly problems: { readonly kind: ProblemKind; readonly text: string }[] = [];

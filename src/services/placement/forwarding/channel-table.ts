@@ -92,6 +92,7 @@ export class ChannelTable {
    */
   #closeOverdue(link: LinkId): void {
     const channels = this.#getLink(link);
+    // Closing a channel would leave the outcome of these calls unknown.
     refuseUnstartedCalls(channels);
     const overdue = [...channels.opened.values()].filter(({ isOverdue }) => isOverdue);
     if (overdue.length === 0) return;
