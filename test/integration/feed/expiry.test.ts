@@ -34,7 +34,8 @@ test.each([1, HOUR_MS])('a feed receives every expiry after the time steps back 
       now += stepMs + TTL_MS;
     } else if ('deleted' in item) {
       copy.delete(item.key);
-      if (item.key === 'late') break;
+      // The order is not fixed, because the timer of `late` can fire before the scan finds `early`.
+      if (copy.size === 0) break;
     } else {
       copy.add(item.key);
     }
