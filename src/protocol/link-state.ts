@@ -154,11 +154,14 @@ export const getProgressAt = ({ receivingAt }: Link, requestedAt: number): numbe
 /** A peer does not close a link to make room for this long after a call has used it. */
 export const CALL_PROTECTION_MS = 60_000;
 
+export const hasCarriedCall = ({ calledAt }: Link): boolean => calledAt > -Infinity;
+
 /**
- * Whether the link was closed to make room. Its recent calls that got no reply were then never executed, so
- * they are safe to send again, as after HTTP/2's GOAWAY.
+ * Whether the link was closed by a peer that had seen no recent call on it. The recent calls that got no reply
+ * were then never executed, so they are safe to send again, as after HTTP/2's GOAWAY.
  */
-export const isClosedAsSurplus = ({ goodbye }: Link): boolean => goodbye === 'SURPLUS';
+export const isClosedAsUnused = ({ goodbye }: Link): boolean =>
+  goodbye === 'SURPLUS' || goodbye === 'DUPLICATE';
 
 /** Whether both ends have announced a zone, and the zones differ. Both ends get the same result. */
 export const isCrossZone = ({ zone, hello }: Link): boolean =>
@@ -266,6 +269,8 @@ const SAME_TIME_MS = 5_000;
  * - Links to a previous process of the remote peer are closed.
  * - If both peers dialled at about the same time, an on-demand link is kept, because it may already carry a call.
  *   Between links of one kind, the link dialled by the lower peer id is kept.
+ * - However, a link that has carried a call is kept, because its reply must not be lost. If that call is still
+ *   in transit, each peer may close a different link. They then dial again, and the call is sent again.
  * - If they dialled at different times, the newer link is kept. A peer dials only when it has no link, so the
  *   older link must be half-open.
  * - If both links are outgoing, the older link is kept. If both are incoming, the remote peer closes one of
@@ -285,7 +290,7 @@ export function findDuplicateLinks(link: Link, others: readonly Link[], self: Pe
       const isLater = link.openedAt - existing.openedAt > SAME_TIME_MS;
       const isSameKind = link.isOnDemand === existing.isOnDemand;
       const isPreferred = isSameKind ? link.direction === keptDirection : link.isOnDemand;
-      const keepsNewLink = isLater || isPreferred;
+      const keepsNewLink = isLater || (isPreferred && !hasCarriedCall(existing));
       losers.push(keepsNewLink ? existing : link);
     } else if (link.direction === 'out') {
       losers.push(link);

@@ -1,7 +1,7 @@
 import { CATALOG_BUCKET, type PeerId } from '../../model/base/ids.js';
-import { isClosedAsSurplus, type Link } from '../../protocol/link-state.js';
+import { isClosedAsUnused, type Link } from '../../protocol/link-state.js';
 import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import type { ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 
 /** How long a link stays pinned after its last use, in milliseconds. */
@@ -19,6 +19,7 @@ export class Relay implements Component {
   /** When each pin ends, in the order of last use. */
   readonly #pinned = new Map<PeerId, number>();
   readonly #used = new WeakSet<Link>();
+  #payloadForNewLinks: Uint8Array | undefined;
 
   readonly handlers: MessageHandlers = {
     relay: (turn, link, { payload }) => {
@@ -32,12 +33,18 @@ export class Relay implements Component {
       const link = this.#core.links.get(id);
       if (!link || link.closing) {
         // A `null` payload reports that the link has closed.
-        turn.deliver({ link: id, payload: null, isSurplus: link !== undefined && isClosedAsSurplus(link) });
+        turn.deliver({ link: id, payload: null, isUnused: link !== undefined && isClosedAsUnused(link) });
         return;
       }
       this.#use(turn, link);
       link.relayedBytes += payload.length;
       turn.send(link, { type: 'relay', payload });
+    },
+    relayOnUnusedLinks: (turn, { payload }) => {
+      this.#payloadForNewLinks = payload;
+      for (const link of activeLinks(this.#core)) {
+        if (!this.#used.has(link)) turn.send(link, { type: 'relay', payload });
+      }
     },
     relayFailed: (turn, { link: id, reason }) => {
       const link = this.#core.links.get(id);
@@ -47,9 +54,13 @@ export class Relay implements Component {
   };
 
   readonly on: EventListeners = {
+    linked: (turn, { link }) => {
+      const payload = this.#payloadForNewLinks;
+      if (payload) turn.send(link, { type: 'relay', payload });
+    },
     unlinked: (turn, { link }) => {
       if (!this.#used.has(link)) return;
-      turn.deliver({ link: link.id, payload: null, isSurplus: isClosedAsSurplus(link) });
+      turn.deliver({ link: link.id, payload: null, isUnused: isClosedAsUnused(link) });
       // The next call dials again. A pin would make this peer redial a dead holder until the pin ends.
       if (link.hello && this.#pinned.delete(link.hello.peer)) this.#publish(turn);
     },

@@ -97,8 +97,7 @@ function adopt(core: ReplicaCore, turn: Turn, from: Link, generation: Generation
   turn.log('info', 'generation-adopted', `joined a cluster that ${describeData(generation)}`);
   for (const link of core.links.values()) {
     if (link === from || link.closing) continue;
-    // The code `DUPLICATE` makes the remote peer redial immediately.
-    link.goodbye = 'DUPLICATE';
+    link.goodbye = 'RECONNECT';
     turn.send(link, {
       type: 'goodbye',
       code: link.goodbye,

@@ -27,12 +27,9 @@ const EVICTED: LinkRejection = {
   code: 'EVICTED',
   reason: "this peer's key was evicted from the cluster, or the key that admitted this peer was evicted",
 };
-/**
- * The rejection for a link that was opened before security was enabled. It uses the code `DUPLICATE`, which
- * makes the remote peer redial immediately.
- */
+/** The rejection for a link that was opened before security was enabled. */
 const UPGRADE_TO_TLS: LinkRejection = {
-  code: 'DUPLICATE',
+  code: 'RECONNECT',
   reason: 'replacing this link with an encrypted one',
   level: 'debug',
 };

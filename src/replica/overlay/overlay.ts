@@ -4,7 +4,7 @@ import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { type LinkId, type PeerId, isId, type BucketName } from '../../model/base/ids.js';
 import { isCanonicalUrl } from '../../model/base/address-checks.js';
 import type { FailedLink, LinkFailure } from '../../model/links/link-failure.js';
-import { isClosedAsSurplus, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
+import { hasCarriedCall, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Goodbye, Hello } from '../../protocol/messages.js';
 import { LogThrottle, trySpend } from '../core/rate-limits.js';
@@ -35,8 +35,10 @@ import { isPresumedInSync, countUnconfirmed } from '../sync/remote-vectors.js';
 
 /** The time limit for the handshake of a new link. */
 const HELLO_TIMEOUT_MS = 5_000;
+/** The goodbye codes of a link that another link replaces. */
+const REPLACEMENT_GOODBYES: ReadonlySet<string> = new Set(['DUPLICATE', 'RECONNECT', 'REPLACED']);
 /** Goodbye codes that do not mean a rejection. The remote peer is redialled soon afterwards. */
-const USUAL_GOODBYES: ReadonlySet<string> = new Set(['LEAVING', 'DUPLICATE', 'REPLACED']);
+const USUAL_GOODBYES: ReadonlySet<string> = new Set(['LEAVING', ...REPLACEMENT_GOODBYES]);
 /** The goodbye codes that are routine in a partial view. */
 const PARTIAL_VIEW_GOODBYES: ReadonlySet<string> = new Set(['OVERLOADED', 'SURPLUS']);
 /**
@@ -240,7 +242,8 @@ export class Overlay implements Component {
       if (isOtherProcess) {
         this.#refuse(turn, duplicate, 'REPLACED', 'another process uses the same peer id', 'debug');
       } else {
-        this.#refuse(turn, duplicate, 'DUPLICATE', 'duplicate link to the same peer', 'debug');
+        const code = hasCarriedCall(duplicate) ? 'RECONNECT' : 'DUPLICATE';
+        this.#refuse(turn, duplicate, code, 'duplicate link to the same peer', 'debug');
       }
       if (duplicate !== link) turn.emit({ kind: 'unlinked', link: duplicate });
     }
@@ -366,12 +369,12 @@ export class Overlay implements Component {
     }
     const refused = link.goodbye !== undefined && !USUAL_GOODBYES.has(link.goodbye);
     // A peer with a full view still accepts an on-demand link.
-    const mayDialOnDemand = isClosedAsSurplus(link) && this.#core.addresses.isPinned(hello.peer);
+    const mayDialOnDemand = link.goodbye === 'SURPLUS' && this.#core.addresses.isPinned(hello.peer);
     this.#core.addresses.onLinkLost(hello.peer, turn.now, refused && !mayDialOnDemand);
     if (link.goodbye === 'LEAVING') this.failureDetector.onLeave(turn, link);
     else if (!refused && !this.#leaving) this.failureDetector.suspect(turn, link);
     // Do not log the close of a link that another link has replaced.
-    if (link.goodbye === 'DUPLICATE' || link.goodbye === 'REPLACED') return;
+    if (REPLACEMENT_GOODBYES.has(link.goodbye ?? '')) return;
     turn.log(
       isUsual ? 'debug' : this.#pickLogLevel(this.#connectLogBudget, turn),
       'disconnected',

@@ -22,7 +22,7 @@ export class RelayLinks {
       .map(({ id }) => id);
   }
 
-  /** Whether a second link to the same peer is opening. One of the two will close, and lose its replies. */
+  /** Whether a second link to the same peer is opening. A call at that moment could make both links close. */
   #mayBeReplaced(link: Link): boolean {
     const { links, addresses } = this.#replica.core;
     const { hello } = link;

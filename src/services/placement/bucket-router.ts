@@ -8,6 +8,7 @@ import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { Caller, Operation, RoutedCall, Router } from '../define-operation.js';
 import { toForwardedSession } from '../sessions/session-request.js';
 import type { Forwarder } from './forwarding/forwarder.js';
+import type { Packet } from './forwarding/relay-stream.js';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
 import { measureArguments } from '../../contract/measure-arguments.js';
 import { getHolderWaitMs } from '../call-waits.js';
@@ -21,6 +22,7 @@ export class BucketRouter implements Router, EngineListener {
   /** The number of actions that wait for the forwarder to load. */
   #delayed = 0;
   #calls = 0;
+  #isStopping = false;
 
   /** @param getBaseCaller returns a caller without limits, from which the forwarded callers derive */
   constructor(engine: Engine, getBaseCaller: () => Caller<'ephemeral'>) {
@@ -104,6 +106,7 @@ export class BucketRouter implements Router, EngineListener {
   async #loadForwarder(): Promise<Forwarder> {
     const { Forwarder } = await import('./forwarding/forwarder.js');
     this.#forwarder = new Forwarder(this.#engine, this.#getBaseCaller());
+    if (this.#isStopping) await this.#forwarder.channels.drain();
     return this.#forwarder;
   }
 
@@ -122,6 +125,20 @@ export class BucketRouter implements Router, EngineListener {
 
   /** Refuses further forwarded calls, and waits briefly for the pending ones. */
   async drain(): Promise<void> {
-    await this.#forwarder?.channels.drain();
+    this.#isStopping = true;
+    this.#announceStopOnUnusedLinks();
+    if (this.#forwarder) await this.#forwarder.channels.drain();
+    else await Promise.allSettled([this.#loading]);
+  }
+
+  /** The first call on a link may be in transit. Its peer must learn that this holder will not start it. */
+  #announceStopOnUnusedLinks(): void {
+    const engine = this.#engine;
+    if (engine.failure) return;
+    const isHolder = [...engine.buckets()].some(({ name }) => engine.placement.isPlaced(name));
+    if (!isHolder) return;
+    const packet: Packet = { type: 'stopping', running: [] };
+    const payload = new TextEncoder().encode(`${JSON.stringify(packet)}\n`);
+    engine.enqueue({ kind: 'relayOnUnusedLinks', payload });
   }
 }

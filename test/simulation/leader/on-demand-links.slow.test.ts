@@ -38,7 +38,7 @@ function startCluster(): { cluster: LeaderCluster; leader: SimPeer; strangers: S
   return { cluster, leader, strangers: cluster.world.peers.filter(isStranger) };
 }
 
-test('a write that crosses the close of a surplus link is sent again', () => {
+test.each(['SURPLUS', 'DUPLICATE'])('a write that crosses a close with %s is sent again', (code) => {
   const { cluster, leader, strangers } = startCluster();
   const neighbour = cluster.world.peers.find(
     (peer) => peer !== leader && !strangers.includes(peer),
@@ -47,7 +47,7 @@ test('a write that crosses the close of a surplus link is sent again', () => {
   let outcome: unknown;
   // The leader has closed the link, and its goodbye is still on the way.
   const leaderEnd = findLink(leader.replica.core, neighbour.replica.peerId) as Link;
-  Object.assign(leaderEnd, { closing: true, goodbye: 'SURPLUS' });
+  Object.assign(leaderEnd, { closing: true, goodbye: code });
   cluster.send(
     neighbour,
     { do: 'write', ops: [{ key: 'key', value: '1' }], leaderOnlyAck: false },
@@ -56,7 +56,7 @@ test('a write that crosses the close of a surplus link is sent again', () => {
     },
   );
   cluster.within(10);
-  const goodbye = encodeMessage({ type: 'goodbye', code: 'SURPLUS', reason: 'closed to make room' });
+  const goodbye = encodeMessage({ type: 'goodbye', code, reason: 'not needed' });
   neighbour.take({ kind: 'received', messages: [{ link: link.id, bytes: goodbye }] });
   cluster.within(10_000, () => outcome !== undefined);
   expect(outcome).toMatchObject({ rows: [{ found: false }] });

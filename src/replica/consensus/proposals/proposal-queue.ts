@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { LeaderCommand, CommandResult } from '../../../model/consensus/leader-command-types.js';
 import type { Turn } from '../../core/turn.js';
-import { CALL_PROTECTION_MS, canPush, isClosedAsSurplus, type Link } from '../../../protocol/link-state.js';
+import { CALL_PROTECTION_MS, canPush, isClosedAsUnused, type Link } from '../../../protocol/link-state.js';
 import type { Forward, ForwardResult } from '../../../protocol/messages.js';
 import {
   MAX_PENDING_REQUESTS,
@@ -246,7 +246,7 @@ export class ProposalQueue {
    * return to the front of the queue instead.
    */
   failInFlight(turn: Turn): void {
-    if (this.#leaderLink && isClosedAsSurplus(this.#leaderLink)) this.#declineRecent(turn);
+    if (this.#leaderLink && isClosedAsUnused(this.#leaderLink)) this.#declineRecent(turn);
     this.#leaderLink = undefined;
     const unanswered = [...this.#forwarded.values()].filter(({ isDeclined }) => !isDeclined);
     const lastInDoubt = unanswered.findLast(mayHaveChanged);

@@ -77,13 +77,19 @@ export class ChannelTable {
   }
 
   #getLink(link: LinkId): LinkChannels {
-    return getOrCreate(this.#links, link, () => ({
-      stream: new RelayStream(this.#engine, link),
+    return getOrCreate(this.#links, link, () => this.#createChannels(link));
+  }
+
+  #createChannels(link: LinkId): LinkChannels {
+    const stream = new RelayStream(this.#engine, link);
+    if (this.#isStopping) stream.send({ type: 'stopping', running: [] });
+    return {
+      stream,
       opened: new Map<number, OriginChannel>(),
       accepted: new Map<number, AcceptedChannel>(),
       pending: new Map<Promise<void>, number>(),
       timer: setInterval(() => this.#closeOverdue(link), SUSPECT_CHECK_MS).unref(),
-    }));
+    };
   }
 
   /**
@@ -109,9 +115,9 @@ export class ChannelTable {
     this.#links.get(link)?.stream.drained.notify();
   }
 
-  receive({ link, payload, isSurplus }: RelayedBytes): void {
+  receive({ link, payload, isUnused }: RelayedBytes): void {
     if (payload === null) {
-      if (isSurplus) this.#refuseRecentCalls(link);
+      if (isUnused) this.#refuseRecentCalls(link);
       this.#closeLink(link);
       return;
     }
@@ -196,10 +202,10 @@ export class ChannelTable {
     return isDraining ? new RumeurError('BUCKET_UNAVAILABLE', 'the holder is draining') : error;
   }
 
-  /** Makes the calls that have crossed the close of a surplus link try another holder. */
+  /** Makes the calls that have crossed the close of an unused link try another holder. */
   #refuseRecentCalls(link: LinkId): void {
     const opened = this.#links.get(link)?.opened.values() ?? [];
-    const recent = [...opened].filter(({ isOverdue }) => !isOverdue);
+    const recent = [...opened].filter(({ hasOnlyRecentCalls }) => hasOnlyRecentCalls);
     const error = new RumeurError(
       'BUCKET_UNAVAILABLE',
       'the link has closed before the holder read the call',

@@ -1,6 +1,7 @@
 import type { Reply } from '../../../contract/operation.js';
 import type { Options } from '../../../contract/shared-options.js';
 import { RumeurError } from '../../../model/base/errors.js';
+import { CALL_PROTECTION_MS } from '../../../protocol/link-state.js';
 import type { Caller, Channel } from '../../define-operation.js';
 import { toForwardedSession } from '../../sessions/session-request.js';
 import { decodeMarked } from './marked-values.js';
@@ -16,6 +17,7 @@ const OVERDUE_MS = 1_000;
 let nextCall = 0;
 
 interface PendingCall {
+  readonly sentAt: number;
   /** After this time, the call stops waiting for a suspected holder. */
   readonly deadline: number;
   readonly resolve: (reply: unknown) => void;
@@ -45,6 +47,12 @@ export class OriginChannel implements Channel {
     return [...this.#pending.values()].some(({ deadline }) => deadline <= now);
   }
 
+  /** Whether the holder would have kept the link open if it had received any of the pending calls. */
+  get hasOnlyRecentCalls(): boolean {
+    const now = performance.now();
+    return [...this.#pending.values()].every(({ sentAt }) => now - sentAt < CALL_PROTECTION_MS);
+  }
+
   async call<R extends Reply>(
     caller: Caller,
     name: string,
@@ -68,9 +76,10 @@ export class OriginChannel implements Channel {
       maxPageBytes: caller.maxPageBytes,
       sessionWaitMs: caller.sessionWaitMs,
     });
-    const deadline = performance.now() + Math.min(options.timeoutMs ?? Infinity, OVERDUE_MS);
+    const sentAt = performance.now();
+    const deadline = sentAt + Math.min(options.timeoutMs ?? Infinity, OVERDUE_MS);
     const reply = await new Promise((resolve, reject) =>
-      this.#pending.set(id, { resolve, reject, deadline }),
+      this.#pending.set(id, { resolve, reject, sentAt, deadline }),
     );
     return decodeMarked(reply, caller.codec, options) as R;
   }

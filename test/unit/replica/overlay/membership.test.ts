@@ -158,6 +158,24 @@ describe('duplicate links', () => {
     },
   );
 
+  test.each(['out', 'in'] as const)('keeps the link that has carried a call (%s)', (direction) => {
+    const subject = new TestReplica();
+    const used = subject.connect('A', { direction, url: A });
+    subject.receive(used, { type: 'relay', payload: Uint8Array.of(1) });
+    const unused = subject.connect('A', { direction: direction === 'out' ? 'in' : 'out', url: A });
+    expect(subject.closes).toEqual([unused]);
+    expect(takeGoodbyeCodes(subject)).toEqual(['DUPLICATE']);
+  });
+
+  test('does not report a half-open link as unused if it has carried a call', () => {
+    const subject = new TestReplica();
+    const used = subject.connect('A', { direction: 'out', url: A });
+    subject.receive(used, { type: 'relay', payload: Uint8Array.of(1) });
+    subject.now += 5_001;
+    subject.connect('A', { direction: 'in', url: A });
+    expect(takeGoodbyeCodes(subject, used)).toEqual(['RECONNECT']);
+  });
+
   test('does not replace a link on a late hello from an earlier session', () => {
     const subject = new TestReplica();
     const former = subject.open();
