@@ -269,7 +269,7 @@ const SAME_TIME_MS = 5_000;
  * - Links to a previous process of the remote peer are closed.
  * - If both peers dialled at about the same time, an on-demand link is kept, because it may already carry a call.
  *   Between links of one kind, the link dialled by the lower peer id is kept.
- * - However, a link that has carried a call is kept, because its reply must not be lost. If that call is still
+ *   A link that has carried a call outranks both rules, because its reply must not be lost. If that call is
  *   in transit, each peer may close a different link. They then dial again, and the call is sent again.
  * - If they dialled at different times, the newer link is kept. A peer dials only when it has no link, so the
  *   older link must be half-open.

@@ -105,8 +105,8 @@ export type ReplicaInput =
   | { readonly kind: 'publish'; readonly request: number; readonly topic: string; readonly message: string }
   /** Sends bytes of forwarded calls to a neighbour. */
   | { readonly kind: 'relay'; readonly link: LinkId; readonly payload: Uint8Array }
-  /** Sends these bytes on each link that has carried no `relay` message, and on each future link. */
-  | { readonly kind: 'relayOnUnusedLinks'; readonly payload: Uint8Array }
+  /** The services start no further forwarded call, because this peer is stopping. */
+  | { readonly kind: 'relayStopping' }
   /** The bytes that a neighbour has relayed are malformed. */
   | { readonly kind: 'relayFailed'; readonly link: LinkId; readonly reason: string }
   /** A forwarded call is overdue. Pings the link now, so that a frozen neighbour is suspected sooner. */
@@ -274,8 +274,8 @@ interface HostHeartbeat {
 export interface RelayedBytes {
   readonly link: LinkId;
   readonly payload: Uint8Array | null;
-  /** See `isClosedAsUnused`. */
-  readonly isUnused?: boolean;
+  /** Whether the neighbour has executed none of the recent calls that got no reply on the closed link. */
+  readonly canResend?: boolean;
 }
 
 /** A neighbour has acknowledged bytes on a link that carries forwarded calls. */

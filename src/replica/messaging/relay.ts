@@ -8,6 +8,11 @@ import type { Turn } from '../core/turn.js';
 const PIN_MS = 600_000;
 /** The share of `limits.links` that may be pinned for forwarded calls. */
 const MAX_PINNED_SHARE = 0.5;
+/**
+ * States that a stopping peer has started no call of this link, and will start none. The first call may be in
+ * transit. On a link that has carried calls, the services list the running ones instead.
+ */
+const STOP_NOTICE = { type: 'relay', payload: new Uint8Array(0) } as const;
 
 /**
  * Carries the bytes of forwarded calls between the services of two neighbours, without interpreting them. It
@@ -19,10 +24,17 @@ export class Relay implements Component {
   /** When each pin ends, in the order of last use. */
   readonly #pinned = new Map<PeerId, number>();
   readonly #used = new WeakSet<Link>();
-  #payloadForNewLinks: Uint8Array | undefined;
+  /** The links on which `STOP_NOTICE` has arrived. */
+  readonly #stopped = new WeakSet<Link>();
+  #isStopping = false;
 
   readonly handlers: MessageHandlers = {
     relay: (turn, link, { payload }) => {
+      const isStopNotice = payload.length === 0;
+      if (isStopNotice) {
+        this.#stopped.add(link);
+        return;
+      }
       this.#use(turn, link);
       turn.deliver({ link: link.id, payload });
     },
@@ -32,18 +44,19 @@ export class Relay implements Component {
     relay: (turn, { link: id, payload }) => {
       const link = this.#core.links.get(id);
       if (!link || link.closing) {
-        // A `null` payload reports that the link has closed.
-        turn.deliver({ link: id, payload: null, isUnused: link !== undefined && isClosedAsUnused(link) });
+        // If the link is gone, `unlinked` has already ended the calls that it carried.
+        const canResend = !link || this.#canResend(link);
+        turn.deliver({ link: id, payload: null, canResend });
         return;
       }
       this.#use(turn, link);
       link.relayedBytes += payload.length;
       turn.send(link, { type: 'relay', payload });
     },
-    relayOnUnusedLinks: (turn, { payload }) => {
-      this.#payloadForNewLinks = payload;
+    relayStopping: (turn) => {
+      this.#isStopping = true;
       for (const link of activeLinks(this.#core)) {
-        if (!this.#used.has(link)) turn.send(link, { type: 'relay', payload });
+        if (!this.#used.has(link)) turn.send(link, STOP_NOTICE);
       }
     },
     relayFailed: (turn, { link: id, reason }) => {
@@ -55,12 +68,11 @@ export class Relay implements Component {
 
   readonly on: EventListeners = {
     linked: (turn, { link }) => {
-      const payload = this.#payloadForNewLinks;
-      if (payload) turn.send(link, { type: 'relay', payload });
+      if (this.#isStopping) turn.send(link, STOP_NOTICE);
     },
     unlinked: (turn, { link }) => {
       if (!this.#used.has(link)) return;
-      turn.deliver({ link: link.id, payload: null, isUnused: isClosedAsUnused(link) });
+      turn.deliver({ link: link.id, payload: null, canResend: this.#canResend(link) });
       // The next call dials again. A pin would make this peer redial a dead holder until the pin ends.
       if (link.hello && this.#pinned.delete(link.hello.peer)) this.#publish(turn);
     },
@@ -68,6 +80,10 @@ export class Relay implements Component {
 
   constructor(core: ReplicaCore) {
     this.#core = core;
+  }
+
+  #canResend(link: Link): boolean {
+    return !this.#used.has(link) || this.#stopped.has(link) || isClosedAsUnused(link);
   }
 
   #use(turn: Turn, link: Link): void {

@@ -8,7 +8,6 @@ import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { Caller, Operation, RoutedCall, Router } from '../define-operation.js';
 import { toForwardedSession } from '../sessions/session-request.js';
 import type { Forwarder } from './forwarding/forwarder.js';
-import type { Packet } from './forwarding/relay-stream.js';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
 import { measureArguments } from '../../contract/measure-arguments.js';
 import { getHolderWaitMs } from '../call-waits.js';
@@ -126,19 +125,8 @@ export class BucketRouter implements Router, EngineListener {
   /** Refuses further forwarded calls, and waits briefly for the pending ones. */
   async drain(): Promise<void> {
     this.#isStopping = true;
-    this.#announceStopOnUnusedLinks();
+    this.#engine.enqueue({ kind: 'relayStopping' });
     if (this.#forwarder) await this.#forwarder.channels.drain();
     else await Promise.allSettled([this.#loading]);
-  }
-
-  /** The first call on a link may be in transit. Its peer must learn that this holder will not start it. */
-  #announceStopOnUnusedLinks(): void {
-    const engine = this.#engine;
-    if (engine.failure) return;
-    const isHolder = [...engine.buckets()].some(({ name }) => engine.placement.isPlaced(name));
-    if (!isHolder) return;
-    const packet: Packet = { type: 'stopping', running: [] };
-    const payload = new TextEncoder().encode(`${JSON.stringify(packet)}\n`);
-    engine.enqueue({ kind: 'relayOnUnusedLinks', payload });
   }
 }

@@ -82,6 +82,7 @@ export class ChannelTable {
 
   #createChannels(link: LinkId): LinkChannels {
     const stream = new RelayStream(this.#engine, link);
+    // `drain` has notified only the links that had channels.
     if (this.#isStopping) stream.send({ type: 'stopping', running: [] });
     return {
       stream,
@@ -115,9 +116,9 @@ export class ChannelTable {
     this.#links.get(link)?.stream.drained.notify();
   }
 
-  receive({ link, payload, isUnused }: RelayedBytes): void {
+  receive({ link, payload, canResend }: RelayedBytes): void {
     if (payload === null) {
-      if (isUnused) this.#refuseRecentCalls(link);
+      if (canResend) this.#refuseRecentCalls(link);
       this.#closeLink(link);
       return;
     }
@@ -202,7 +203,7 @@ export class ChannelTable {
     return isDraining ? new RumeurError('BUCKET_UNAVAILABLE', 'the holder is draining') : error;
   }
 
-  /** Makes the calls that have crossed the close of an unused link try another holder. */
+  /** Makes the calls that have crossed the close of a link try another holder. */
   #refuseRecentCalls(link: LinkId): void {
     const opened = this.#links.get(link)?.opened.values() ?? [];
     const recent = [...opened].filter(({ hasOnlyRecentCalls }) => hasOnlyRecentCalls);
