@@ -12,7 +12,7 @@ import type { Provenance, Store, StoreSizes } from './store-types.js';
  * relies on other peers for those writes.
  */
 export const BACKGROUND_FLUSH_MS = 200;
-/** How often the store checks that its files still exist. */
+/** How often the store checks that its files still exist, and reclaims their space. */
 const FILE_CHECK_INTERVAL_MS = 1_000;
 /** A full compaction pauses while more than this many bytes are queued. */
 const MAX_UNWRITTEN_BYTES = 4 * 2 ** 20;
@@ -121,7 +121,7 @@ export class LogStore implements Store {
 
   sizes(): StoreSizes | undefined {
     if (this.#directory === undefined) return undefined;
-    return computeSizes(this.#log.bytes, this.#log.index.liveBytes);
+    return computeSizes(this.#log.fileBytes, this.#log.index.liveBytes);
   }
 
   async salvage(): Promise<Salvage | undefined> {
@@ -162,7 +162,10 @@ export class LogStore implements Store {
    */
   #scheduleFileCheck(): void {
     const check = async (): Promise<void> => {
-      if (await this.#log.checkFilesExist()) this.#scheduleFileCheck();
+      const isRunning = await this.#log.checkFilesExist();
+      if (!isRunning) return;
+      this.#scheduleFileCheck();
+      this.#log.reclaimSpace();
     };
     this.#fileCheckTimer = setTimeout(() => void check(), FILE_CHECK_INTERVAL_MS).unref();
   }

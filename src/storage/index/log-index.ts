@@ -197,13 +197,13 @@ export class LogIndex implements StoreView {
       for (const [key] of bucket.slots) this.#saveKey(name, key);
     }
     for (const location of bucket.copyFrames().flat()) {
-      const { frame, base, segment, liveCount } = location;
+      const { frame, base, segment } = location;
       for (let i = 0; i < frame.count; i++) this.#slots.markSuperseded(base + i);
-      this.#liveBytes -= (frame.length * liveCount) / frame.count;
       location.liveCount = 0;
       location.tombstones = 0;
       this.#wipedBytes.set(segment, (this.#wipedBytes.get(segment) ?? 0) + frame.length);
     }
+    this.#liveBytes -= bucket.liveBytes;
     this.#buckets.delete(name);
     this.observer?.onWipe(name);
   }
@@ -246,11 +246,22 @@ export class LogIndex implements StoreView {
     const check = this.#slots.check(slot);
     this.#slots.markSuperseded(slot);
     location.liveCount--;
-    const bytes = frame.length / frame.count;
+    const bytes = this.#measureWrite(location, slot);
     this.#liveBytes -= bytes;
     bucket.liveBytes -= bytes;
     if (!isValueChecksum(check)) location.tombstones--;
     this.observer?.onWrite(-1, frame, slot - base, key, check);
+  }
+
+  /** Returns the size of a write's value, plus an equal share of the rest of its frame. */
+  #measureWrite({ frame, base }: FrameLocation, slot: number): number {
+    if (frame.count === 1) return frame.length;
+    const slots = this.#slots;
+    const lastSlot = base + frame.count - 1;
+    // A frame that repeats a key supersedes a write before all of its slots exist.
+    const valueBytes = lastSlot < slots.end ? slots.valueEnd(lastSlot) : frame.valueEnd(frame.count - 1);
+    const valueStart = slot === base ? 0 : slots.valueEnd(slot - 1);
+    return slots.valueEnd(slot) - valueStart + (frame.length - valueBytes) / frame.count;
   }
 
   /** Whether the write in `slot` is a current write of its key. */

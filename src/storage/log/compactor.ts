@@ -27,6 +27,10 @@ export class Compactor {
   readonly #limits: CompactionLimits;
   #budget = 0;
   #isPurging = false;
+  /** A purge continues at least until it has compacted this segment. */
+  #purgeUpTo = 0;
+  /** The live bytes at the last `startPurge`, plus the bytes of all later writes. */
+  #bytesSincePurge = Infinity;
 
   constructor(index: LogIndex, limits: CompactionLimits) {
     this.#index = index;
@@ -40,24 +44,45 @@ export class Compactor {
    */
   recordWrite(bytes: number, segments: number, used: number): void {
     const { slackBytes, maxSegments } = this.#limits;
-    const isTooLarge = used > 2 * this.#index.liveBytes + slackBytes;
-    const isNeeded = isTooLarge || segments > maxSegments;
+    this.#bytesSincePurge += bytes;
+    const isNeeded = this.#isTooLarge(used) || segments > maxSegments;
     this.#budget = isNeeded ? this.#budget + COMPACTION_RATIO * bytes : 0;
     const { wipedBytes } = this.#index;
     const isPurgeAffordable = used <= COMPACTION_RATIO * wipedBytes + slackBytes;
     if (wipedBytes > 0 && isPurgeAffordable) this.#isPurging = true;
   }
 
+  #isTooLarge(used: number): boolean {
+    return used > 2 * this.#index.liveBytes + this.#limits.slackBytes;
+  }
+
+  /** Whether files of `used` bytes are worth a purge of the whole log. */
+  needsPurge(used: number): boolean {
+    if (this.#isPurging || !this.#isTooLarge(used)) return false;
+    // Large checkpoints can keep a purged log too large. Only new garbage justifies another purge.
+    const { liveBytes } = this.#index;
+    const garbageBytes = this.#bytesSincePurge - liveBytes;
+    return 2 * garbageBytes > liveBytes + this.#limits.slackBytes;
+  }
+
+  startPurge(lastSegment: number): void {
+    this.#isPurging = true;
+    this.#purgeUpTo = lastSegment;
+    this.#bytesSincePurge = this.#index.liveBytes;
+    this.#budget = 0;
+  }
+
   /**
-   * Whether compaction must continue without new writes, until no frame of a wiped bucket remains. A purge
-   * starts only if its cost is in proportion to the wiped bytes.
+   * Whether compaction must continue without new writes, after a wipe or `startPurge`. A purge starts only if
+   * its cost is in proportion to the bytes that it frees.
    */
   get isPurging(): boolean {
     return this.#isPurging;
   }
 
   /** Call this after the index has forgotten a segment. Returns whether that segment completed a purge. */
-  finishPurge(): boolean {
+  finishPurge(segment: number): boolean {
+    if (segment < this.#purgeUpTo) return false;
     if (!this.#isPurging || this.#index.wipedBytes > 0) return false;
     this.#isPurging = false;
     return true;

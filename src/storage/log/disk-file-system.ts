@@ -134,6 +134,12 @@ export class DiskFileSystem implements FileSystem {
     return Buffer.alloc(length);
   }
 
+  get preallocatedBytes(): number {
+    if (this.#newest === undefined) return 0;
+    const size = this.#sizes.get(this.#newest) ?? 0;
+    return Math.max(0, this.#preallocatedEnd - size);
+  }
+
   trim(): void {
     const preallocatedEnd = this.#preallocatedEnd;
     this.#preallocatedEnd = 0;

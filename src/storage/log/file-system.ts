@@ -47,6 +47,8 @@ export interface FileSystem {
    * It may preallocate space. The file then ends with zeros until `trim` or `create` is called.
    */
   appendAndFlush?(name: string, parts: readonly Uint8Array[], done: IoCallback): void;
+  /** The number of zeros that follow the data of the newest file. */
+  readonly preallocatedBytes?: number;
   /** Removes the preallocated zeros from the newest file. No write may be in progress. */
   trim?(): void;
   flush(name: string, done: IoCallback): void;

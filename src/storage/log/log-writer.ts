@@ -38,6 +38,9 @@ interface Waiter {
   readonly done: () => void;
 }
 
+/** A deleted file stays readable for this many calls of `releaseFiles`, for the reads that are in progress. */
+const GRACE_CALLS = 3;
+
 const ALWAYS_UNRELIABLE = (): boolean => true;
 const NEVER_UNRELIABLE = (): boolean => false;
 
@@ -61,6 +64,13 @@ export class LogWriter {
   /** The live segments with their lengths, oldest first. The last is the active segment. */
   readonly segments: Map<number, number>;
   quarantined: LogContents['quarantined'];
+  /** The lengths of the segments that are no longer live, but whose files still exist. */
+  readonly #retired = new Map<number, number>();
+  /** The segments that a flushed checkpoint omits, and that only a snapshot keeps on disk. */
+  #pinned: readonly number[] = [];
+  /** The calls of `releaseFiles` since a file was last deleted. */
+  #callsSinceRemoval = 0;
+  #writtenAtLastRelease = 0;
   #queue: QueueItem[] = [];
   #waitingBytes = 0;
   #busy = false;
@@ -104,6 +114,12 @@ export class LogWriter {
   /** Bytes that are queued but not yet written. */
   get waitingBytes(): number {
     return this.#waitingBytes;
+  }
+
+  get retiredBytes(): number {
+    let sum = 0;
+    for (const length of this.#retired.values()) sum += length;
+    return sum;
   }
 
   /** Queues a change record, and returns its size in bytes. */
@@ -207,7 +223,7 @@ export class LogWriter {
     const locations: { frame: Frame; at: number }[] = [];
     let at = this.#writtenBytes;
     for (const item of items) {
-      if (item.kind === 'retired') this.segments.delete(item.segment);
+      if (item.kind === 'retired') this.#markRetired(item.segment);
       if (item.kind !== 'change') continue;
       const { header } = item;
       if (item.endsRecovery) this.quarantined = [];
@@ -240,6 +256,11 @@ export class LogWriter {
       this.segments.set(this.current, at);
       for (const location of locations) location.frame.unload(source, location.at);
     });
+  }
+
+  #markRetired(segment: number): void {
+    this.#retired.set(segment, this.segments.get(segment) ?? 0);
+    this.segments.delete(segment);
   }
 
   /**
@@ -325,6 +346,7 @@ export class LogWriter {
 
   /** Deletes all close markers, and the segments that are not live, quarantined or pinned by a snapshot. */
   #removeObsoleteFiles(): void {
+    this.#pinned = [...this.#retired.keys()].filter((segment) => this.#index.isPinned(segment));
     const isObsolete = (name: string): boolean => {
       const number = parseSegmentNumber(name);
       if (number === undefined) return false;
@@ -334,7 +356,32 @@ export class LogWriter {
       return !this.quarantined.some(([segment]) => segment === number);
     };
     const obsolete = this.#fs.list().filter(isObsolete);
-    if (obsolete.length > 0) this.#fs.remove(obsolete);
+    if (obsolete.length > 0) this.#remove(obsolete);
+  }
+
+  #remove(names: readonly string[]): void {
+    this.#fs.remove(names);
+    this.#callsSinceRemoval = 0;
+    for (const segment of this.#retired.keys()) {
+      if (names.includes(segmentFileName(segment))) this.#retired.delete(segment);
+    }
+  }
+
+  /** Deletes the files that snapshots no longer need. Closes deleted files, which use space while they are open. */
+  releaseFiles(): void {
+    // A commit that waits for a stalled disk may still read the entries that it replaced.
+    const isStalled = this.#busy && this.#writtenUpTo === this.#writtenAtLastRelease;
+    this.#writtenAtLastRelease = this.#writtenUpTo;
+    if (isStalled) return;
+    const unpinned = this.#pinned.filter((segment) => !this.#index.isPinned(segment));
+    this.#pinned = this.#pinned.filter((segment) => !unpinned.includes(segment));
+    this.#callsSinceRemoval++;
+    try {
+      if (unpinned.length > 0) this.#remove(unpinned.map(segmentFileName));
+      else if (this.#callsSinceRemoval === GRACE_CALLS) this.#fs.remove([]);
+    } catch (error) {
+      this.#fail(error, { isUnreliable: false });
+    }
   }
 
   /** @param isUnreliable whether this error of the operation leaves the content on disk unknown */

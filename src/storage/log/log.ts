@@ -30,6 +30,8 @@ export const DEFAULT_LOG_LIMITS: LogLimits = {
 const SEGMENT_SHARE = 1 / 8;
 /** A row takes about 35 bytes of a checkpoint, so the rows fill at most a seventh of a full segment. */
 const SEGMENT_BYTES_PER_ROW = 256;
+/** With more writes between two calls of `reclaimSpace`, their budget makes compaction fast enough. */
+const MAX_QUIET_BYTES = 2 ** 20;
 
 export interface LogCallbacks {
   /**
@@ -59,6 +61,8 @@ export class Log {
   #filled = 0;
   /** The number of frames replayed or committed since `compactAll` last started. */
   #unmergedFrames: number;
+  /** The bytes committed since the last `reclaimSpace`. */
+  #recentBytes = 0;
   #isCompacting = false;
   #isClosing = false;
   /** The segments that are not compacted yet, oldest first. The last is `#segment`. */
@@ -117,6 +121,13 @@ export class Log {
     return sum;
   }
 
+  /** The total size of the segment files, including those that await deletion or salvage. */
+  get fileBytes(): number {
+    const quarantinedBytes = this.quarantined.reduce((sum, [, length]) => sum + length, 0);
+    const preallocatedBytes = this.#fs.preallocatedBytes ?? 0;
+    return this.bytes + this.#writer.retiredBytes + quarantinedBytes + preallocatedBytes;
+  }
+
   get waitingBytes(): number {
     return this.#writer.waitingBytes;
   }
@@ -152,12 +163,31 @@ export class Log {
 
   #write(frames: readonly Frame[], metadata: ChangeMetadata): void {
     const bytes = this.#append(frames, metadata);
-    const logBytes = this.bytes + this.waitingBytes;
+    this.#recentBytes += bytes;
+    this.#compactor.recordWrite(bytes, this.#segments.length, this.#measureUsage());
+    if (this.#compactor.isDue) this.#compactSoon();
+  }
+
+  #measureUsage(): number {
     // Compaction starts when the log exceeds twice the size of its live writes. It cannot free the removal
     // histories either, so they get the same allowance.
     const removalAllowance = 2 * this.state.removals.bytes;
-    this.#compactor.recordWrite(bytes, this.#segments.length, logBytes - removalAllowance);
-    if (this.#compactor.isDue) this.#compactSoon();
+    return this.bytes + this.waitingBytes - removalAllowance;
+  }
+
+  /** Frees the disk space that would otherwise wait for further writes. Call it about once a second. */
+  reclaimSpace(): void {
+    if (this.#failure !== undefined || this.#isClosing) return;
+    const isQuiet = this.#recentBytes <= MAX_QUIET_BYTES;
+    this.#recentBytes = 0;
+    if (!isQuiet) return;
+    this.#writer.releaseFiles();
+    // While a snapshot keeps the old files, copies would only use more space.
+    if (this.index.isPinned(this.#segments[0] as number)) return;
+    if (!this.#compactor.needsPurge(this.#measureUsage() + this.#writer.retiredBytes)) return;
+    this.#compactor.startPurge(this.#segment);
+    this.#roll();
+    this.#compactSoon();
   }
 
   #append(frames: readonly Frame[], metadata: ChangeMetadata): number {
@@ -226,7 +256,7 @@ export class Log {
       this.index.forget(oldest);
       this.#writer.retire(oldest);
       this.#segments.shift();
-      if (this.#compactor.finishPurge()) {
+      if (this.#compactor.finishPurge(oldest)) {
         // The files are deleted once a flushed checkpoint omits them.
         this.#roll();
         this.#writer.when('flushed', () => undefined);

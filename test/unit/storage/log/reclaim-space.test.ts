@@ -1,0 +1,89 @@
+import { expect, test } from '@jest/globals';
+import { type BucketName, type PeerId, type WriterId } from '../../../../src/model/base/ids.js';
+import { Random } from '../../../../src/model/base/random.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
+import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
+import { Log } from '../../../../src/storage/log/log.js';
+import { Replay } from '../../../../src/storage/log/replay.js';
+import { sealEntry } from '../../../../src/model/entry.js';
+import { Disk } from '../../../simulation/log/disk.js';
+import { ModelStore } from '../../../simulation/log/model-store.js';
+import { FaultyFileSystem } from '../../../simulation/log/faulty-file-system.js';
+import { BatchBuilder } from '../../../simulation/log/batch-builder.js';
+
+const BUCKET = 'lww' as BucketName;
+const ids = { peer: 'p'.repeat(21) as PeerId, writerId: 'o'.repeat(21) as WriterId };
+const LIMITS = { segmentBytes: 20_000, waitingBytes: 2 ** 20, slackBytes: 10_000, maxSegments: 24 };
+
+function openLog(limits = LIMITS) {
+  const random = Random.fromNumber(1);
+  const disk = new Disk(random);
+  const fs = new FaultyFileSystem(disk, random, 0);
+  const { value: found, done } = new Replay(fs).run().next();
+  if (done !== true) throw new Error('replay of an empty disk must finish in one step');
+  const failed = (error: unknown): never => {
+    throw error;
+  };
+  const log = new Log(fs, found, ids, { failed }, () => undefined, limits);
+  const model = new ModelStore();
+  let seq = 0;
+  const finishIo = (): void => {
+    let hasPendingIo = true;
+    while (hasPendingIo) hasPendingIo = fs.step();
+  };
+  /** Commits one value of each length. */
+  const write = (lengths: Record<string, number>): void => {
+    const turn = new BatchBuilder(model, log.index);
+    for (const [key, length] of Object.entries(lengths)) {
+      seq++;
+      const value = JSON.stringify('x'.repeat(length));
+      turn.apply(BUCKET, sealEntry({ key, value, seq, writerId: ids.writerId, stamp: createStamp(seq) }));
+    }
+    log.commit(turn.batch());
+    log.when('flushed', () => undefined);
+    finishIo();
+  };
+  const idle = (): void => {
+    for (let second = 0; second < 5; second++) {
+      log.reclaimSpace();
+      finishIo();
+    }
+  };
+  const measureFiles = (): number => [...disk.names.values()].reduce((sum, { size }) => sum + size, 0);
+  return { log, fs, write, idle, measureFiles };
+}
+
+test('an idle log deletes and closes the files of replaced values, even if small values share their frames', () => {
+  const { log, fs, write, idle, measureFiles } = openLog();
+  for (let i = 0; i < 5; i++) write({ [`large${i}`]: 30_000, [`a${i}`]: 1, [`b${i}`]: 1 });
+  for (let i = 0; i < 5; i++) write({ [`large${i}`]: 1 });
+  const formerFiles = fs.list();
+  idle();
+  expect(measureFiles()).toBeLessThan(LIMITS.slackBytes);
+  expect(log.fileBytes).toBe(measureFiles());
+  expect(log.index.get(BUCKET, 'a0')[0]?.value).toBe('"x"');
+  for (const name of formerFiles) expect(() => fs.read(name, 0, 1)).toThrow(FileRemovedError);
+});
+
+test('the files of a snapshot count, and are deleted after it closes', () => {
+  const { log, write, idle, measureFiles } = openLog();
+  write({ large: 100_000, small: 1 });
+  write({ large: 1 });
+  log.reclaimSpace();
+  const snapshot = log.index.openSnapshot();
+  idle();
+  expect(measureFiles()).toBeGreaterThan(100_000);
+  expect(log.fileBytes).toBe(measureFiles());
+  snapshot.close();
+  idle();
+  expect(measureFiles()).toBeLessThan(LIMITS.slackBytes);
+});
+
+test('an idle log that cannot shrink is not rewritten again', () => {
+  const { fs, write, idle } = openLog({ ...LIMITS, slackBytes: 0 });
+  write({ small: 1 });
+  idle();
+  const files = fs.list();
+  idle();
+  expect(fs.list()).toEqual(files);
+});
