@@ -99,6 +99,13 @@ export const COMMANDS = {
     shortSummary: 'finds problems, and prints a fix for each',
     load: () => import('./commands/doctor.js'),
   },
+  clients: {
+    group: 'diagnostics',
+    aliases: [],
+    summary: 'lists the busiest clients of all peers, and the latest calls of clear',
+    shortSummary: 'shows who is calling, and who cleared keys',
+    load: () => import('./commands/clients.js'),
+  },
   explain: {
     group: 'diagnostics',
     aliases: [],

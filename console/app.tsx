@@ -10,6 +10,7 @@ import { updateQuery, href, useRoute } from './base/route.js';
 import { getLoginProof } from './base/login.js';
 import { StatusIcon } from './base/status-icon.js';
 import { useClusterStatus } from './use-cluster-status.js';
+import { ClientsPage } from './clients/clients-page.js';
 import { DataPage } from './data/data-page.js';
 import { MetricsPage } from './metrics/metrics-page.js';
 import { NetworkPage } from './network/network-page.js';
@@ -19,11 +20,12 @@ const PAGES = [
   { id: 'network', title: 'Network', Page: NetworkPage },
   { id: 'data', title: 'Data', Page: DataPage },
   { id: 'metrics', title: 'Metrics', Page: MetricsPage },
+  { id: 'clients', title: 'Clients', Page: ClientsPage },
   { id: 'simulate', title: 'Simulate', Page: SimulatePage },
 ] as const;
 
 const SHORTCUTS = [
-  ['1 2 3 4', 'Network, Data, Metrics, Simulate'],
+  ['1 2 3 4 5', 'Network, Data, Metrics, Clients, Simulate'],
   ['W', 'write a value'],
   ['/', 'search keys by prefix'],
   ['Space', 'play or pause the selected write'],
@@ -147,7 +149,7 @@ function PeerSelector({
   const own = peers.find(({ id }) => id === self)?.name;
   if (!demo) {
     return (
-      <span>
+      <span class="peer-name" title={own}>
         at <b>{own}</b>
       </span>
     );

@@ -34,3 +34,7 @@ export const MAX_TIMER_MS = 2_147_483_647;
 export const PATH_HEAD_LENGTH = 100;
 export const PATH_TAIL_LENGTH = 97;
 export const MAX_PATH_LENGTH = 200;
+
+/** The number of rows that `clients` returns. */
+export const DEFAULT_LISTED_CLIENTS = 20;
+export const MAX_LISTED_CLIENTS = 10_000;

@@ -50,6 +50,7 @@ export function createLocalInvoker(
     services,
     router: isSnapshot ? createLocalRouter(services.engine) : defaultCaller.router,
     codec,
+    usage: defaultCaller.services.diagnostics.clients.embedded,
     maxPageBytes: MAX_LOCAL_PAGE_BYTES,
     getOwner: () => services.ephemeral.embeddedOwner,
   };

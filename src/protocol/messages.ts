@@ -361,7 +361,7 @@ export const MESSAGE_TABLE = {
     41,
     withOptional(
       record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
-      { checkupFor: peer, vectorsOf: vectorSelection },
+      { checkupFor: peer, vectorsOf: vectorSelection, maxClients: uint },
     ),
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],

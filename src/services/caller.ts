@@ -8,6 +8,7 @@ import type { OperationSpec, Reply } from '../contract/operation.js';
 import type { Options } from '../contract/shared-options.js';
 import type { ParseContext } from '../contract/parameter-builders.js';
 import type { CallerQuota } from './auth/caller-quota.js';
+import type { ClientUsage } from './diagnostics/client-usage.js';
 import type { LocalOwner } from './ephemeral/local-owner.js';
 import type { CallerSession } from './sessions/session-request.js';
 import type { ServiceName, Services } from './services.js';
@@ -32,6 +33,8 @@ export interface CallAuthorizer {
 /** The identity of a caller, and its permissions and quotas. */
 export interface AuthContext {
   readonly identity: Identity;
+  /** The client's IP address, also behind a trusted proxy. Absent if security is off. */
+  readonly address?: string;
   /**
    * The id used to track the caller's usage of shared resources. It is the token id, the id of a JWT's
    * subject, or one common id for all anonymous clients. Absent if the caller has no limits.
@@ -137,6 +140,8 @@ export interface Caller<S extends ServiceName = never> extends ParseContext, Wai
   readonly services: Pick<Services, S>;
   readonly router: Router;
   readonly auth: AuthContext;
+  /** The caller's row in `clients`. Absent for a forwarded call, and for the peer's own calls. */
+  readonly usage?: ClientUsage;
   /** Present only if the caller has a connection. */
   readonly watches?: Subscriptions;
   /** Present only for the connection of a library client. */

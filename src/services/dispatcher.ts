@@ -44,6 +44,7 @@ export { HeldCalls } from './held-calls.js';
 export { ConnectionSession } from './sessions/connection-session.js';
 export { validateOptions };
 export type { LocalOwner } from './ephemeral/local-owner.js';
+export type { ClientSource, ClientUsage } from './diagnostics/client-usage.js';
 export type { Services } from './services.js';
 export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './define-operation.js';
 
@@ -106,6 +107,7 @@ export class Dispatcher {
     args: readonly unknown[],
     rawOptions?: unknown,
   ): MaybePromise<Reply> {
+    caller.usage?.countCall(operation);
     return dispatchCall(this.meter, operation, caller, args, rawOptions);
   }
 
@@ -126,6 +128,7 @@ export class Dispatcher {
     caller = this.defaultCaller,
   ): MaybePromise<Reply> {
     const operation = findOperation(name);
+    caller.usage?.countCall(operation);
     const options = validateOptions(operation, rawOptions, caller.signal);
     return operation.run(caller, args, options);
   }

@@ -111,7 +111,11 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   differ: [{ bucket: 'default', patches }],
   deltaRequest: [{ patches }],
   members: [{ patches }, { records: [placedMember] }],
-  statusRequest: [{ checkupFor: PEER }, { vectorsOf: { peer: PEER, buckets: ['default'] } }],
+  statusRequest: [
+    { checkupFor: PEER },
+    { vectorsOf: { peer: PEER, buckets: ['default'] } },
+    { maxClients: 20 },
+  ],
   forward: Object.values(COMMANDS).map((command) => ({ command })),
   forwardResult: [
     { response: { verdict: { failed: [0] }, replayOf: 't' } },

@@ -14,6 +14,7 @@ import type { QuorumOutcome } from '../../src/services/kv/writes/write-quorum.js
 import type { Explanation } from '../../src/contract/types/explain-key-result.js';
 import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types/rows.js';
 import type { RowChange } from '../../src/contract/types/watch-and-topic-events.js';
+import { ClientTable } from '../../src/services/diagnostics/client-table.js';
 import type { Services } from '../../src/services/services.js';
 import type { Policy } from '../../src/model/policies/policy.js';
 import { lww } from '../../src/model/policies/lww.js';
@@ -34,6 +35,7 @@ export class FakeService {
     recentMetrics: throwNoCluster,
     injectFault: throwNoCluster,
   };
+  readonly clients = new ClientTable();
   readonly watches = new Set<Watch>();
   readonly #buckets: Map<string, Map<string, Row>>;
   readonly #peers: PeerInfo[] = [];
@@ -117,6 +119,10 @@ export class FakeService {
 
   countMatches(): Promise<number> {
     return this.invalidate();
+  }
+
+  recordClear(): void {
+    // The fake has no log.
   }
 
   prepareClearRule(): undefined {

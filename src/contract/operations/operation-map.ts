@@ -199,6 +199,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   // Diagnostics
   status: Call<[], Shared<'bucket'>, Schemas.Status>;
   clusterStatus: Call<[], { checkup?: boolean }, Schemas.ClusterStatus>;
+  clients: Call<[], { limit?: number }, Schemas.ClientList>;
   nodeSummary: Call<[], NoOptions, Schemas.NodeSummary>;
   checkSync: Call<[], { bucket?: string }, Schemas.SyncCheck>;
   verify: Call<[], Shared<'bucket'> & { peer?: string }, Schemas.BucketComparison[]>;

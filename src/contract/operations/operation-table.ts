@@ -126,6 +126,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
 
   status: read('admin'),
   clusterStatus: read('admin'),
+  clients: read('admin'),
   nodeSummary: read('admin'),
   checkSync: { ...read('admin'), isLong: true },
   verify: { ...read('admin'), isLong: true },

@@ -13,6 +13,7 @@ import { isStoredName } from '../../model/placement/stored-names.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { MAX_LISTED_PEERS } from '../limits.js';
 import { namedBucketWarning, placementSummary } from './buckets.js';
+import { peerClients } from './clients.js';
 import { connectorStatus } from './connectors.js';
 import {
   backupStatus,
@@ -209,6 +210,8 @@ export const nodeSummary = z.object({
   trustHash: text.exactOptional(),
   /** One entry for each write that the request asked about. */
   arrivals: z.array(writeArrival.nullable()),
+  /** Present only if another peer asked for it, on behalf of an administrator. */
+  callers: peerClients.exactOptional(),
 });
 /** A peer's response to a cluster status query. @interface */
 export type NodeSummary = Infer<typeof nodeSummary>;

@@ -5,6 +5,7 @@
 export * from './lock-and-admin-replies.js';
 export * from './shared-reply-fields.js';
 export * from './buckets.js';
+export * from './clients.js';
 export * from './kv-replies.js';
 export * from './diagnostics.js';
 export * from './status.js';

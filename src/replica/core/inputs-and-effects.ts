@@ -124,6 +124,7 @@ export type ReplicaInput =
       readonly traced: readonly TracedWrite[];
       readonly checkupFor?: PeerId;
       readonly vectorsOf?: VectorSelection;
+      readonly maxClients?: number;
     }
   | {
       readonly kind: 'statusResponse';

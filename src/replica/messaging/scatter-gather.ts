@@ -41,7 +41,7 @@ export class ScatterGather implements Component {
   };
 
   readonly inputs: InputHandlers = {
-    statusRequest: (turn, { round, traced, checkupFor, vectorsOf }) =>
+    statusRequest: (turn, { round, traced, checkupFor, vectorsOf, maxClients }) =>
       this.#flood(turn, {
         type: 'statusRequest',
         sender: this.#core.self.session,
@@ -50,6 +50,7 @@ export class ScatterGather implements Component {
         traced,
         ...(checkupFor && { checkupFor }),
         ...(vectorsOf && { vectorsOf }),
+        ...(maxClients !== undefined && { maxClients }),
       }),
     statusResponse: (turn, { to, round, text }) => {
       if (Buffer.byteLength(text) <= MAX_SUMMARY_BYTES) {

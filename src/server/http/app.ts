@@ -31,6 +31,7 @@ import { addDocsRoutes } from '../spec/docs-routes.js';
 import { normalizeError } from './errors.js';
 import { addHealthProbes } from './monitoring/health-probes.js';
 import { addMetrics, type MetricsOptions } from './monitoring/metrics.js';
+import { trackRequest, trackStream } from './monitoring/track-requests.js';
 import { addMethodDiscovery, findRoute, normalizeMethod, getPath, PATHS, STREAMS } from './route-matching.js';
 import { checkQueryEncoding, UnsupportedRequest } from './request-encoding-checks.js';
 import { InflightBytesLimiter } from './inflight-bytes-limiter.js';
@@ -112,19 +113,27 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
           closed ??= signalOnClose(reply);
           return closed;
         };
-        const caller = { ...defaultCaller, auth: app.getAuthContext(request), disconnectSignal };
+        const usage = trackRequest(services, reply);
+        const caller = { ...defaultCaller, auth: app.getAuthContext(request), usage, disconnectSignal };
         serve(dispatcher, caller, request, reply);
       },
     });
   }
-  for (const { url, items, operation } of STREAMS) {
-    app.get(url, (request, reply) => STREAM_SENDERS[items](defaultCaller, operation, request, reply));
-  }
+  addStreamRoutes(app, defaultCaller);
   addHealthProbes(app, services);
   addMetrics(app, services, { ...options, meter });
   addDocsRoutes(app, services, options.name);
   await app.ready();
   return (request, response) => app.routing(request, response);
+}
+
+function addStreamRoutes(app: FastifyInstance, caller: FullCaller): void {
+  for (const { url, items, operation } of STREAMS) {
+    app.get(url, (request, reply) => {
+      trackStream(caller.services, reply).countCall(operation);
+      return STREAM_SENDERS[items](caller, operation, request, reply);
+    });
+  }
 }
 
 function signalOnClose({ raw }: FastifyReply): AbortSignal {

@@ -8,6 +8,7 @@ import {
   findOperation,
   type AuthContext,
   type LocalOwner,
+  type ClientUsage,
   ConnectionSession,
   ConnectionWatches,
   type Operation,
@@ -43,6 +44,7 @@ import { type LibraryClients, isLibraryClient, RequestExpiry } from './library-c
 import type { ConnectionLimiter } from './connection-limiter.js';
 import { type EventLimits, maxMessageBytes } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
+import { trackClient } from './track-client.js';
 import type { TokenRefresher } from './token-refresher.js';
 
 /** The state that all connections of one server share. */
@@ -74,6 +76,7 @@ export class ClientConnection implements FullCaller {
   readonly router: FullCaller['router'];
   readonly limits: EventLimits;
   readonly auth: AuthContext;
+  readonly usage: ClientUsage;
   readonly watches: ConnectionWatches;
   /** Whether the client connected with `LIBRARY_HANDSHAKE`. */
   readonly isLibrary: boolean;
@@ -99,6 +102,7 @@ export class ClientConnection implements FullCaller {
     this.services = shared.dispatcher.defaultCaller.services;
     this.router = shared.dispatcher.defaultCaller.router;
     this.limits = shared.limits;
+    this.usage = trackClient(this.services, socket, auth);
     this.#shared = shared;
     this.#socket = socket;
     this.#refresher = refresher;

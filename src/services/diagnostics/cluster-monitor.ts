@@ -18,7 +18,9 @@ export class ClusterMonitor {
     this.#context = context;
     this.#checkups = new Checkups(context);
     const sample = (): void => {
-      const metrics = readLocalMetrics(context.readState());
+      const local = context.readState();
+      local.clients.endInterval();
+      const metrics = readLocalMetrics(local);
       context.recorder.endInterval(metrics, performance.now());
     };
     this.#timer = setInterval(sample, SAMPLE_INTERVAL_MS).unref();

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
-import type { TracedWrite, VectorSelection } from '../../protocol/messages.js';
+import type { StatusRequest, TracedWrite, VectorSelection } from '../../protocol/messages.js';
 import { nameClusterStatus, nameWrite } from '../status/display-names.js';
 import { parseResponse, ResponseCollector, type PeerResponse } from './response-collector.js';
 import type { MetricsRecorder } from './metrics-recorder.js';
@@ -23,6 +23,8 @@ import { buildNodeSummary, listExpectedPeers } from './node-summary.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { isJson } from '../../model/base/is-json.js';
 import { completeVectors } from './complete-vectors.js';
+import type { ClientList } from '../../contract/schemas/clients.js';
+import { mergeClients } from './merge-clients.js';
 import { waitAtMost } from '../../contract/abort.js';
 
 /**
@@ -47,6 +49,8 @@ const MAX_PROBES = 16;
 const PROBE_TIMEOUT_MS = 700;
 /** The requester starts its own checkup first, because the responses keep it too busy to time its disk. */
 const CHECKUP_HEAD_START_MS = 500;
+/** The peers share this many rows equally, so that their responses fit in one round. */
+const MAX_GATHERED_CLIENTS = 30_000;
 
 interface RoundResult {
   /** All responses, starting with the local peer's own response. */
@@ -72,6 +76,9 @@ export interface MonitorContext extends CheckupContext {
   enqueue(input: ReplicaInput): void;
 }
 
+const listAwaited = ({ awaited }: ResponseCollector): ExpectedPeer[] =>
+  awaited.map((id) => ({ id, name: null, url: null, disconnectedMs: 0 }));
+
 function addCheckup(peer: ClusterPeer, checkup: Checkup | undefined): ClusterPeer {
   if (!checkup || !peer.status) return peer;
   return { ...peer, status: { ...peer.status, checkup } };
@@ -96,6 +103,9 @@ export class ClusterQuery {
   #minWaitMs = QUIET_MS;
   #last: Promise<unknown> = Promise.resolve();
   #readyAt = 0;
+  /** The next round that lists clients, and the highest limit among its callers. */
+  #nextClients: Promise<ClientList> | undefined;
+  #clientLimit = 0;
   /** The callers of one round also share its whole vectors. */
   readonly #completed = new WeakMap<QueryResult, Promise<QueryResult>>();
 
@@ -157,6 +167,34 @@ export class ClusterQuery {
     const page = await waitAtMost(received, MAX_ROUND_MS);
     this.#onResponse = undefined;
     return page;
+  }
+
+  /** Lists the busiest clients of all peers. It has its own round, because only administrators may see them. */
+  async listClients(limit: number): Promise<ClientList> {
+    this.#clientLimit = Math.max(this.#clientLimit, limit);
+    if (!this.#nextClients) {
+      this.#nextClients = this.#last.then(() => this.#gatherClients());
+      this.#last = this.#nextClients.catch(() => undefined);
+    }
+    const list = await this.#nextClients;
+    return { ...list, clients: list.clients.slice(0, limit) };
+  }
+
+  async #gatherClients(): Promise<ClientList> {
+    await sleep(Math.max(0, this.#readyAt - performance.now()));
+    const limit = this.#clientLimit;
+    this.#nextClients = undefined;
+    this.#clientLimit = 0;
+    const local = this.#context.readState();
+    const known = listExpectedPeers(local);
+    const peerCount = known.length + 1;
+    this.#readyAt = performance.now() + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * peerCount);
+    const request = { traced: [], maxClients: Math.min(limit, Math.ceil(MAX_GATHERED_CLIENTS / peerCount)) };
+    const own = buildNodeSummary(local, request);
+    const collector = new ResponseCollector(own, () => this.#context.clock(), new Map());
+    // The peer with the busiest client may be the slowest to respond.
+    await this.#queryLinkedPeers(collector, request, MAX_ROUND_MS);
+    return mergeClients(collector.responses, [...known, ...listAwaited(collector)]);
   }
 
   /** @throws RumeurError `OVERLOADED` */
@@ -233,7 +271,7 @@ export class ClusterQuery {
       const expected = [...listExpectedPeers(context.readState()), ...demoPeers];
       return { responses: collector.responses, expected, demo };
     }
-    await this.#queryLinkedPeers(collector, traced, checkupFor, minWaitMs);
+    await this.#queryLinkedPeers(collector, { traced, ...(checkupFor && { checkupFor }) }, minWaitMs);
     // If a response reports another peer as unreachable, include that peer in the result without probing it.
     const reportedUnreachable = collector.responses.flatMap(({ unreachable }) =>
       unreachable.map((peer) => ({ ...peer, disconnectedMs: 0 })),
@@ -252,27 +290,20 @@ export class ClusterQuery {
       return [{ ...peer, lastError: 'the address responds, but not as a peer of this cluster' }];
     });
     const failedProbes = (await Promise.all(probes)).flat();
-    const unnamed = collector.awaited.map((id) => ({ id, name: null, url: null, disconnectedMs: 0 }));
     return {
       responses: collector.responses,
-      expected: [...failedProbes, ...reportedUnreachable, ...unnamed],
+      expected: [...failedProbes, ...reportedUnreachable, ...listAwaited(collector)],
     };
   }
 
   async #queryLinkedPeers(
     collector: ResponseCollector,
-    traced: readonly TracedWrite[],
-    checkupFor: PeerId | undefined,
+    request: Pick<StatusRequest, 'traced' | 'checkupFor' | 'maxClients'>,
     minWaitMs: number,
   ): Promise<void> {
     if (collector.isComplete) return;
     this.#round++;
-    this.#context.enqueue({
-      kind: 'statusRequest',
-      round: this.#round,
-      traced,
-      ...(checkupFor && { checkupFor }),
-    });
+    this.#context.enqueue({ kind: 'statusRequest', round: this.#round, ...request });
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       // Count timer ticks, not elapsed time, so that a pause of this process does not end the round.

@@ -6,13 +6,15 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import type { Stamp } from '../../model/timestamp.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
-import type { ChangeList, ChangeSource, Delivery } from '../../replica/core/inputs-and-effects.js';
+import type { ChangeList, ChangeSource, Delivery, LogEvent } from '../../replica/core/inputs-and-effects.js';
 import type { EngineListener } from '../../runtime/engine.js';
 import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import type { KvService } from '../kv/kv-service.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import { nameWrite } from '../status/display-names.js';
 import type { StatusDependencies, StatusService } from '../status/status-service.js';
+import type { ClearInfo } from '../../contract/schemas/clients.js';
+import { ClientTable } from './client-table.js';
 import { ClusterMonitor } from './cluster-monitor.js';
 import { Explainer } from './explainer.js';
 import type { FaultInjector } from './fault-injector.js';
@@ -30,6 +32,7 @@ export interface DiagnosticsDependencies extends Pick<
   readonly reads: ReaderProvider;
   readonly status: StatusService;
   readonly tables: TableRegistry;
+  readonly onLog: (event: LogEvent) => void;
   /** Set only in a demo cluster. */
   readonly faultInjector: FaultInjector | undefined;
   /** Absent if security is off. */
@@ -39,6 +42,7 @@ export interface DiagnosticsDependencies extends Pick<
 /** Explains where the value of a key came from, traces writes, and collects the status of all peers. */
 export class DiagnosticsService implements EngineListener {
   readonly monitor: ClusterMonitor;
+  readonly clients = new ClientTable();
   readonly #dependencies: DiagnosticsDependencies;
   readonly #provenance = new ProvenanceLog();
   readonly #recorder = new MetricsRecorder(performance.now());
@@ -72,6 +76,18 @@ export class DiagnosticsService implements EngineListener {
   createAuthorNamer(writerId: WriterId): (timestamp: string) => string | undefined {
     const findAuthor = this.#dependencies.engine.inspector.identifyWriter(writerId);
     return (timestamp) => findAuthor(stampFromText(timestamp) ?? STAMP_ZERO)?.name ?? undefined;
+  }
+
+  /** Logs a call of `clear`, and keeps it for `clients`. */
+  recordClear(clear: Omit<ClearInfo, 'at'>): void {
+    const { onLog, wallClock } = this.#dependencies;
+    const { count, bucket, outcome } = clear;
+    const result = outcome === 'ok' ? 'deleted' : `failed with ${outcome}, and deleted at least`;
+    const message = `clear ${result} ${count} of the keys in bucket ${JSON.stringify(bucket)}`;
+    onLog({ level: 'info', event: 'keys-cleared', message, fields: clear });
+    // Calls without an effect must not displace the one that an operator is looking for.
+    const mayHaveDeleted = count > 0 || outcome === 'OUTCOME_UNKNOWN' || outcome === 'TIMEOUT';
+    if (mayHaveDeleted) this.clients.addClear({ ...clear, at: Math.floor(wallClock()) });
   }
 
   onChanges(list: ChangeList, at: number): void {
@@ -120,6 +136,7 @@ export class DiagnosticsService implements EngineListener {
       callCounters: status.callCounters,
       clock: Math.floor(wallClock()),
       provenance: this.#provenance,
+      clients: this.clients,
       describeLimits: () => status.describeLimits(),
       describePlacement: () => status.describePlacement(),
       buckets: () => this.#describeBuckets(),

@@ -6,6 +6,7 @@ import { splitSetMemberKey } from '../../model/policies/set.js';
 import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../protocol/limits.js';
 import type { TracedWrite, VectorSelection } from '../../protocol/messages.js';
+import type { ClientTable } from './client-table.js';
 import type { ProvenanceLog } from './provenance-log.js';
 import type { LocalMetrics } from './metrics-recorder.js';
 import { MAX_LISTED_PEERS } from '../../contract/limits.js';
@@ -34,6 +35,7 @@ export interface LocalState {
   /** Milliseconds since 1970. */
   readonly clock: number;
   readonly provenance: ProvenanceLog;
+  readonly clients: ClientTable;
   describeLimits(): Pick<PeerSummary, 'limitWarnings'>;
   describePlacement(): PlacementReport;
   /** By stored name. */
@@ -43,12 +45,13 @@ export interface LocalState {
 export interface SummaryRequest {
   readonly traced?: readonly TracedWrite[];
   readonly vectorsOf?: VectorSelection;
+  readonly maxClients?: number;
 }
 
 /** Builds the summary from state that the peer keeps anyway, so it adds no cost to writes. */
 export function buildNodeSummary(
   local: LocalState,
-  { traced = [], vectorsOf }: SummaryRequest,
+  { traced = [], vectorsOf, maxClients }: SummaryRequest,
   checkup?: Checkup,
 ): NodeSummary {
   const { engine, ownStatus, clock } = local;
@@ -82,6 +85,7 @@ export function buildNodeSummary(
     ...(moving.length > 0 && { copies }),
     ...(trustHash !== undefined && { trustHash }),
     arrivals: traced.map((write) => describeArrival(local, write)),
+    ...(maxClients !== undefined && { callers: local.clients.list(maxClients) }),
   };
 }
 

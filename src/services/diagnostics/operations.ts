@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { isDotText } from '../../model/vector/dot.js';
 import { MAX_SHARDS } from '../../model/placement/stored-names.js';
+import { DEFAULT_LISTED_CLIENTS, MAX_LISTED_CLIENTS } from '../../contract/limits.js';
 import { KEY } from '../../contract/shared-arguments.js';
 import { andThen } from '../../contract/maybe-promise.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
@@ -63,6 +64,26 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
         services.readConnectors(),
       ]);
       return { value: connectors?.length === 0 ? status : { ...status, connectors } };
+    },
+  }),
+  defineOperation({
+    name: 'clients',
+    summary: 'returns the busiest clients of all peers, and the latest calls of `clear`',
+    options: {
+      limit: integerOption(
+        `the maximum number of clients; default: ${DEFAULT_LISTED_CLIENTS}`,
+        1,
+        MAX_LISTED_CLIENTS,
+      ),
+    },
+    output: ({ reply, clientList }) => reply(clientList),
+    access: 'admin',
+    resource: 'everything',
+    http: { method: 'GET', path: '/clients' },
+    uses: ['diagnostics'],
+    handler: async ({ services }, _args, { limit = DEFAULT_LISTED_CLIENTS }) => {
+      const query = await services.diagnostics.monitor.loadQuery();
+      return { value: await query.listClients(limit) };
     },
   }),
   defineOperation({

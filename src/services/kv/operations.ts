@@ -39,6 +39,7 @@ import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js'
 import { runInvalidate } from './writes/bulk-delete-checks.js';
 import { checkAttachments } from './reads/check-attachments.js';
 import type { ReadBudget } from './reads/read-budget.js';
+import { routeClear, withClearReport } from './writes/clear-reports.js';
 import { clearRange } from './writes/clear-range.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 import { checkSince, isBehindCacheFeed, SINCE_OPTIONS } from '../watch/check-since.js';
@@ -292,23 +293,25 @@ export const KV_OPERATIONS: readonly Operation[] = [
     streamsPages: true,
     route: routeScan,
   }),
-  defineOperation({
-    name: 'clear',
-    summary: 'deletes all keys with a prefix or in a range, and returns their count',
-    options: pickOptions('bucket', ...RANGE, 'all', 'dryRun'),
-    output: ({ reply, count }) => reply(z.strictObject({ count })),
-    access: 'write',
-    resource: 'range',
-    http: { method: 'DELETE', path: '/keys' },
-    route: routeCount,
-    uses: ['kv'],
-    handler: async ({ services, signal, auth }, _args, options) => {
-      const bucket = getBucket(options);
-      const range = parseRange(options);
-      const count = await clearRange(services.kv, bucket, range, { ...options, signal }, auth.callerId);
-      return { value: { count } };
-    },
-  }),
+  withClearReport(
+    defineOperation({
+      name: 'clear',
+      summary: 'deletes all keys with a prefix or in a range, and returns their count',
+      options: pickOptions('bucket', ...RANGE, 'all', 'dryRun'),
+      output: ({ reply, count }) => reply(z.strictObject({ count })),
+      access: 'write',
+      resource: 'range',
+      http: { method: 'DELETE', path: '/keys' },
+      route: routeClear,
+      uses: ['kv'],
+      handler: async ({ services, signal, auth }, _args, options) => {
+        const bucket = getBucket(options);
+        const range = parseRange(options);
+        const count = await clearRange(services.kv, bucket, range, { ...options, signal }, auth.callerId);
+        return { value: { count } };
+      },
+    }),
+  ),
   defineOperation({
     name: 'invalidate',
     summary:

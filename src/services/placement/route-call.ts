@@ -131,32 +131,37 @@ interface ShardShare {
   readonly options: Options;
 }
 
-/**
- * Runs a call at each shard that its prefix selects, and combines the replies if there are several.
- * @param divide divides the limits of the call among the shards
- */
-function fanOut<R extends Reply>(
+interface FanOutOptions<R> {
+  /** Divides the limits of the call among the shards. */
+  readonly divide?: (shardCount: number) => ShardShare;
+  /** Replaces `Router.run`. */
+  readonly runShard?: (options: Options, caller: Caller) => MaybePromise<R>;
+}
+
+/** Runs a call at each shard that its prefix selects, and combines the replies if there are several. */
+export function fanOut<R extends Reply>(
   { operation, caller, args, options, name }: BucketCall<R>,
   combine: (replies: R[]) => R,
-  divide?: (shardCount: number) => ShardShare,
+  { divide, runShard }: FanOutOptions<R> = {},
 ): MaybePromise<R> {
+  runShard ??= (shardOptions, shardCaller) => caller.router.run(operation, shardCaller, args, shardOptions);
   const { placement, sessions } = caller.services;
   const { stored } = placement.resolve(name);
   const shards = pickShards(stored, options.prefix);
   if (shards.length === 1) {
-    return caller.router.run(operation, caller, args, { ...options, bucket: shards[0] as BucketName });
+    return runShard({ ...options, bucket: shards[0] as BucketName }, caller);
   }
   const share = divide ? divide(shards.length) : { caller, options };
   const calls: ShardCall<R>[] = [];
   for (const shard of shards) {
-    calls.push(() => caller.router.run(operation, share.caller, args, sessions.narrow(share.options, shard)));
+    calls.push(() => runShard(sessions.narrow(share.options, shard), share.caller));
   }
   const gathered = gather(caller, options, operation.access, calls);
   return gathered.then(({ replies, sessionField }) => ({ ...combine(replies), ...sessionField }));
 }
 
 /** Routes a bulk delete, whose reply is a count. */
-export const routeCount: CallRouter<ReplyOf<'clear' | 'invalidate'>> = (call) =>
+export const routeCount: CallRouter<ReplyOf<'invalidate'>> = (call) =>
   fanOut(call, (replies) => {
     const count = replies.reduce((sum, { value }) => sum + value.count, 0);
     return { value: { count } };
@@ -172,7 +177,7 @@ export function routeScan<Row extends Keyed>(call: BucketCall<Reply<Row[]>>): Ma
     const rows = Math.ceil((SHARD_ROWS_FACTOR * limit) / shardCount) + SPARE_SHARD_ROWS;
     return { caller: withPageBytes(caller, bytes), options: { ...options, limit: Math.min(limit, rows) } };
   };
-  return fanOut(call, (pages) => mergePages(pages, limit, maxPageBytes, reverse), divide);
+  return fanOut(call, (pages) => mergePages(pages, limit, maxPageBytes, reverse), { divide });
 }
 
 /** Copies a caller. Spreading omits class methods, so this binds the one that a scan needs. */

@@ -122,6 +122,7 @@ const MATRIX: readonly Row[] = [
   ['R', ['clusterStatus'], 'GET /cluster-status'],
   ['R', ['nodeSummary'], 'GET /node-summary'],
   ['R', ['trace', DOT, carts], `GET /trace/${DOT}`],
+  ['', ['clients'], 'GET /clients'],
   ['', ['addPeer', 'no url'], 'POST /peers', 'no url'],
   ['', ['removePeer', 'unknown'], 'DELETE /peers/unknown?evict=true'],
   ['', ['fault', {}], 'POST /fault', {}],

@@ -36,22 +36,25 @@ test('compact frees disk space of a stopped peer and keeps all its data', async 
   expect(await peer.value('keys')).toHaveLength(100);
 });
 
-test.each(['clear', 'deleteBucket'])('an idle peer frees its disk after %s, and reports the size of its files', async (action) => {
-  await using fixture = new PeerFixture();
-  const peer = await fixture.open('one');
-  const folder = join(fixture.folder, 'one');
-  await peer.createBucket('large');
-  await peer.set('kept', 1);
-  for (let i = 0; i < 20; i++) await peer.set(`k${i}`, 'x'.repeat(1_000_000), { bucket: 'large' });
-  if (action === 'clear') await peer.clear({ all: true, bucket: 'large' });
-  else await peer.deleteBucket('large');
-  await eventually('the files are small, and have the reported size', async () => {
-    const { disk } = await peer.status();
-    const names = readdirSync(folder).filter((name) => name.endsWith('.log'));
-    const bytes = names.reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
-    return bytes < 9_000_000 && bytes === disk?.fileBytes;
-  });
-  await peer.close();
-  const restarted = await fixture.open('one');
-  expect(await restarted.get('kept')).toBe(1);
-});
+test.each(['clear', 'deleteBucket'])(
+  'an idle peer frees its disk after %s, and reports the size of its files',
+  async (action) => {
+    await using fixture = new PeerFixture();
+    const peer = await fixture.open('one');
+    const folder = join(fixture.folder, 'one');
+    await peer.createBucket('large');
+    await peer.set('kept', 1);
+    for (let i = 0; i < 20; i++) await peer.set(`k${i}`, 'x'.repeat(1_000_000), { bucket: 'large' });
+    if (action === 'clear') await peer.clear({ all: true, bucket: 'large' });
+    else await peer.deleteBucket('large');
+    await eventually('the files are small, and have the reported size', async () => {
+      const { disk } = await peer.status();
+      const names = readdirSync(folder).filter((name) => name.endsWith('.log'));
+      const bytes = names.reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
+      return bytes < 9_000_000 && bytes === disk?.fileBytes;
+    });
+    await peer.close();
+    const restarted = await fixture.open('one');
+    expect(await restarted.get('kept')).toBe(1);
+  },
+);

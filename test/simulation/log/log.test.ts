@@ -24,7 +24,7 @@ test(
     for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
       const simulation = new LogSimulation(seed);
       try {
-        simulation.run();
+        simulation.run(seed % 2 === 0 ? 10 : Infinity);
       } catch (error) {
         throw new Error(`seed ${seed}: ${getViolationKind(error)}: ${getErrorMessage(error)}`, {
           cause: error,

@@ -42,6 +42,7 @@ export class LogSimulation {
   #replay: Generator<undefined, ReplayResult, undefined> | undefined;
   #driver: LogDriver | undefined;
   #isReady = false;
+  #readyLog: Log | undefined;
   #ended: { readonly isUnreliable: boolean } | undefined;
   /** Set when the disk contents are unreliable. The next process must then start with an empty store. */
   #mustRestartEmpty = false;
@@ -58,10 +59,12 @@ export class LogSimulation {
     return this.#world.tally;
   }
 
-  run(): void {
+  /** @param reclaimEvery the number of steps between two calls of `reclaimSpace` */
+  run(reclaimEvery = Infinity): void {
     for (let i = 0; i < STEPS; i++) {
       try {
-        this.#step();
+        if ((i + 1) % reclaimEvery === 0) this.#readyLog?.reclaimSpace();
+        if (!this.#ended) this.#step();
       } catch (error) {
         if (!(error instanceof LogFailedError || error instanceof SystemError)) throw error;
       }
@@ -227,6 +230,7 @@ export class LogSimulation {
       world.count('empty restarts');
     }
     this.#isReady = true;
+    this.#readyLog = log;
     this.#isCopy = false;
     world.confirm(last);
     // The states that were lost in earlier restarts can no longer reappear, because the new checkpoint
@@ -252,6 +256,7 @@ export class LogSimulation {
     this.#driver = undefined;
     this.#ended = undefined;
     this.#isReady = false;
+    this.#readyLog = undefined;
   }
 
   #closed(last: number, isClean: boolean): void {

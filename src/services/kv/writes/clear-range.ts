@@ -4,6 +4,7 @@ import type { AbortOption, BulkDeleteOptions } from '../../../contract/types/opt
 import { checkSelectors } from './bulk-delete-checks.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
+import { addDeletedKeys } from './clear-reports.js';
 import { writeInParts } from './write-in-parts.js';
 import type { KvService } from '../kv-service.js';
 
@@ -17,7 +18,7 @@ const KEYS_PER_COMMIT = 1000;
  * @param callerId the caller whose quota of invalidation rules the call uses
  * @returns the number of deleted keys; in a dry run, the number of keys in the range
  * @throws `ARGUMENT_INVALID` for a missing or empty selector without `all`; the errors of `write`, in which
- *   case some keys may already be deleted
+ *   case `details.deletedKeys` counts the keys that are already deleted
  */
 export async function clearRange(
   kv: KvService,
@@ -30,33 +31,40 @@ export async function clearRange(
   const { dryRun = false, signal } = options;
   checkSelectors('clear', { prefix, from, to }, options);
   if (kv.policy(bucket).usesConsensus) await kv.readBarrier(bucket);
-  const write = (ops: readonly WriteOp[]): Promise<WriteResult[]> => kv.write(bucket, ops);
-  const addRule = dryRun ? undefined : kv.prepareClearRule(bucket, range, callerId);
   let count = 0;
+  const write = async (ops: readonly WriteOp[]): Promise<WriteResult[]> => {
+    const results = await kv.write(bucket, ops);
+    count += results.filter(({ found }) => found).length;
+    return results;
+  };
+  const addRule = dryRun ? undefined : kv.prepareClearRule(bucket, range, callerId);
   let after = range.after;
-  do {
-    const rest = after === undefined ? range : { ...range, after };
-    // Also delete expired values, to free their memory. They are not included in the count.
-    const page = await kv.scan(bucket, {
-      ...rest,
-      limit: KEYS_PER_COMMIT,
-      keysOnly: true,
-      withExpired: !dryRun,
-    });
-    const ops = page.rows.map(({ key }) => ({ key, value: null }));
-    if (dryRun) {
-      count += ops.length;
-    } else {
-      // Write even if `ops` is empty. Earlier deletes may have removed the keys but may not be on disk yet. An
-      // empty write waits until those deletes are flushed.
-      const results = await writeInParts(ops, write);
-      count += results.filter(({ found }) => found).length;
-    }
-    after = page.after;
-    await nextTurn();
-  } while (after !== undefined && !signal?.aborted);
-  // Every holder applies the rule, so an aborted call must not add it.
-  const hasReachedEnd = after === undefined;
-  if (hasReachedEnd) await addRule?.();
+  try {
+    do {
+      const rest = after === undefined ? range : { ...range, after };
+      // Also delete expired values, to free their memory. They are not included in the count.
+      const page = await kv.scan(bucket, {
+        ...rest,
+        limit: KEYS_PER_COMMIT,
+        keysOnly: true,
+        withExpired: !dryRun,
+      });
+      const ops = page.rows.map(({ key }) => ({ key, value: null }));
+      if (dryRun) {
+        count += ops.length;
+      } else {
+        // Write even if `ops` is empty. Earlier deletes may have removed the keys but may not be on disk yet. An
+        // empty write waits until those deletes are flushed.
+        await writeInParts(ops, write);
+      }
+      after = page.after;
+      await nextTurn();
+    } while (after !== undefined && !signal?.aborted);
+    // Every holder applies the rule, so an aborted call must not add it.
+    const hasReachedEnd = after === undefined;
+    if (hasReachedEnd) await addRule?.();
+  } catch (thrown) {
+    throw addDeletedKeys(thrown, dryRun ? 0 : count);
+  }
   return count;
 }

@@ -5,7 +5,7 @@ import { type RunContext, waitForNoViolation } from '../checkpoint.js';
 import { describeError } from '../recorder.js';
 import type { PooledClient } from '../testbed/client-pool.js';
 import { UNMODELLED_PREFIX } from '../work/workload.js';
-import type { OperatorAction } from './operator.js';
+import { operate, type OperatorAction } from './operator.js';
 
 /** The last length makes a value of the maximum size, because JSON adds two quotes. */
 const VALUE_LENGTHS = [1, 1000, 70_000, 300_000, 2 ** 20 - 2];
@@ -96,7 +96,13 @@ async function writeWithOneToken({ deployment, choose }: RunContext): Promise<vo
 export const burstCalls: OperatorAction = async (context) => {
   await readThroughOneUrl(context);
   await writeWithOneToken(context);
-  return { run: () => sendBursts(context, context.choose.one(context.deployment.clients.library)) };
+  const { choose, deployment } = context;
+  return {
+    async run() {
+      await sendBursts(context, choose.one(deployment.clients.library));
+      await operate(context, choose.one(deployment.permanentPeers), ['clients']);
+    },
+  };
 };
 
 /** Reads numbered messages. Each must be the next one, unless a gap was reported before it. */

@@ -1,0 +1,87 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { DEFAULT_LISTED_CLIENTS } from '../../src/contract/limits.js';
+import {
+  CLEAR_COLUMNS,
+  CLIENT_COLUMNS,
+  type Columns,
+  describeSilentPeers,
+} from '../../src/reporting/client-columns.js';
+import { escapeKey, pluralize } from '../../src/reporting/format.js';
+import { usePoll } from '../base/hooks.js';
+import type { PageProps } from '../base/route.js';
+import { ErrorMessage } from '../base/use-action.js';
+
+const MAX_SHOWN_CLIENTS = 500;
+
+export function ClientsPage({ client }: PageProps): VNode {
+  const [limit, setLimit] = useState(DEFAULT_LISTED_CLIENTS);
+  // Polling would reorder the rows while the user reads them, and fill the audit log.
+  const {
+    value: list,
+    error,
+    refresh,
+  } = usePoll(() => client.call('clients', [], { limit }), Infinity, [client, limit]);
+  const canShowMore = list !== undefined && list.total > limit && limit < MAX_SHOWN_CLIENTS;
+  return (
+    <div class="clients">
+      <div class="headline">
+        <div>
+          <h1>{list ? pluralize(list.total, 'client') : 'Clients'}</h1>
+          <p>
+            The callers of all peers. HTTP requests and closed connections are summed by token and address.
+          </p>
+        </div>
+        <button class="btn" onClick={refresh}>
+          Refresh
+        </button>
+      </div>
+      <ErrorMessage error={error} />
+      {!list && !error && <p role="status">Waiting for all peers to respond…</p>}
+      {list && list.silentPeers.length > 0 && <p class="problem">{describeSilentPeers(list.silentPeers)}</p>}
+      {list && <Table title="Busiest clients" columns={CLIENT_COLUMNS} rows={list.clients} />}
+      {canShowMore && (
+        <button class="btn" onClick={() => setLimit(MAX_SHOWN_CLIENTS)}>
+          Show up to {MAX_SHOWN_CLIENTS}
+        </button>
+      )}
+      {list && list.clears.length > 0 && (
+        <Table title="Latest calls of clear" columns={CLEAR_COLUMNS} rows={list.clears} />
+      )}
+    </div>
+  );
+}
+
+interface TableProps<Row> {
+  readonly title: string;
+  readonly columns: Columns<Row>;
+  readonly rows: readonly Row[];
+}
+
+function Table<Row>({ title, columns, rows }: TableProps<Row>): VNode {
+  return (
+    <section aria-label={title}>
+      <h2>{title}</h2>
+      <table>
+        <thead>
+          <tr>
+            {Object.keys(columns).map((name) => (
+              <th key={name}>{name}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row, i) => (
+            <tr key={i}>
+              {Object.entries(columns).map(([name, format]) => (
+                <td key={name} data-column={name}>
+                  {escapeKey(format(row))}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}
