@@ -39,6 +39,10 @@ const OPTIONS_WITH_VALUE: ReadonlySet<string> = new Set([
   '--timeout',
   '--file',
   '--format',
+  '--encoding',
+  '--quoting',
+  '--key',
+  '--limit',
   '--context',
   '--ttl',
   '--wait',
@@ -66,7 +70,7 @@ interface Words {
   readonly options: ReadonlySet<string>;
 }
 
-function splitWords(argv: readonly string[]): Words {
+export function splitWords(argv: readonly string[]): Words {
   const positions: number[] = [];
   const options = new Set<string>();
   for (let at = 0; at < argv.length; at++) {

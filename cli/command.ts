@@ -15,6 +15,8 @@ export interface CommandUsage {
    * same name. An option marked `repeated` is parsed into an array.
    */
   readonly options?: readonly (readonly [flags: string, text?: string, kind?: 'repeated'])[];
+  /** The values that the shell completes for an argument or option, such as `<action>` or `--format`. */
+  readonly choices?: Readonly<Record<string, readonly string[]>>;
   /** Shown between the summary and the options. Line breaks are ignored. */
   readonly details: string;
   /** Command lines without the leading `rumeur`. */
@@ -101,6 +103,14 @@ export function parseContextOption(context: CommandContext): { context?: string 
 
 /** The `--consistency` flag of the read commands. `CliSession` forwards its value to the peer. */
 export const CONSISTENCY = ['--consistency <level>'] as const;
+
+export const LIMIT_FLAG = ['--limit <count>', 'print at most this many (default: all)'] as const;
+
+/** Returns `--limit`, or `Infinity` without it. @throws RumeurError `ARGUMENT_INVALID` */
+export function parseLimitOption(command: string, context: CommandContext): number {
+  const text = getTextOption(context, 'limit');
+  return text === undefined ? Infinity : parseInteger(command, '--limit', text, 1, Number.MAX_SAFE_INTEGER);
+}
 
 export const IF_VERSION = [
   '--if-version <version>',

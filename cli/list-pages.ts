@@ -1,5 +1,6 @@
 import type { Connection } from '../src/client/connection.js';
 import { readPages } from '../src/client/pagination.js';
+import { DEFAULT_PAGE_ROWS } from '../src/contract/limits.js';
 import type { ArgsOf, ListingName, OptionsOf, ValueOf } from '../src/contract/operations/operation-map.js';
 
 /** Requests every page of a listing operation such as `keys`, and yields the rows of each page. */
@@ -22,4 +23,21 @@ export function listPages<N extends ListingName>(
   options: OptionsOf<N>,
 ): AsyncGenerator {
   return readPages<unknown>((after) => client.call<N>(event, ...args, { ...options, after }));
+}
+
+/** Like `listPages`, but ends after `limit` rows in total. */
+export async function* listFirstNames<N extends 'keys' | 'smembers'>(
+  client: Connection,
+  event: N,
+  args: ArgsOf<N>,
+  options: OptionsOf<N>,
+  limit: number,
+): AsyncGenerator<readonly string[]> {
+  let remaining = limit;
+  const pageOptions = { ...options, limit: Math.min(limit, DEFAULT_PAGE_ROWS) };
+  for await (const names of listPages<N>(client, event, args, pageOptions)) {
+    yield names.slice(0, remaining);
+    remaining -= names.length;
+    if (remaining <= 0) return;
+  }
 }

@@ -1,5 +1,5 @@
 import type { CommandContext } from '../command.js';
-import { printDiagnostic, printResult } from '../output.js';
+import { printDiagnostic, printResult, warnIfPattern } from '../output.js';
 
 /** The options that `clear` and `invalidate` share. */
 export const BULK_DELETE_OPTIONS = [
@@ -19,6 +19,7 @@ export async function runBulkDelete(
   const callOptions = cliSession.eventOptions(Object.fromEntries(specified));
   const { value } = await client.call(event, callOptions);
   await printResult(cliSession, value, `${value.count}\n`);
+  if (value.count === 0) warnIfPattern(selectors['prefix']);
   if (dryRun === true && !cliSession.json) printDiagnostic('dry run: nothing was deleted');
   return undefined;
 }

@@ -10,6 +10,8 @@ import {
 } from '../command.js';
 import { print } from '../output.js';
 
+const PATTERN_HINT = 'a key is not a pattern: use clear <prefix> or invalidate <pattern> to delete many keys';
+
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key']],
@@ -37,7 +39,8 @@ export const command: CommandModule = {
     );
     if (cliSession.json) await print(`${JSON.stringify(value)}\n`);
     if (!value.found) {
-      throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
+      const advice = key.includes('*') ? { hint: PATTERN_HINT } : {};
+      throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`, advice);
     }
     if (!cliSession.json) await print('OK\n');
     return undefined;

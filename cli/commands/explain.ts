@@ -8,12 +8,17 @@ import type { ValueOf } from '../../src/contract/operations/operation-map.js';
 /** The result of `explain` when it is called with the `raw` option, which returns values as JSON text. */
 export type RawExplanation = ValueOf<'explain', 'raw'>;
 
+/** Without `--full`, the text shows this many current writes, and as many replaced ones. */
+const MAX_SHOWN_WRITES = 5;
+const MAX_SHOWN_CHARACTERS = 200;
+
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key']],
-    options: [CONSISTENCY],
+    options: [['--full', 'print whole values and all writes, as --json does'], CONSISTENCY],
     details: `Also shows the last few writes that were superseded since this peer started. A deleted key shows
-      its tombstone until garbage collection removes it. Exits with code 1 if the peer has no record of the key.`,
+      its tombstone until garbage collection removes it. Exits with code 1 if the peer has no record of the key.
+      Shows up to ${MAX_SHOWN_WRITES} current and ${MAX_SHOWN_WRITES} replaced writes, and ${MAX_SHOWN_CHARACTERS} characters of each value.`,
     examples: ['config1 explain city', 'config1 explain city --json'],
   },
 
@@ -25,7 +30,10 @@ export const command: CommandModule = {
     if (explained.writes.length === 0 && explained.replaced.length === 0) {
       throw new RumeurError('NOT_FOUND', `no writes found for key ${JSON.stringify(key)}`);
     }
-    await print(cliSession.json ? `${formatExplanationJson(explained)}\n` : formatExplanation(explained));
+    const isFull = context.options['full'] === true;
+    await print(
+      cliSession.json ? `${formatExplanationJson(explained)}\n` : formatExplanation(explained, isFull),
+    );
     return undefined;
   },
 };
@@ -42,21 +50,39 @@ export function formatExplanationJson({ writes, ...header }: RawExplanation): st
 /** Returns the JSON text of an object without its braces. */
 const formatProperties = (object: object): string => JSON.stringify(object).slice(1, -1);
 
-export function formatExplanation(explanation: RawExplanation): string {
+export function formatExplanation(explanation: RawExplanation, isFull = false): string {
   const { bucket, shard, key, policy, writes, replaced, more } = explanation;
   const place = shard === undefined ? `bucket ${bucket}` : `bucket ${bucket}, shard ${shard}`;
   const lines = [`${formatName(key)}  (${place}, policy ${policy})`];
   if (writes.length === 0) lines.push('no current value');
-  for (const write of writes) {
-    lines.push('', `${formatSubject(write.member)}${formatContent(write)}`, ...formatProvenance(write));
+  const maxWrites = isFull ? Infinity : MAX_SHOWN_WRITES;
+  for (const write of selectNewest(writes, maxWrites)) {
+    const content = formatSubject(write.member) + formatContent(write);
+    lines.push('', isFull ? content : abbreviate(content), ...formatProvenance(write));
   }
+  lines.push(...formatOmitted(writes.length - maxWrites));
   if (more) lines.push('', 'more members not shown');
   if (replaced.length > 0) lines.push('', 'replaced since this peer started:');
-  for (const write of replaced) {
+  for (const write of selectNewest(replaced, maxWrites)) {
     lines.push('', `${formatSubject(write.member)}${formatPreview(write)}`, ...formatProvenance(write));
     lines.push(`  replaced   ${formatTime(write.replacedAt)}`);
   }
+  lines.push(...formatOmitted(replaced.length - maxWrites));
   return `${lines.join('\n')}\n`;
+}
+
+/** Keeps the order of the writes. Timestamps sort as text. */
+function selectNewest<T extends ExplainedWrite>(writes: readonly T[], count: number): T[] {
+  const newest = writes.toSorted((a, b) => b.timestamp.localeCompare(a.timestamp, 'en')).slice(0, count);
+  return writes.filter((write) => newest.includes(write));
+}
+
+const formatOmitted = (count: number): string[] =>
+  count > 0 ? ['', `and ${count} older; --full shows all`] : [];
+
+function abbreviate(text: string): string {
+  if (text.length <= MAX_SHOWN_CHARACTERS) return text;
+  return `${text.slice(0, MAX_SHOWN_CHARACTERS)}... (${Buffer.byteLength(text)} bytes; --full shows all)`;
 }
 
 function formatPreview({ preview, bytes }: ReplacedWrite): string {

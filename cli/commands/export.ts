@@ -5,7 +5,7 @@ import type { Connection } from '../../src/client/connection.js';
 import { isControlBucket } from '../../src/services/restore/control-state.js';
 import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.js';
 import { getSignalExitCode } from '../lock/run-with-lock.js';
-import { printDiagnostic, print } from '../output.js';
+import { printDiagnostic, print, warnIfPattern } from '../output.js';
 import {
   type BucketSummaries,
   canListAllBuckets,
@@ -19,7 +19,7 @@ import {
   readNdjsonPages,
   type ExportSelection,
 } from '../import-export/export-pages.js';
-import { detectFormat, STDIO } from '../import-export/files.js';
+import { detectFormat, FORMATS, STDIO } from '../import-export/files.js';
 import { getKeyField } from '../import-export/key-field.js';
 import { createRecordFormatter } from '../import-export/plain-records.js';
 import { TransferProgress, formatSeconds } from '../import-export/progress.js';
@@ -29,11 +29,12 @@ export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'the file; - is stdout']],
     options: [
-      ['--format <format>', 'csv, json or ndjson (default: from the file extension; ndjson for stdout)'],
+      ['--format <format>', 'csv, tsv, json or ndjson (default: from the file extension; ndjson for stdout)'],
       ['--key <field>', 'write plain records, which have their key in this field'],
       ['--prefix <prefix>', 'export only keys with this prefix, for example with a restricted token'],
       CONSISTENCY,
     ],
+    choices: { '--format': FORMATS },
     details: `Exports all buckets except the state of connectors, or
       only the one given by --bucket. NDJSON has a header with the buckets and
       their policies, then one {"key":...,"value":...} per line with its bucket, expiry and tags. A trailer
@@ -71,9 +72,7 @@ export const command: CommandModule = {
     const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
     const progress = new TransferProgress({ label: 'export', total });
     const warn = (text: string): void => progress.log(formatLossWarning(text));
-    const formatter = keyField
-      ? createRecordFormatter({ format, path: file, keyField, warn })
-      : OBJECT_FORMATTER;
+    const formatter = keyField ? createRecordFormatter({ format, keyField, warn }) : OBJECT_FORMATTER;
     const pages = hasMetadata
       ? readNdjsonPages(client, selection)
       : readValuePages(client, selection, formatter, warn);
@@ -84,6 +83,7 @@ export const command: CommandModule = {
     } finally {
       progress.end();
     }
+    if (keys === 0) warnIfPattern(selection.prefix);
     const names = [...buckets.keys()];
     const exported = `${pluralize(keys, 'key')} exported`;
     const source = `bucket${names.length === 1 ? '' : 's'} ${names.join(', ')}`;

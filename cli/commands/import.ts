@@ -2,7 +2,13 @@ import type { ValueLimits } from '../../src/contract/key-value-validation.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import type { Connection } from '../../src/client/connection.js';
-import { getArgument, getTextOption, type CommandContext, type CommandModule } from '../command.js';
+import {
+  getArgument,
+  getTextOption,
+  type CommandContext,
+  type CommandModule,
+  usageError,
+} from '../command.js';
 import { mayExceedBytes } from '../bulk-load/size-bounds.js';
 import { EXIT } from '../exit-codes.js';
 import { escapeControlCharacters, printDiagnostic, print } from '../output.js';
@@ -15,8 +21,12 @@ import {
   getFileSize,
   spoolToFile,
   STDIO,
+  FORMATS,
+  isTabular,
   type FileFormat,
 } from '../import-export/files.js';
+import { QUOTINGS } from '../import-export/csv-dialect.js';
+import { detectEncoding, UTF_8 } from '../import-export/encodings.js';
 import { CompletenessCheck } from '../import-export/completeness-check.js';
 import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../import-export/manifest.js';
 import { TransferProgress, formatSeconds } from '../import-export/progress.js';
@@ -30,8 +40,8 @@ import { BulkLoader } from '../bulk-load/bulk-loader.js';
 import type { CallPipeline } from '../bulk-load/call-pipeline.js';
 import { createImportPipeline, ImportWriter } from '../import-export/import-writer.js';
 import { DuplicateKeys } from '../import-export/duplicate-keys.js';
-import { getKeyField, type KeyField, shorten } from '../import-export/key-field.js';
-import { readInput } from '../import-export/read-input.js';
+import { getKeyField, shorten } from '../import-export/key-field.js';
+import { type InputOptions, readInput } from '../import-export/read-input.js';
 import { BucketMapper } from '../import-export/bucket-mapper.js';
 import { pluralize } from '../../src/reporting/format.js';
 
@@ -39,13 +49,26 @@ export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'the file; - is stdin']],
     options: [
-      ['--format <format>', 'csv, json or ndjson (default: from the file extension; ndjson for stdin)'],
-      ['--key <field>', 'store each record whole, under the value of this column or field'],
+      ['--format <format>', 'csv, tsv, json or ndjson (default: from the file extension; ndjson for stdin)'],
+      [
+        '--key <field>',
+        'store each record whole, under the value of this column or field; a.b is a nested field',
+      ],
       ['--prefix <prefix>', 'with --key: put this text before each key'],
+      [
+        '--encoding <name>',
+        'such as windows-1252 or shift_jis (default: utf-8, or utf-16 with a byte order mark)',
+      ],
+      [
+        '--quoting <style>',
+        'csv: quotes enclose fields. none: quotes are text (default: csv; detected if tabs separate the fields)',
+      ],
+      ['--allow-short-rows', 'read the missing last fields of any row as empty, without a warning'],
       ['--strict', 'validate the whole input first, and write nothing if a record is invalid'],
       ['--from-bucket <name>', 'import only this bucket of the file'],
     ],
-    details: `With --key, the file is CSV with a header line, a JSON array of records, or one record per line.
+    choices: { '--format': FORMATS, '--quoting': QUOTINGS },
+    details: `With --key, the file is CSV or TSV with a header line, a JSON array of records, or one record per line.
       A CSV row becomes an object of strings, and the delimiter can be a comma, a semicolon, a tab or |.
       Without --key, NDJSON has one {"key": ..., "value": ...} per line, and JSON is one object that maps keys
       to values. Each record goes to the bucket that it was exported from, unless --bucket names another.
@@ -58,6 +81,8 @@ export const command: CommandModule = {
     examples: [
       'config1 import cities.csv --key id --prefix city:',
       'config1 import users.json --key email',
+      'config1 import mongoexport.json --key _id',
+      'config1 import films.tsv --key id --quoting none --encoding windows-1252',
       'config1 import data.ndjson',
       'config1 import data.json --strict',
       'config1 import backup.ndjson --from-bucket orders --bucket restored',
@@ -72,6 +97,7 @@ export const command: CommandModule = {
     if (!keyField && getTextOption(context, 'prefix') !== undefined) {
       throw new RumeurError('ARGUMENT_INVALID', '--prefix needs --key', { hint: 'add --key <field>' });
     }
+    const rowOptions = parseRowOptions(context, format);
     const size = path === STDIO ? undefined : await getFileSize(path);
     const { head, chunks } = await peek(readChunks(path), HEADER_PEEK_BYTES);
     if (head.length === 0) {
@@ -81,10 +107,12 @@ export const command: CommandModule = {
     }
     const isStrict = context.options['strict'] === true;
     const isExport = format === 'ndjson' && startsWithHeader(head);
-    // Check an export or a JSON file first, so that a truncated or malformed one writes nothing.
-    const needsCheck = isStrict || isExport || format === 'json';
+    const encoding = detectEncoding(head, getTextOption(context, 'encoding'));
+    const input = { format, encoding, keyField, isStrict, ...rowOptions };
+    // Check these first, so that a truncated or malformed file, or a wrong encoding, writes nothing.
+    const needsCheck = isStrict || isExport || format === 'json' || encoding !== UTF_8;
     if (!needsCheck) {
-      const job = await Import.open(context, { file: path, format, keyField, isStrict, size });
+      const job = await Import.open(context, { ...input, file: path, size });
       return job.send(chunks);
     }
     // The input is read twice, once to check it and once to import it. A pipe can be read only once, so it is
@@ -93,13 +121,7 @@ export const command: CommandModule = {
     const spool = isPipe ? await spoolToFile(chunks) : undefined;
     try {
       const file = spool?.file ?? path;
-      const job = await Import.open(context, {
-        file,
-        format,
-        keyField,
-        isStrict,
-        size: await getFileSize(file),
-      });
+      const job = await Import.open(context, { ...input, file, size: await getFileSize(file) });
       const isValid = await job.check();
       return isValid ? await job.send() : EXIT.refused;
     } finally {
@@ -108,10 +130,24 @@ export const command: CommandModule = {
   },
 };
 
-interface Input {
-  readonly file: string;
-  readonly format: FileFormat;
-  readonly keyField: KeyField | undefined;
+/** @throws RumeurError `ARGUMENT_INVALID` */
+function parseRowOptions(
+  context: CommandContext,
+  format: FileFormat,
+): Pick<Input, 'quoting' | 'allowsShortRows'> {
+  const style = getTextOption(context, 'quoting');
+  const quoting = QUOTINGS.find((candidate) => candidate === style);
+  if (quoting !== style) {
+    throw usageError('import', `--quoting must be csv or none, got ${JSON.stringify(style)}`);
+  }
+  const allowsShortRows = context.options['allowShortRows'] === true;
+  if (!isTabular(format) && (quoting !== undefined || allowsShortRows)) {
+    throw usageError('import', '--quoting and --allow-short-rows need a CSV or TSV file');
+  }
+  return { quoting, allowsShortRows };
+}
+
+interface Input extends Omit<InputOptions, 'limits' | 'warn'> {
   /** Whether a bad record, a duplicate key or a warning must prevent the whole import. */
   readonly isStrict: boolean;
   /** The size of the input in bytes, or `undefined` for a pipe. */
@@ -227,24 +263,25 @@ class Import {
   /**
    * Reads the input without a limit on value size. `#route` checks the size later, because the limit depends
    * on the target bucket.
-   * @param findsDuplicates whether to report the repeated keys among the records that the caller routes
+   * @param reportsProblems whether to report warnings, and the repeated keys among the records that the caller routes
    */
   async *#read(
     progress: TransferProgress,
-    findsDuplicates: boolean,
+    reportsProblems: boolean,
     chunks?: AsyncIterable<Uint8Array>,
   ): ReturnType<typeof readInput> {
-    const { file, format, keyField } = this.#input;
+    const { format, keyField } = this.#input;
     const limits = { ...this.#destination.limits, valueBytes: Infinity };
     const warn = (text: string): void => {
+      if (!reportsProblems) return;
       if (this.#input.isStrict) this.#invalidCount++;
       progress.log(this.#input.isStrict ? text : `warning: ${text}`);
     };
     // An export repeats a key for its siblings, and for the pages of a set.
     const mayRepeatKeys = format === 'ndjson' && !keyField;
-    if (findsDuplicates && !mayRepeatKeys) this.#duplicateKeys = new DuplicateKeys();
+    if (reportsProblems && !mayRepeatKeys) this.#duplicateKeys = new DuplicateKeys();
     try {
-      yield* readInput({ file, format, keyField, limits, warn }, chunks);
+      yield* readInput({ ...this.#input, limits, warn }, chunks);
       for (const { key, line, earlierLine } of this.#duplicateKeys?.list() ?? []) {
         this.#duplicateCount++;
         const problem =

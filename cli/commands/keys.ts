@@ -1,20 +1,23 @@
-import { CONSISTENCY, type CommandModule } from '../command.js';
+import { CONSISTENCY, LIMIT_FLAG, parseLimitOption, type CommandModule } from '../command.js';
 import { printNames, warnIfPattern } from '../output.js';
-import { listPages } from '../list-pages.js';
+import { listFirstNames } from '../list-pages.js';
 
 export const command: CommandModule = {
   usage: {
     arguments: [['[prefix]', 'only keys with this prefix']],
-    options: [CONSISTENCY],
-    details: `Prints all matching keys, one per line, in byte order. A key that contains a control character,
+    options: [LIMIT_FLAG, CONSISTENCY],
+    details: `Prints the matching keys, one per line, in byte order. A key that contains a control character,
       such as a line break, is printed as a JSON string. With --json, prints one JSON array.`,
-    examples: ['config1 keys', 'config1 keys user:', 'config1 ls --json'],
+    examples: ['config1 keys', 'config1 keys user: --limit 10', 'config1 ls --json'],
   },
 
-  async run({ arguments: [prefix], cliSession }) {
+  async run(context) {
+    const { cliSession } = context;
+    const [prefix] = context.arguments;
+    const limit = parseLimitOption('keys', context);
     const client = await cliSession.connect();
     const options = cliSession.eventOptions({ prefix: prefix ?? '' });
-    const count = await printNames(listPages(client, 'keys', [], options), cliSession.json);
+    const count = await printNames(listFirstNames(client, 'keys', [], options, limit), cliSession.json);
     if (count === 0) warnIfPattern(prefix);
     return undefined;
   },

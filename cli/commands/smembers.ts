@@ -1,12 +1,12 @@
-import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
+import { CONSISTENCY, getArgument, LIMIT_FLAG, parseLimitOption, type CommandModule } from '../command.js';
 import { printNames } from '../output.js';
-import { listPages } from '../list-pages.js';
+import { listFirstNames } from '../list-pages.js';
 
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'a key in a set bucket']],
-    options: [CONSISTENCY],
-    details: `Prints all members, one per line, in byte order. A member that contains a control character,
+    options: [LIMIT_FLAG, CONSISTENCY],
+    details: `Prints the members, one per line, in byte order. A member that contains a control character,
       such as a line break, is printed as a JSON string. With --json, prints one JSON array. An empty set
       prints nothing.`,
     examples: ['policies smembers article --bucket tags'],
@@ -15,8 +15,10 @@ export const command: CommandModule = {
   async run(context) {
     const { cliSession } = context;
     const key = getArgument(context, 0);
+    const limit = parseLimitOption('smembers', context);
     const client = await cliSession.connect();
-    await printNames(listPages(client, 'smembers', [key], cliSession.eventOptions()), cliSession.json);
+    const pages = listFirstNames(client, 'smembers', [key], cliSession.eventOptions(), limit);
+    await printNames(pages, cliSession.json);
     return undefined;
   },
 };

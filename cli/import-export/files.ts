@@ -6,8 +6,10 @@ import { pipeline } from 'node:stream/promises';
 import { fileError } from '../../src/backup/targets/atomic-file.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 
-const FORMATS = ['ndjson', 'json', 'csv'] as const;
+export const FORMATS = ['ndjson', 'json', 'csv', 'tsv'] as const;
 export type FileFormat = (typeof FORMATS)[number];
+
+export const isTabular = (format: FileFormat): boolean => format === 'csv' || format === 'tsv';
 
 /** The file name that means stdin or stdout. */
 export const STDIO = '-';
@@ -18,15 +20,16 @@ export function detectFormat(file: string, named: string | undefined): FileForma
     const format = FORMATS.find((candidate) => candidate === named);
     if (format !== undefined) return format;
     throw new RumeurError('ARGUMENT_INVALID', `unknown format ${JSON.stringify(named)}`, {
-      hint: 'use --format ndjson, --format json or --format csv',
+      hint: 'use --format ndjson, --format json, --format csv or --format tsv',
     });
   }
   const extension = extname(file).toLowerCase();
   if (extension === '.json') return 'json';
-  if (extension === '.csv' || extension === '.tsv') return 'csv';
+  if (extension === '.csv') return 'csv';
+  if (extension === '.tsv') return 'tsv';
   if (file === STDIO || extension === '.ndjson' || extension === '.jsonl') return 'ndjson';
   throw new RumeurError('ARGUMENT_INVALID', `cannot detect the format of ${file} from its extension`, {
-    hint: 'add --format ndjson (one record per line), --format json or --format csv',
+    hint: 'add --format ndjson (one record per line), --format json, --format csv or --format tsv',
   });
 }
 

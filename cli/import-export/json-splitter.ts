@@ -1,4 +1,5 @@
 import { Buffer, isUtf8 } from 'node:buffer';
+import { NOT_UTF_8 } from './encodings.js';
 import { type InputLine, MAX_LINE_BYTES } from './line-splitter.js';
 
 const toByte = (character: string): number => character.charCodeAt(0);
@@ -16,11 +17,13 @@ const BYTE_ORDER_MARK = Buffer.from('\uFEFF');
  * item has the number of its first line. The splitter checks only the outermost level, so the caller must
  * parse each item. Streaming JSON parsers would round the numbers.
  *
+ * In place of an array, it accepts a sequence of objects, which `mongoexport` and `jq` write.
+ *
  * Both methods throw a `SyntaxError` that names the line.
  */
 export class JsonSplitter {
   readonly #bracket: '[' | '{';
-  #place: 'before' | 'inside' | 'after' = 'before';
+  #place: 'before' | 'inside' | 'after' | 'sequence' = 'before';
   #line = 1;
   /** The nesting inside the current item. */
   #depth = 0;
@@ -48,7 +51,13 @@ export class JsonSplitter {
         this.#itemLine = this.#line;
         start = i;
       }
-      if (!this.#endsItem(byte)) continue;
+      const endsItem = this.#endsItem(byte);
+      if (this.#place === 'sequence' && this.#depth === 0) {
+        this.#keep(chunk.subarray(start, i + 1));
+        items.push(this.#takeItem(this.#itemLine));
+        continue;
+      }
+      if (!endsItem) continue;
       this.#keep(chunk.subarray(start, i));
       items.push(this.#takeItem(this.#itemLine));
       if (byte !== COMMA) this.#close(byte);
@@ -59,7 +68,8 @@ export class JsonSplitter {
 
   /** Call it after the last chunk. */
   end(): InputLine[] {
-    if (this.#place !== 'after') throw new SyntaxError(`it is cut off in line ${this.#line}`);
+    const isComplete = this.#place === 'sequence' ? this.#depth === 0 : this.#place === 'after';
+    if (!isComplete) throw new SyntaxError(`it is cut off in line ${this.#line}`);
     return [];
   }
 
@@ -67,6 +77,12 @@ export class JsonSplitter {
   #startsItem(byte: number): boolean {
     if (WHITE_SPACE.includes(byte)) return false;
     if (this.#place === 'after') throw new SyntaxError(`line ${this.#line} has text after the end`);
+    const opensObject = byte === OPENING['{'];
+    if (this.#place === 'before' && this.#bracket === '[' && opensObject) this.#place = 'sequence';
+    if (this.#place === 'sequence') {
+      if (!opensObject) throw new SyntaxError(`line ${this.#line} has text outside a record`);
+      return true;
+    }
     if (this.#place === 'before') {
       if (byte === OPENING[this.#bracket]) {
         this.#place = 'inside';
@@ -115,7 +131,7 @@ export class JsonSplitter {
     this.#itemLine = undefined;
     this.#hasItems = true;
     if (isTooLong) return { number, text: undefined, problem: `longer than ${MAX_LINE_BYTES} bytes` };
-    if (!isUtf8(bytes)) return { number, text: undefined, problem: 'not UTF-8' };
+    if (!isUtf8(bytes)) return { number, text: undefined, problem: NOT_UTF_8 };
     return { number, text: bytes.toString() };
   }
 }

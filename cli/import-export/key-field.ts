@@ -3,7 +3,7 @@ import { compactJson, getPropertyText } from '../../src/contract/json-text.js';
 import type { ValueLimits } from '../../src/contract/key-value-validation.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandContext, getTextOption } from '../command.js';
-import type { FileFormat } from './files.js';
+import { type FileFormat, isTabular } from './files.js';
 import { type ParsedRecord, validateRecord } from './record-format.js';
 
 /** The options `--key` and `--prefix`. The key of a record is the prefix, followed by the field's value. */
@@ -16,19 +16,32 @@ export interface KeyField {
 export function getKeyField(context: CommandContext, format: FileFormat): KeyField | undefined {
   const name = getTextOption(context, 'key');
   if (name !== undefined) return { name, prefix: getTextOption(context, 'prefix') ?? '' };
-  if (format !== 'csv') return undefined;
-  throw new RumeurError('ARGUMENT_INVALID', 'a CSV file needs a key column', {
+  if (!isTabular(format)) return undefined;
+  throw new RumeurError('ARGUMENT_INVALID', `a ${format.toUpperCase()} file needs a key column`, {
     hint: 'add --key <column>, with the name of a column whose values are unique',
   });
 }
 
+/** Returns the JSON text at a path such as `user.id`. A field whose own name has dots takes precedence. */
+function findField(json: string, path: string): string | undefined {
+  if (!json.startsWith('{')) return undefined;
+  const field = getPropertyText(json, path)?.trim();
+  const dotAt = path.indexOf('.');
+  if (field !== undefined || dotAt < 0) return field;
+  const parent = findField(json, path.slice(0, dotAt)) ?? '';
+  return findField(parent, path.slice(dotAt + 1));
+}
+
+/** MongoDB's Extended JSON wraps an id in an object that names its type, such as `{"$oid": "…"}`. */
+const WRAPPED_ID = /^\{\s*"\$(?:oid|uuid|number(?:Int|Long|Double|Decimal))"\s*:\s*("[^"\\]*")\s*\}$/;
+
 /**
- * Returns the key of a record, if its field is a number or a non-empty string.
+ * Returns the key of a record, if its field is a number, a non-empty string or an id of MongoDB.
  * @param json valid JSON
  */
 export function readKey(json: string, { name, prefix }: KeyField): string | undefined {
-  if (!json.startsWith('{')) return undefined;
-  const field = getPropertyText(json, name)?.trim() ?? '';
+  const found = findField(json, name) ?? '';
+  const field = WRAPPED_ID.exec(found)?.[1] ?? found;
   // Use the number's text, because parsing could round it.
   if (/^-?\d/.test(field)) return prefix + field;
   if (!field.startsWith('"') || field === '""') return undefined;

@@ -1,4 +1,5 @@
 import { Buffer, isUtf8 } from 'node:buffer';
+import { NOT_UTF_8 } from './encodings.js';
 
 /**
  * An input line, numbered from 1. If it cannot be read, `text` is undefined and `problem` gives the reason.
@@ -82,7 +83,7 @@ export class LineSplitter {
       const to = found < 0 ? buffer.length : found;
       const line = buffer.subarray(from, to);
       if (isUtf8(line)) this.#add(line.toString('utf8'), into);
-      else this.#addUnreadable('not UTF-8', into);
+      else this.#addUnreadable(NOT_UTF_8, into);
       from = to + 1;
     }
   }

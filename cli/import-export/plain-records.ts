@@ -2,15 +2,14 @@
 import Papa from 'papaparse';
 import { listProperties } from '../../src/contract/json-text.js';
 import { RumeurError } from '../../src/model/base/errors.js';
+import { formatTsvField } from './csv-dialect.js';
 import type { ValueFormatter } from './export-pages.js';
-import type { FileFormat } from './files.js';
+import { type FileFormat, isTabular } from './files.js';
 import { type KeyField, readKey } from './key-field.js';
 import { removeLineBreaks } from './record-format.js';
 
 interface RecordFile {
   readonly format: FileFormat;
-  /** Its extension selects the delimiter of CSV. */
-  readonly path: string;
   readonly keyField: KeyField;
   /** Called once if the format changes a value. */
   readonly warn: (text: string) => void;
@@ -20,7 +19,7 @@ const NO_BRACKETS = { start: '', separator: '', end: '', emptyEnd: '' };
 const ARRAY_BRACKETS = { start: '[', separator: ',', end: '\n]\n', emptyEnd: ']\n' };
 
 export function createRecordFormatter(file: RecordFile): ValueFormatter {
-  if (file.format === 'csv') return createCsvFormatter(file);
+  if (isTabular(file.format)) return createCsvFormatter(file);
   const isArray = file.format === 'json';
   return {
     ...(isArray ? ARRAY_BRACKETS : NO_BRACKETS),
@@ -32,9 +31,11 @@ export function createRecordFormatter(file: RecordFile): ValueFormatter {
   };
 }
 
-function createCsvFormatter({ path, keyField, warn }: RecordFile): ValueFormatter {
-  const delimiter = /\.tsv$/i.test(path) ? '\t' : ',';
-  const formatRow = (cells: readonly string[]): string => `${Papa.unparse([cells], { delimiter })}\n`;
+const formatCsvRow = (cells: readonly string[]): string => `${Papa.unparse([cells])}\n`;
+const formatTsvRow = (cells: readonly string[]): string => `${cells.map(formatTsvField).join('\t')}\n`;
+
+function createCsvFormatter({ format, keyField, warn }: RecordFile): ValueFormatter {
+  const formatRow = format === 'tsv' ? formatTsvRow : formatCsvRow;
   /** The first record determines the columns. */
   let columns: string[] | undefined;
   let hasWarned = false;

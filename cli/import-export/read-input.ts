@@ -1,7 +1,7 @@
-import type { ValueLimits } from '../../src/contract/key-value-validation.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { CsvReader } from './csv-reader.js';
-import { readChunks, type FileFormat } from './files.js';
+import { type CsvOptions, CsvReader } from './csv-reader.js';
+import { Transcoder, UTF_8 } from './encodings.js';
+import { isTabular, readChunks } from './files.js';
 import { JsonSplitter } from './json-splitter.js';
 import { type KeyField, parsePlainRecord } from './key-field.js';
 import { LineSplitter, type InputLine } from './line-splitter.js';
@@ -10,13 +10,12 @@ import { parseLine, parseMember, type ParsedRecord } from './record-format.js';
 
 type Entries = Iterable<ParsedRecord | ExportManifest>;
 
-export interface InputOptions {
+export interface InputOptions extends CsvOptions {
   readonly file: string;
-  readonly format: FileFormat;
+  /** A result of `detectEncoding`. The default is UTF-8. */
+  readonly encoding?: string;
   /** Present if the file has plain records. */
   readonly keyField: KeyField | undefined;
-  readonly limits: ValueLimits;
-  readonly warn: (text: string) => void;
 }
 
 /** A group of parsed records, and the number of input bytes read so far. */
@@ -41,18 +40,21 @@ export async function* readInput(
   chunks: AsyncIterable<Uint8Array> = readChunks(options.file),
 ): AsyncGenerator<InputChunk> {
   const reader = createReader(options);
+  const { encoding = UTF_8 } = options;
+  const transcoder = encoding === UTF_8 ? undefined : new Transcoder(encoding);
   let position = 0;
   for await (const chunk of chunks) {
     position += chunk.length;
-    yield { entries: reader.push(chunk), position };
+    yield { entries: reader.push(transcoder?.push(chunk) ?? chunk), position };
   }
+  if (transcoder) yield { entries: reader.push(transcoder.end()), position };
   yield { entries: reader.end(), position };
 }
 
 function createReader(options: InputOptions): RecordReader {
-  const { format, keyField, limits, warn } = options;
+  const { format, keyField, limits } = options;
   if (format === 'json') return createJsonReader(options);
-  if (format === 'csv' && keyField) return new CsvReader(keyField, limits, warn);
+  if (isTabular(format) && keyField) return new CsvReader(keyField, options);
   return createSplittingReader(new LineSplitter(), (number, text) => {
     if (!keyField) return parseManifestLine(number, text) ?? parseLine(number, text, limits);
     try {
@@ -91,7 +93,7 @@ function createJsonReader({ keyField, limits }: InputOptions): RecordReader {
     } catch (cause) {
       throw new RumeurError('ARGUMENT_INVALID', `the input is not ${expected}: ${(cause as Error).message}`, {
         cause,
-        hint: 'for an array, add --key <field>; for an object, omit --key; for one record per line, add --format ndjson',
+        hint: 'for records, add --key <field>; for an object, omit --key; for one record per line, add --format ndjson',
       });
     }
   };

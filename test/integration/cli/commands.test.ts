@@ -121,6 +121,7 @@ describe('commands on a running peer', () => {
     const shown = expected.map((key) => (key.includes('\n') ? JSON.stringify(key) : key));
     expect((await run('keys', 'p/')).stdout).toBe(`${shown.join('\n')}\n`);
     expect(await runJson('ls', 'p/')).toEqual(expected);
+    expect(await runJson('keys', 'p/', '--limit', '1001')).toEqual(keys.slice(0, 1001));
     expect((await run('keys', 'nothing/')).stdout).toBe('');
     expect((await run('keys', 'nothing/', '--json')).stdout).toBe('[]\n');
   });

@@ -32,7 +32,7 @@ describe('import and export', () => {
     for (const name of ['trip', 'ends', 'bad', 'strict', 'json', 'stdin', 'pipe', 'limits', 'raw', 'raw2']) {
       buckets[name] = {};
     }
-    for (const name of ['csv', 'array', 'duplicates', 'full']) buckets[name] = {};
+    for (const name of ['csv', 'array', 'duplicates', 'full', 'encoded']) buckets[name] = {};
     for (const policy of ['counter', 'set', 'siblings', 'fww'] as const) {
       for (const name of [policy, `${policy}2`]) buckets[name] = { policy };
     }
@@ -180,6 +180,25 @@ describe('import and export', () => {
     const lossy = await run('export', path(`out.${extension}`), '--key', 'id', '--bucket', bucket);
     expect(lossy.stderr).toContain('"city:1" does not have its key in the field "id"');
   });
+
+  test('converts an encoding, warns once, and writes nothing if the encoding is wrong', async () => {
+    const file = path('encoded.tsv');
+    const args = ['import', file, '--key', 'id', '--encoding', 'latin1', '--bucket', 'encoded'];
+    await writeFile(file, 'id\ta\nwrong\té\n');
+    expect((await run(...args)).stderr).toContain('omit --encoding');
+    await writeFile(file, 'id\ta\tb\n1\t"é\n', 'latin1');
+    const { stderr } = await run(...args, '--quoting', 'none');
+    expect(stderr.match(/warning/g)).toHaveLength(1);
+    expect(await exportRecords('encoded')).toBe('{"key":"1","value":{"id":"1","a":"\\"é","b":""}}\n');
+  });
+
+  test.each(['clear', 'delete', 'export - --prefix'])(
+    '%s explains that a star is no pattern',
+    async (words) => {
+      const { stderr } = await run(...words.split(' '), 'user:*');
+      expect(stderr).toMatch(/not (as )?a pattern/);
+    },
+  );
 
   test('names duplicate keys and oversized records, and keeps the last record of a key', async () => {
     await writeFile(path('twice.csv'), `id,n\na,1\natlas,${'x'.repeat(2000)}\na,2\n`);

@@ -330,6 +330,22 @@ describe('explain output', () => {
     expect(formatExplanation(set)).toMatch(/^m: deleted\n[^]*\nmore members not shown\n/m);
   });
 
+  test('abbreviates a long value, unless the full text is requested', () => {
+    const value = JSON.stringify('x'.repeat(99_998));
+    const large = { ...explained, writes: [{ ...write, value }] };
+    expect(formatExplanation(large).length).toBeLessThan(1500);
+    expect(formatExplanation(large)).toContain('x... (100000 bytes; --full shows all)');
+    expect(formatExplanation(large, true)).toContain(value);
+  });
+
+  test('shows only the newest of many writes, unless the full text is requested', () => {
+    const writes = Array.from({ length: 8 }, (_, i) => ({ ...write, value: `${i}`, timestamp: `0${i}` }));
+    const many = { ...explained, writes };
+    expect(formatExplanation(many).match(/^\d$/gm)).toEqual(['3', '4', '5', '6', '7']);
+    expect(formatExplanation(many)).toContain('and 3 older');
+    expect(formatExplanation(many, true).match(/^\d$/gm)).toHaveLength(8);
+  });
+
   test('formats an explanation as JSON without losing digits', () => {
     const json = formatExplanationJson(explained);
     expect(json).toContain('"value":1.10,');

@@ -41,7 +41,7 @@ describe('LineSplitter', () => {
     expect(texts(split([bytes]))).toEqual([
       [1, 'a'],
       [2, 'b'],
-      [3, 'not UTF-8'],
+      [3, expect.stringMatching(/^not UTF-8.*--encoding/)],
       [4, 'é'],
       [5, 'd'],
     ]);

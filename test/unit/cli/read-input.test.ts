@@ -2,12 +2,19 @@ import { describe, expect, test } from '@jest/globals';
 import { Readable } from 'node:stream';
 import Papa from 'papaparse';
 import { DuplicateKeys } from '../../../cli/import-export/duplicate-keys.js';
+import { detectEncoding } from '../../../cli/import-export/encodings.js';
 import type { FileFormat } from '../../../cli/import-export/files.js';
-import { readInput } from '../../../cli/import-export/read-input.js';
+import { createRecordFormatter } from '../../../cli/import-export/plain-records.js';
+import { type InputOptions, readInput } from '../../../cli/import-export/read-input.js';
 import fc, { anyCharacter } from '../../tools/properties.js';
 
 /** Returns the records and the warnings. It fails if small chunks give another result than one large chunk. */
-async function read(format: FileFormat, content: string | Buffer, keyName?: string): Promise<unknown[]> {
+async function read(
+  format: FileFormat,
+  content: string | Buffer,
+  keyName?: string,
+  options: Partial<InputOptions> = {},
+): Promise<unknown[]> {
   const bytes = Buffer.from(content);
   const readChunks = async (chunks: Uint8Array[]): Promise<unknown[]> => {
     const results: unknown[] = [];
@@ -15,7 +22,7 @@ async function read(format: FileFormat, content: string | Buffer, keyName?: stri
     const limits = { valueBytes: 1000, valueDepth: 10 };
     const warn = (text: string) => results.push(text);
     for await (const { entries } of readInput(
-      { file: 'input', format, keyField, limits, warn },
+      { file: 'input', format, keyField, limits, warn, ...options },
       Readable.from(chunks),
     )) {
       results.push(...entries);
@@ -73,8 +80,8 @@ describe('CSV', () => {
     ['in a quoted field', 'a,"te', problem(2, 'a', 'not closed')],
     ['between fields', 'a', problem(2, 'a', 'found 1')],
     ['in the last field', 'a,te', expect.objectContaining({ value: '{"id":"a","note":"te"}' })],
-  ])('names a file that is cut off %s', async (_place, row, record) => {
-    expect(await read('csv', `id,note\n${row}`, 'id')).toEqual([
+  ])('names a file that is cut off %s', async (_place, line, record) => {
+    expect(await read('csv', `id,note\n${line}`, 'id')).toEqual([
       expect.stringContaining('may be cut off'),
       record,
     ]);
@@ -112,7 +119,119 @@ describe('CSV', () => {
   });
 });
 
+const row = (fields: object) => expect.objectContaining({ value: JSON.stringify(fields) });
+
+describe('quoting', () => {
+  const toTsv = (titles: string[]): string =>
+    `id\ttitle\n${titles.map((title, i) => `${i}\t${title}\r\n`).join('')}`;
+  const toRows = (titles: string[]) => titles.map((title, i) => row({ id: `${i}`, title }));
+
+  test.each([
+    [['"Blue" Harbour', 'b']],
+    [['"Open End', 'b', 'Single 12"']],
+    [['"Heroes"', '5" nail']],
+    [['"', '"']],
+  ])('TSV keeps the quotes of %j, and says so', async (titles) => {
+    const warning = expect.stringMatching(/^line 2: .*--quoting csv/);
+    expect(await read('tsv', toTsv(titles), 'id')).toEqual([warning, ...toRows(titles)]);
+    expect(await read('tsv', toTsv(titles), 'id', { quoting: 'none' })).toEqual(toRows(titles));
+  });
+
+  test('TSV is unquoted if the header or the caller says so', async () => {
+    expect(await read('tsv', '"id"\t"title"\n0\t"a"\n', 'id')).toEqual(toRows(['a']));
+    expect(await read('tsv', toTsv(['"a"']), 'id', { quoting: 'csv' })).toEqual(toRows(['a']));
+  });
+
+  test.each(['"Heroes"', ' a ', 'a\tb', 'a\nb', 'a\n\tb'])(
+    'a TSV export of %j is read back',
+    async (title) => {
+      const keyField = { name: 'id', prefix: '' };
+      const formatter = createRecordFormatter({ format: 'tsv', keyField, warn: () => undefined });
+      const text = formatter.format('0', JSON.stringify({ id: '0', title }));
+      expect(await read('tsv', text, 'id')).toEqual(toRows([title]));
+    },
+  );
+
+  test('two stray quotes in CSV merge rows only on request', async () => {
+    const text = 'id,title\n0,"a\n1,b"\n';
+    expect(await read('csv', text, 'id')).toEqual([problem(2, '0', 'look like rows')]);
+    expect(await read('csv', text, 'id', { quoting: 'none' })).toEqual(toRows(['"a', 'b"']));
+    expect(await read('csv', text, 'id', { quoting: 'csv' })).toEqual(toRows(['a\n1,b']));
+    expect(await read('csv', 'id,title\n0,"a\nLyon, France"\n', 'id')).toEqual(toRows(['a\nLyon, France']));
+  });
+});
+
+describe('short rows', () => {
+  const text = 'id,a,b\n1,x\n2,y\n3\n';
+  const padded = [row({ id: '1', a: 'x', b: '' }), row({ id: '2', a: 'y', b: '' })];
+
+  test('get empty fields and one warning, unless they have no delimiter', async () => {
+    expect(await read('csv', text, 'id')).toEqual([
+      ...padded,
+      problem(4, '3', '--allow-short-rows'),
+      expect.stringMatching(/^line 2: .*2 rows/),
+    ]);
+  });
+
+  test('are all accepted on request', async () => {
+    const records = await read('csv', text, 'id', { allowsShortRows: true });
+    expect(records).toEqual([...padded, row({ id: '3', a: '', b: '' })]);
+  });
+
+  test('are refused where the file may be cut off', async () => {
+    expect(await read('csv', 'id,a,b\n1,x', 'id')).toContainEqual(problem(2, '1', 'found 2'));
+  });
+});
+
+describe('encodings', () => {
+  const readAs = async (label: string | undefined, bytes: Buffer) =>
+    read('csv', bytes, 'id', { encoding: detectEncoding(bytes, label) });
+  const toBytes = (text: string): Buffer => Buffer.from(text, 'latin1');
+
+  test.each([
+    ['latin1', 'é€', toBytes('id\n\xe9\x80\n')],
+    ['shift_jis', 'ポ', toBytes('id\n\x83\x7c\n')],
+    [undefined, '🎓', Buffer.from('\uFEFFid\n🎓\n', 'utf16le')],
+    ['utf-16', 'é', Buffer.from('\uFEFFid\né\n', 'utf16le').swap16()],
+  ])('the label %s reads %s', async (label, id, bytes) => {
+    expect(await readAs(label, bytes)).toEqual([row({ id })]);
+  });
+
+  test.each([
+    [undefined, 'the first line is not UTF-8', 'id,ann\xe9e\n1,2\n'],
+    [undefined, '"utf-32le" is not supported', '\xff\xfe\0\0'],
+    ['latin1', 'the input is UTF-8', 'id\n\xc3\xa9\n'],
+    ['shift_jis', 'not valid shift_jis', 'id\n\x83'],
+  ])('the label %s fails with: %s', async (label, message, text) => {
+    await expect(readAs(label, toBytes(text))).rejects.toThrow(message);
+  });
+});
+
 describe('JSON', () => {
+  test.each([
+    ['a.b.c', '{"a":{"b":{"c":7}}}'],
+    ['a.b', '{"a":{"b":1},"a.b":7}'],
+    ['_id.$oid', '{"_id":{"$oid":"7"}}'],
+    ['_id', '{"_id":{"$oid":"7"}}'],
+    ['_id', '{"_id":{"$numberLong":"7"}}'],
+  ])('finds the key %s in %s', async (name, value) => {
+    expect(await read('json', `[${value}]`, name)).toEqual([{ number: 1, key: '7', value }]);
+  });
+
+  test('does not take a part of a compound id as the key', async () => {
+    const records = await read('json', '[{"_id":{"$oid":"7","b":"8"}}]', '_id');
+    expect(records).toEqual([problem(1, undefined, 'no string or number')]);
+  });
+
+  test('reads a sequence of records, as mongoexport writes it', async () => {
+    expect(await read('json', '{"id":1}\n{\n "id": "}",\n "a": {}\n}\n', 'id')).toEqual([
+      { number: 1, key: '1', value: '{"id":1}' },
+      { number: 2, key: '}', value: '{"id":"}","a":{}}' },
+    ]);
+    await expect(read('json', '{"id":1}\n{"id":', 'id')).rejects.toThrow('cut off in line 2');
+    await expect(read('json', '{"id":1} x', 'id')).rejects.toThrow('outside a record');
+  });
+
   test('an array gives records with their lines, and keeps every digit', async () => {
     const text =
       '\uFEFF[\n {"id": 12345678901234567890, "s": "],\\\\"},\n {"id": "é",\n  "n": [1.10]}, 7, {"id": null}\n]\n';
