@@ -6,7 +6,7 @@ import type { GlobalOptions } from './cli-session.js';
 import { PROGRAM_NAME } from './program-name.js';
 import type { OptionsOf } from '../src/contract/operations/operation-map.js';
 
-const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
+export const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   [
     '--url <peer>',
     'connect to this URL, host:port or port instead of using a config; with several (comma-separated or repeated), to the first that responds (env: RUMEUR_URL)',
@@ -61,9 +61,16 @@ const LOCAL: ReadonlySet<CommandName> = new Set(['start', 'fingerprint']);
 
 /** Whether the command accepts this global option. */
 function acceptsOption(name: CommandName, flags: string): boolean {
+  if (name === 'completion') return false;
   if (LOCAL.has(name) || STANDALONE.has(name)) return flags === '--json';
   if (flags.startsWith('--bucket')) return !WITHOUT_BUCKET.has(name);
   return true;
+}
+
+/** Lists the command's own options, and then the global options that it accepts. */
+export function listOptions(name: CommandName, usage: CommandUsage): typeof GLOBAL_OPTIONS {
+  const shared = GLOBAL_OPTIONS.filter(([flags]) => acceptsOption(name, flags));
+  return [...(usage.options ?? []), ...shared];
 }
 
 interface HelpTexts {
@@ -73,9 +80,9 @@ interface HelpTexts {
 
 /**
  * Loads the descriptions for the help text from the API's operation table. The table is imported on demand,
- * because only the help needs it.
+ * because only the help and the completion need it.
  */
-async function loadTexts(): Promise<HelpTexts> {
+export async function loadTexts(): Promise<HelpTexts> {
   const { OPERATIONS } = await import('../src/services/dispatcher.js');
   const options = OPERATIONS.flatMap((operation) => Object.entries(operation.options));
   const replaceBackticks = (text = ''): string => text.replaceAll('`', '"');
@@ -111,9 +118,7 @@ function buildParser(name: CommandName, { usage }: CommandModule, texts?: HelpTe
   command.description([texts?.getSummary(name), unwrappedDetails].join('\n\n'));
   const aliases: readonly string[] = COMMANDS[name].aliases;
   for (const [argument, text] of usage.arguments) command.argument(argument, text);
-  const shared = GLOBAL_OPTIONS.filter(([flags]) => acceptsOption(name, flags));
-  const own = usage.options ?? [];
-  for (const [flags, text, kind] of [...own, ...shared]) {
+  for (const [flags, text, kind] of listOptions(name, usage)) {
     const option = command.createOption(flags, texts?.describeOption(flags, text));
     if (kind === 'repeated') {
       option.argParser((value, before: string[] | undefined) => [...(before ?? []), value]);
@@ -234,6 +239,7 @@ const WITHOUT_DATA_ARGUMENTS: ReadonlySet<CommandName> = new Set([
   'demo',
   'fault',
   'simulate',
+  'completion',
 ]);
 
 /** Matches `=value` in the text `'--option=value'`. */

@@ -275,12 +275,18 @@ export const COMMANDS = {
     summary: 'simulates a cluster in virtual time',
     load: () => import('./commands/simulate.js'),
   },
+  completion: {
+    group: 'diagnostics',
+    aliases: [],
+    summary: 'prints a completion script for a shell',
+    load: () => import('./commands/completion.js'),
+  },
 } as const satisfies Record<string, CommandEntry>;
 
 export type CommandName = keyof typeof COMMANDS;
 
 /** Commands that do not target a peer. They take neither a config nor `--url`. */
-export const STANDALONE: ReadonlySet<CommandName> = new Set(['demo', 'simulate']);
+export const STANDALONE: ReadonlySet<CommandName> = new Set(['demo', 'simulate', 'completion']);
 
 export const listCommands = (): [CommandName, CommandEntry][] =>
   Object.entries(COMMANDS) as [CommandName, CommandEntry][];

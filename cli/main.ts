@@ -30,6 +30,12 @@ export async function main(argv: readonly string[]): Promise<void> {
 async function runCommandLine(argv: readonly string[]): Promise<number> {
   const defaultUrl = process.env['RUMEUR_URL'] === '' ? undefined : process.env['RUMEUR_URL'];
   try {
+    // The completion scripts pass an unfinished command line, which `parseArgv` would reject.
+    if (argv[0] === 'complete' && argv[1] === '--') {
+      const { printCandidates } = await import('./commands/completion.js');
+      await printCandidates(argv.slice(2));
+      return EXIT.done;
+    }
     const invocation = parseArgv(argv, defaultUrl, hasDefaultPeer());
     return await runInvocation(invocation, defaultUrl);
   } catch (thrown) {

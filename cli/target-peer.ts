@@ -49,10 +49,15 @@ export function findConfig(name: string, cwd: string = process.cwd(), root: stri
   });
 }
 
+/** Lists the folders in which a config is looked up by name. */
+export function listConfigFolders(cwd: string = process.cwd(), root: string = PACKAGE_ROOT): string[] {
+  return [cwd, join(cwd, 'configs'), join(root, 'configs')];
+}
+
 function listCandidatePaths(name: string, cwd: string, root: string): string[] {
   const segments = name.split(/[/\\]/);
   const isPath = segments.length > 1 || name === '.' || name === '..';
-  const folders = isPath ? [cwd] : [cwd, join(cwd, 'configs'), join(root, 'configs')];
+  const folders = isPath ? [cwd] : listConfigFolders(cwd, root);
   const isDirectory = ['', '.', '..'].includes(segments.at(-1) ?? '');
   const hasExtension = name.toLowerCase().endsWith('.json');
   const files = isDirectory || hasExtension ? [name] : [name, `${name}.json`];

@@ -16,6 +16,7 @@ export const command: CommandModule = {
         'create: if a leader bucket is unavailable, accept a backup that may hold half of a transaction',
       ],
     ],
+    choices: { '<action>': ['create', 'verify', 'list'] },
     details: `create takes a consistent snapshot of all buckets of a running peer, while writes continue. It
       contains every write that any peer had acknowledged, and names the peers that were unreachable. It needs
       the grant "admin *:*". A failed backup replaces no file. verify reads a whole backup and compares its

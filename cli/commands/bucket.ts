@@ -1,3 +1,4 @@
+import { POLICIES } from '../../src/model/policies/policy.js';
 import type { Connection } from '../../src/client/connection.js';
 import { toQualifiedName } from '../../src/model/placement/stored-names.js';
 import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.js';
@@ -43,6 +44,7 @@ export const command: CommandModule = {
         'delete: do not wait for the transactions of a leader bucket, which may leave half of one. update --recover: confirm that the unreachable in-memory peers have stopped',
       ],
     ],
+    choices: { '<action>': ['create', 'show', 'update', 'delete'], '--policy': POLICIES },
     details: `Changes apply to the whole cluster, without a restart. The policy and the number of shards are
       permanent. update replaces the list of selectors, and the data then moves in the background. show lists
       the holders and the problems of a bucket. delete alone prints what would be lost, changes nothing and

@@ -12,6 +12,7 @@ export const command: CommandModule = {
       ['--file <path>', 'verify, run: a JSON file with "connectors" (default: the config)'],
       ['--repair', 'verify: correct the differences'],
     ],
+    choices: { '<action>': ACTIONS },
     details: `"list" shows the state of each connector, and "status" adds its last error and its dead letters
       (the keys that it could not deliver). "retry" delivers those keys again. "pause" suspends delivery until
       "resume", also across restarts. "resync" copies everything again, and deletes the target's keys that the

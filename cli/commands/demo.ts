@@ -41,6 +41,7 @@ export const command: CommandModule = {
       ['--within <seconds>', 'recovery: how long the peers may take to converge (default: 120)'],
       ['--config <config>', 'run the peer of this config instead of a scenario; may be repeated', 'repeated'],
     ],
+    choices: { '--scenario': [...ACCEPTED.keys()] },
     details: `Runs each peer in its own process. Ctrl-C stops them all. The playground has a bucket of each
       policy, and prints the address of the console. Use the console or the fault command to cut, slow and
       heal links, and to stop and start peers. Up to five peers form a full mesh; in a larger playground each

@@ -32,6 +32,7 @@ export const command: CommandModule = {
       ['--allow-unsynced', 'do not wait until the peer has caught up with the other peers'],
       ['--origin-lost', 'confirm that the peers with the original writes will never join this cluster'],
     ],
+    choices: { '--mode': ['missing', 'replace'] },
     details: `Restores every bucket of the backup except the state of connectors,
       unless --bucket selects one. The values become new writes, which
       replicate to all peers. Nothing is written unless the whole backup is valid and fits the cluster. You can

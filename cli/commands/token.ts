@@ -27,6 +27,7 @@ export const command: CommandModule = {
       ['--expires <time>', 'how long the token is valid: 2h, 30d (default: until revoked)'],
       ['--out <file>', 'write the token to a new file that only you can read, instead of printing it'],
     ],
+    choices: { '<action>': ['create', 'list', 'revoke'] },
     details: `A token is shown only once and is valid at all peers, which store only its hash. A grant
       consists of read, write or admin, a bucket, and a key or a prefix followed by *. Revoking a name revokes
       all tokens with that name and closes their sessions.`,

@@ -30,6 +30,9 @@ export const PACKAGES = {
   postgres: 'postgresql',
   psql: 'postgresql',
   pgbouncer: 'pgbouncer',
+  bash: 'bash',
+  zsh: 'zsh',
+  fish: 'fish',
 } as const;
 
 /** The same for programs that come from conda-forge, because Debian has no recent package of them. */
