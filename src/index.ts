@@ -13,6 +13,7 @@ export {
   sessionFromCookie,
 } from './client/sessions/session-cookie.js';
 export type { TracedCall } from './client/call-tracing.js';
+export type { ServingPeer } from './client/serving-peer.js';
 export { configFromEnv } from './config/load-config.js';
 export type * from './contract/types/standard-schema.js';
 export type { HttpServer, AttachedServerConfig } from './node/attached-server-config.js';

@@ -7,7 +7,7 @@ import { listNearLimits } from '../../src/reporting/health/limit-checks.js';
 import { listNames, listRespondingPeers } from '../../src/reporting/health/peer-conditions.js';
 import { allowsUnauthenticated } from '../../src/config/security-mode.js';
 import type { BucketWarning } from '../../src/contract/schemas/buckets.js';
-import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { isBackupOverdue } from '../../src/contract/types/health.js';
 import { isLoopbackHost, isLoopbackUrl } from '../../src/model/base/address-checks.js';
@@ -17,7 +17,7 @@ import {
   isRefusal,
   type LinkFailure,
 } from '../../src/model/links/link-failure.js';
-import { type DiskCheckup, MAX_FLUSH_MS } from '../../src/services/diagnostics/measure-disk.js';
+import type { DiskCheckup } from '../../src/services/diagnostics/measure-disk.js';
 import { formatFix } from '../format/link-failure.js';
 import { EXPIRY_WARNING_MS } from '../format/security.js';
 import { formatDuration, formatSize } from '../format/units.js';
@@ -25,6 +25,11 @@ import { buildLocalUrl } from '../target-peer.js';
 import { CHECKS, type CheckName, type Finding, type ProblemCode, report, skip } from './findings.js';
 import type { DnsEntry, Facts, RunningFacts } from './gather-facts.js';
 import { HEALTH_FIXES } from '../../src/reporting/health/health-fixes.js';
+import {
+  checkFlushTime,
+  listSpeedProblems,
+  type SpeedProblem,
+} from '../../src/reporting/health/speed-checks.js';
 
 /** The minimum free space. A store that is larger than this needs as much free space as it uses. */
 const MIN_FREE_BYTES = 128 * 2 ** 20;
@@ -113,6 +118,7 @@ function* checkStopped(facts: Facts): Iterable<Finding> {
   }
   if (storeError) yield report('DATA_DIR_UNUSABLE', storeError.message, storeError.hint ?? 'check "dataDir"');
   if (local && stopped) yield* checkDisk(local.config.name, stopped);
+  if (local && stopped?.disk) yield* checkFlushTime(local.config.name, stopped.disk.flushMs).map(reportSpeed);
   yield* checkDns(dns);
   const config = local?.config;
   const ownUrl = config && isLoopbackHost(config.host) ? buildLocalUrl(config.host, config.port) : null;
@@ -136,6 +142,7 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
   for (const { code, message, hint } of listBucketWarnings(cluster)) {
     yield report(WARNING_CODES[code] ?? 'BUCKET_PLACEMENT', message, hint);
   }
+  yield* listSpeedProblems(cluster).map(reportSpeed);
   yield* checkLinks(running);
   yield* checkAddresses(cluster);
   yield* checkDns(own.dns ?? []);
@@ -158,7 +165,9 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
     versions: silent,
     replication: silent,
     limits: silent,
-    disk: unmeasured,
+    disk: cluster.peers.filter((peer) =>
+      isBlocked(peer) ? !peer.status?.checkup?.disk : !peer.status?.checkup,
+    ),
     certificates: unmeasured,
   };
   for (const [check, peers] of Object.entries(gaps)) {
@@ -182,6 +191,13 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
   }
   yield* checkBackups(own);
 }
+
+const reportSpeed = ({ code, peer, sentence, detail, hint }: SpeedProblem): Finding => ({
+  ...report(code, `${sentence}. ${detail}`, hint),
+  peer,
+});
+
+const isBlocked = ({ status }: ClusterPeer): boolean => status?.eventLoop?.isBlocked === true;
 
 function* checkLimits(cluster: ClusterStatus): Iterable<Finding> {
   for (const { usage, peers, message, hint } of listNearLimits(cluster)) {
@@ -268,8 +284,12 @@ function reportLink(
 
 function* checkAddresses({ peers, self }: ClusterStatus): Iterable<Finding> {
   const names = new Map(peers.map(({ id, name }) => [id, name]));
-  const dials = peers.flatMap(({ name, status }) =>
-    (status?.checkup?.dials ?? []).map((dial) => ({ ...dial, from: name })),
+  const blocked = new Set(peers.filter(isBlocked).map(({ id }) => id));
+  const dials = peers.flatMap(({ id, name, status }) =>
+    (status?.checkup?.dials ?? [])
+      // A blocked event loop at either end makes a dial time out, whatever the address is.
+      .filter(({ peer, dialCode }) => dialCode !== 'timeout' || !(blocked.has(id) || blocked.has(peer)))
+      .map((dial) => ({ ...dial, from: name })),
   );
   for (const { id, name, status } of peers) {
     const failed = dials.filter(({ peer, error }) => peer === id && error !== undefined);
@@ -322,13 +342,6 @@ function* checkDisk(name: string, { disk, diskError }: DiskCheckup): Iterable<Fi
       'DISK_LOW',
       `${name} has ${formatSize(disk.freeBytes)} of free disk space`,
       `remove other files or enlarge the disk, until ${formatSize(neededBytes)} are free`,
-    );
-  }
-  if (disk.flushMs > MAX_FLUSH_MS) {
-    yield report(
-      'DISK_SLOW',
-      `a flush takes ${Math.round(disk.flushMs)} ms at ${name}`,
-      'move "dataDir" to a faster local disk, or stop other programs that write to it',
     );
   }
 }

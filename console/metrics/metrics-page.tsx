@@ -12,6 +12,8 @@ import {
   formatSize,
 } from '../../src/reporting/format.js';
 import { type ChartFrame, LineChart, type ChartSpec, LagLanes } from './chart.js';
+import { listSpeedProblems } from '../../src/reporting/health/speed-checks.js';
+import { StatusIcon } from '../base/status-icon.js';
 
 /** The possible time spans of a chart, in samples. They correspond to one, two, five and ten minutes. */
 const WINDOWS = [30, 60, 150, 300];
@@ -21,7 +23,8 @@ const GUTTER = 56;
 const THUMB_WIDTH = 12;
 /** A peer takes one sample in this time. */
 const POLL_INTERVAL_MS = 2_000;
-const PLOTS_ABOVE_LAG = 3;
+const PLOTS_ABOVE_LAG = 7;
+const MAX_LISTED_PROBLEMS = 4;
 const MAX_LISTED_LAGGING = 3;
 /** Keeps the height of a legend entry that has no value. */
 const ZERO_WIDTH_SPACE = '\u200b';
@@ -30,6 +33,32 @@ const getHitPercent = ({ valueCacheHitRate }: MetricsSample): number | null =>
   valueCacheHitRate === null ? null : 100 * valueCacheHitRate;
 
 const PLOTS: Readonly<Record<string, ChartSpec>> = {
+  'Calls per second': {
+    format: formatNumber,
+    series: [{ label: 'at this peer', style: 'main', getValue: (point) => point.callsPerSecond }],
+  },
+  'Errors per second': {
+    format: formatNumber,
+    series: [
+      { label: 'failed calls', style: 'main', getValue: (point) => point.errorsPerSecond },
+      { label: 'refused for a token or quota', style: 'other', getValue: (point) => point.refusalsPerSecond },
+    ],
+  },
+  'Call latency': {
+    format: formatDuration,
+    isLogarithmic: true,
+    series: [
+      { label: 'p50', style: 'main', getValue: (point) => point.callLatency?.p50Ms },
+      { label: 'p99', style: 'thin', getValue: (point) => point.callLatency?.p99Ms },
+    ],
+  },
+  'Event loop and disk': {
+    format: formatDuration,
+    series: [
+      { label: 'longest block of the loop', style: 'main', getValue: (point) => point.blockedMs },
+      { label: 'median flush', style: 'other', getValue: (point) => point.flushMs },
+    ],
+  },
   'Writes per second': {
     format: formatNumber,
     series: [{ label: 'local and replicated', style: 'main', getValue: (point) => point.writesPerSecond }],
@@ -94,11 +123,28 @@ export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode 
             timed until they reach the last responding peer, and only while a client polls the cluster status
             {convergenceLatency && `: ${pluralize(convergenceLatency.count, 'write')} so far`}.
           </p>
+          <SpeedProblems clusterStatus={clusterStatus} />
         </div>
       </div>
       <ErrorMessage error={error} />
       {points.length > 0 && <Charts history={history} chosenAt={Number(route.query['time'])} />}
     </>
+  );
+}
+
+/** Covers all peers, although the charts show only one. */
+function SpeedProblems({ clusterStatus }: Pick<PageProps, 'clusterStatus'>): VNode {
+  const problems = listSpeedProblems(clusterStatus);
+  const omitted = problems.length - MAX_LISTED_PROBLEMS;
+  return (
+    <ul class="speed-problems" aria-label="Causes of slow calls">
+      {problems.slice(0, MAX_LISTED_PROBLEMS).map(({ sentence, detail }, i) => (
+        <li key={i}>
+          <StatusIcon state="behind" size={14} /> <b>{sentence}.</b> {detail}
+        </li>
+      ))}
+      {omitted > 0 && <li>Run doctor to list {omitted} more.</li>}
+    </ul>
   );
 }
 

@@ -4,10 +4,12 @@
  * Apply `traceCalls` once, to the object that the application receives. Retries, pages, forwarded requests and
  * the peer's own work happen below that object, so each call is published once. Browsers never load this module.
  */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { tracingChannel } from 'node:diagnostics_channel';
 import type { AsyncStream, Database, KeyValueStore } from '../contract/database.js';
 import { RumeurError } from '../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../model/base/ids.js';
+import { ensureTraceContext, type PeerListener, type ServingPeer } from './serving-peer.js';
 
 /** The message of the tracing channel `rumeur:call`. It never contains a key, a value or a result. */
 export interface TracedCall {
@@ -15,6 +17,8 @@ export interface TracedCall {
   readonly operation: string;
   /** The bucket of a key-value call. Other calls have none. */
   readonly bucket: string | undefined;
+  /** The peer that received the call's latest request. Absent at the start, and if the call needed no peer. */
+  readonly peer?: ServingPeer;
   /** Set if the call has failed. `code` is the code of a `RumeurError`, or the name of any other error. */
   readonly error?: Error & { readonly code: string };
 }
@@ -106,9 +110,16 @@ function traceMethod(operation: string, method: Method, bucket?: string): Method
   return (...args) => {
     if (!channel.hasSubscribers) return method(...args);
     const call = { operation, bucket: findBucket(operation, args, bucket) };
-    if (kind === 'scan') return traceScan(call, method(...args) as AsyncStream<unknown>);
+    if (kind === 'scan')
+      return traceScan(call, recordPeer(call, () => method(...args)) as AsyncStream<unknown>);
     return tracePromise(call, () => method(...args));
   };
+}
+
+/** Runs a step of a call, and sets `call.peer` at each of its requests. */
+function recordPeer<T>(call: TracedCall, step: () => T): T {
+  const context = ensureTraceContext(() => new AsyncLocalStorage<PeerListener>());
+  return context.run((peer) => Object.assign(call, { peer }), step);
 }
 
 /** A bucket has a `name`, an atomic operation has `commit`, and a session has neither. */
@@ -136,7 +147,7 @@ async function tracePromise(call: TracedCall, run: () => unknown): Promise<unkno
   let failure: unknown;
   const runRedacted = async (): Promise<void> => {
     try {
-      result = await run();
+      result = await recordPeer(call, run);
     } catch (error) {
       failure = error;
       throw redactError(call, error);
@@ -164,7 +175,7 @@ function traceScan(call: TracedCall, stream: AsyncStream<unknown>): AsyncStream<
   const observe = (finish: (value?: unknown) => void, fail: (error: unknown) => void): void => {
     stream.next = async () => {
       try {
-        const result = await original.next();
+        const result = await recordPeer(call, () => original.next());
         if (result.done === true) finish();
         return result;
       } catch (error) {

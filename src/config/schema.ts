@@ -302,6 +302,11 @@ const log = section(
       LOG_FORMATS,
       'The log format. Default: pretty on a terminal, otherwise json.',
     ).optional(),
+    slowCallMs: integerField(
+      1,
+      HOUR_MS,
+      'A call that takes this many milliseconds is logged as `slow-call`, at a limited rate.',
+    ).default(100),
   },
   'Logging. The log goes to standard error.',
 );

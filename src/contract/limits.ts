@@ -38,3 +38,8 @@ export const MAX_PATH_LENGTH = 200;
 /** The number of rows that `clients` returns. */
 export const DEFAULT_LISTED_CLIENTS = 20;
 export const MAX_LISTED_CLIENTS = 10_000;
+
+/** A hard disk flushes in about 10 ms. Ten times that allows only ten durable commits per second. */
+export const MAX_FLUSH_MS = 100;
+/** A longer round trip is slow for a link within one zone. */
+export const MAX_ZONE_RTT_MS = 150;

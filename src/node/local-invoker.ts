@@ -27,6 +27,9 @@ import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 import { DrainSignal } from '../contract/drain-signal.js';
 import { measureArguments } from '../contract/measure-arguments.js';
 import type { Options } from '../contract/shared-options.js';
+import { getTextOption } from '../client/flow/call-keys.js';
+import { findPeerListener } from '../client/serving-peer.js';
+import { timed } from '../services/meter.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap
@@ -77,6 +80,31 @@ export function createLocalInvoker(
 /** The dispatcher takes a session token as an option, because plain Socket.IO clients pass it that way. */
 const addSession = (options: unknown, session: string | undefined): unknown =>
   session === undefined ? options : Object.assign({ session }, options);
+
+/** Adds the application's calls to the metrics and the slow-call log, and this peer to their traces. */
+export function observeCalls(invoker: Invoker, { engine, diagnostics }: Services, peerName: string): Invoker {
+  const recorder = diagnostics.calls;
+  // The closures are outside `call`, so that a call that is not timed allocates nothing.
+  const createTimedCall =
+    (weight: number): Invoker['call'] =>
+    (operation, args, options, context) =>
+      timed(
+        () => invoker.call(operation, args, options, context),
+        (outcome, durationMs) => {
+          const bucket = getTextOption(options, 'bucket');
+          recorder.record({ operation, bucket, caller: 'embedded', outcome, durationMs }, weight);
+        },
+      );
+  return {
+    ...invoker,
+    call(name, args, options, context) {
+      findPeerListener()?.({ id: engine.peerId, name: peerName, url: undefined });
+      const weight = recorder.nextWeight();
+      if (weight === 0) return invoker.call(name, args, options, context);
+      return createTimedCall(weight)(name, args, options, context);
+    },
+  };
+}
 
 /** The share of the peer's limits on pending writes that the window of its own application has. */
 const WINDOW_SHARE = 1 / 4;

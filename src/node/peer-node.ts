@@ -155,6 +155,7 @@ export class PeerNode {
     const { report } = this.#getClientOptions();
     this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
     this.dispatcher = new Dispatcher(this.services, config.limits, this.#router);
+    this.dispatcher.meter.recorder = this.services.diagnostics.calls;
     connectRemoteKeys(this.dispatcher.defaultCaller);
     recoverOverdueTransactions(this.dispatcher.defaultCaller, onLog);
     http.registerTables?.(tables);

@@ -12,7 +12,7 @@ import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { PeerId } from '../model/base/ids.js';
 import { validateOptions } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
-import { createLocalInvoker, scheduleCalls } from './local-invoker.js';
+import { createLocalInvoker, observeCalls, scheduleCalls } from './local-invoker.js';
 import { PeerNode } from './peer-node.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
 import { extractServer } from './extract-server.js';
@@ -116,10 +116,8 @@ function createPeer(node: PeerNode): Peer {
   const close = (): Promise<void> => node.close();
   const lifetime = new Lifetime(undefined, undefined, (warning) => logWarning(node, warning));
   const localInvoker = createLocalInvoker(dispatcher, close);
-  const guard = new CallGuard(
-    scheduleCalls(localInvoker, services, node.config.limits.pendingWrites),
-    lifetime,
-  );
+  const scheduled = scheduleCalls(localInvoker, services, node.config.limits.pendingWrites);
+  const guard = new CallGuard(observeCalls(scheduled, services, node.config.name), lifetime);
   /**
    * Runs a method that bypasses the dispatcher. Checks the options and the abort signal as for any other
    * call.
@@ -160,7 +158,8 @@ function createPeer(node: PeerNode): Peer {
         // service.
         const snapshotServices = { ...services, kv: reads } as unknown as Services;
         const invoker = createLocalInvoker(dispatcher, close, snapshotServices);
-        const reader = createKeyReader(new CallGuard(invoker, guard.lifetime));
+        const observed = observeCalls(invoker, services, node.config.name);
+        const reader = createKeyReader(new CallGuard(observed, guard.lifetime));
         return traceCalls({ ...reader, close: end, [Symbol.dispose]: end });
       }),
   });

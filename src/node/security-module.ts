@@ -27,6 +27,7 @@ export interface SecurityModule {
   /** Present if the config has `security.jwt`. */
   readonly jwtKeys: JwtModule['keys'] | undefined;
   readonly refusalCounts: ReadonlyMap<string, number>;
+  readonly throttled: Authenticator['throttled'];
   readonly httpAuth: HttpAuthPlugin;
   readonly socketAuth: SocketAuthMiddleware;
   readonly serveMembershipProof: RequestListener;
@@ -82,6 +83,7 @@ export async function openSecurityModule(
     tokens: new Tokens(keyring),
     jwtKeys: jwt?.keys,
     refusalCounts: audit.refusalCounts,
+    throttled: authenticator.throttled,
     httpAuth: new HttpAuthPlugin(authenticator),
     socketAuth: new SocketAuthMiddleware(authenticator, admissionLimits, jwt?.refreshers),
     serveMembershipProof: createMembershipHandler(keyring, secureListener),

@@ -367,12 +367,15 @@ class RttEstimator {
   #lastMs = Infinity;
   /** The shorter of the last two round trips, so that a single pause does not count. 0 until measured. */
   recentMinMs = 0;
+  /** Like `recentMinMs`, but 0 until there are two round trips. The first one competes with the handshake. */
+  confirmedMs = 0;
 
   /** @param ms a round-trip time, measured while this process was not paused */
   addSample(ms: number): void {
     this.recentMinMs = Math.min(ms, this.#lastMs);
     this.#lastMs = ms;
     if (this.#isMeasured) {
+      this.confirmedMs = this.recentMinMs;
       const error = ms - this.#mean;
       this.#deviation += DEVIATION_GAIN * (Math.abs(error) - this.#deviation);
       this.#mean += MEAN_GAIN * error;

@@ -36,6 +36,8 @@ export interface Incarnation {
   readonly loop: ReplicaLoop | undefined;
   /** Provides the memory status. Absent while the store is read-only. */
   readonly memory?: { readonly status: MemoryStatus };
+  /** See `Store.flushMs`. */
+  readonly flushMs?: number | undefined;
   /** Why this incarnation does not accept writes; `undefined` if it does. */
   readonly failure: RumeurError | undefined;
 }

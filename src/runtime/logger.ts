@@ -8,7 +8,7 @@ const STDERR_FD = 2;
  * Creates a peer's logger. It writes to stderr, because stdout is for results. The default format is pretty
  * on a terminal, and JSON lines elsewhere.
  */
-export async function createLogger(name: string, config: LogConfig): Promise<Logger> {
+export async function createLogger(name: string, config: Omit<LogConfig, 'slowCallMs'>): Promise<Logger> {
   const { isTTY } = process.stderr;
   const options = { name, level: config.level };
   const isPretty = config.format === undefined ? isTTY : config.format === 'pretty';

@@ -79,6 +79,10 @@ export class RunningReplica implements Incarnation {
     }
   }
 
+  get flushMs(): number | undefined {
+    return this.#storage.flushMs;
+  }
+
   get view(): StoreView {
     return this.#storage.view;
   }

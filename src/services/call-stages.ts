@@ -33,18 +33,29 @@ export interface Implementation<R> {
 }
 
 export function dispatchCall(
-  { observer }: Meter,
+  { recorder, observer }: Meter,
   operation: Operation,
   caller: FullCaller,
   args: readonly unknown[],
   rawOptions: unknown,
+  receivedAt?: number,
 ): MaybePromise<Reply> {
   let options = validateOptions(operation, rawOptions);
   if (caller.session?.covers(operation, rawOptions)) options = { session: CONNECTION_SESSION, ...options };
-  if (!observer) return authorizeCall(operation, caller, args, options);
   return timed(
     () => authorizeCall(operation, caller, args, options),
-    (outcome, seconds) => observer(operation.name, outcome, seconds),
+    (outcome, durationMs) => {
+      observer?.(operation.name, outcome, durationMs / 1000);
+      recorder?.record({
+        operation: operation.name,
+        bucket: options.bucket,
+        caller: caller.auth.identity.name ?? 'anonymous',
+        address: caller.usage?.source.address,
+        outcome,
+        durationMs,
+      });
+    },
+    receivedAt,
   );
 }
 

@@ -99,6 +99,7 @@ export class Dispatcher {
 
   /**
    * Runs an operation for a network client.
+   * @param receivedAt when the call arrived, on the monotonic clock, if the transport has held it
    * @throws RumeurError, either synchronously or as a rejection
    */
   dispatch(
@@ -106,9 +107,10 @@ export class Dispatcher {
     operation: Operation,
     args: readonly unknown[],
     rawOptions?: unknown,
+    receivedAt?: number,
   ): MaybePromise<Reply> {
     caller.usage?.countCall(operation);
-    return dispatchCall(this.meter, operation, caller, args, rawOptions);
+    return dispatchCall(this.meter, operation, caller, args, rawOptions, receivedAt);
   }
 
   /**

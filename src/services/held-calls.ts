@@ -18,7 +18,7 @@ interface HeldCallsHost<Call> {
   whenDrained(): Promise<void>;
   /** Returns how long the next call must wait for a rate limit. @param isBurst whether calls are held */
   getDelayMs?(isBurst: boolean): number;
-  run(call: Call, attachment?: Uint8Array): void;
+  run(call: Call, attachment: Uint8Array | undefined, receivedAt: number): void;
 }
 
 interface HeldCall {
@@ -26,6 +26,7 @@ interface HeldCall {
   readonly text: string;
   readonly attachment: Uint8Array | undefined;
   readonly bytes: number;
+  readonly receivedAt: number;
 }
 
 /**
@@ -59,7 +60,12 @@ export class HeldCalls<Call extends object> {
     }
     this.#memory.charge(this.#callerId, bytes);
     // The attachment is copied, because it may be a view of a much larger buffer.
-    this.#calls.push({ text, attachment: attachment && new Uint8Array(attachment), bytes });
+    this.#calls.push({
+      text,
+      attachment: attachment && new Uint8Array(attachment),
+      bytes,
+      receivedAt: performance.now(),
+    });
     if (!this.#isDraining) void this.#drain();
     return true;
   }
@@ -103,9 +109,9 @@ export class HeldCalls<Call extends object> {
   }
 
   #runNext(): void {
-    const { text, attachment, bytes } = this.#calls.shift() as HeldCall;
+    const { text, attachment, bytes, receivedAt } = this.#calls.shift() as HeldCall;
     this.#memory.charge(this.#callerId, -bytes);
-    this.#host.run(JSON.parse(text) as Call, attachment);
+    this.#host.run(JSON.parse(text) as Call, attachment, receivedAt);
   }
 }
 

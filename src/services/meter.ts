@@ -1,41 +1,33 @@
 import { type ErrorCode, toRumeurError } from '../model/base/errors.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
+import type { CallRecorder } from './diagnostics/call-recorder.js';
 
 type Outcome = 'ok' | ErrorCode;
 
 /** Receives the outcome and duration of each operation that a network client requested. */
 type OperationObserver = (operation: string, outcome: Outcome, seconds: number) => void;
 
-/** Operations are measured only once an observer is set. */
 export interface Meter {
+  recorder?: CallRecorder;
+  /** Set by the first scrape of the metrics. */
   observer?: OperationObserver;
 }
 
-/** Runs `action`, and passes its outcome and duration to `report` when it completes. */
+/** Runs `action`, and passes its outcome and duration to `report` when it completes. It delays no result. */
 export function timed<T>(
   action: () => MaybePromise<T>,
-  report: (outcome: Outcome, seconds: number) => void,
+  report: (outcome: Outcome, ms: number) => void,
+  startedAt = performance.now(),
 ): MaybePromise<T> {
-  const startedAt = performance.now();
-  const done = (outcome: Outcome): void => {
-    const seconds = (performance.now() - startedAt) / 1000;
-    report(outcome, seconds);
-  };
-  const failed = (thrown: unknown): never => {
-    done(toRumeurError(thrown).code);
-    throw thrown;
-  };
+  const succeed = (): void => report('ok', performance.now() - startedAt);
+  const fail = (thrown: unknown): void => report(toRumeurError(thrown).code, performance.now() - startedAt);
   try {
     const result = action();
-    if (result instanceof Promise) {
-      return result.then((value) => {
-        done('ok');
-        return value;
-      }, failed);
-    }
-    done('ok');
+    if (result instanceof Promise) result.then(succeed, fail);
+    else succeed();
     return result;
   } catch (thrown) {
-    return failed(thrown);
+    fail(thrown);
+    throw thrown;
   }
 }

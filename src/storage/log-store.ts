@@ -85,6 +85,10 @@ export class LogStore implements Store {
     return this.#fs.busySince;
   }
 
+  get flushMs(): number | undefined {
+    return this.#fs.flushTimes?.medianMs;
+  }
+
   committed(): Promise<void> {
     return this.#when('written');
   }

@@ -82,6 +82,8 @@ export interface Store {
   readonly reclaimableBytes: number;
   /** When the current disk operation started, on the monotonic clock. `undefined` if the disk is idle. */
   readonly busySince: number | undefined;
+  /** The median duration of the latest flushes, if the store has flushed enough recently. */
+  readonly flushMs: number | undefined;
   /**
    * Resolves when all earlier commits would survive a crash of the process.
    * @throws RumeurError `DISK_FULL`, `DISK_FAILED`

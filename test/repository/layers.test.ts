@@ -54,6 +54,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'replica/state/sorted-keys',
     'replica/state/store-interface',
     'runtime/js-heap',
+    'storage/flush-times',
     'storage/run-cooperatively',
     'storage/log/file-system',
     'storage/optional-file-features',

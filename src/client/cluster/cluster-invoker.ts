@@ -28,6 +28,7 @@ import { addJitter } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.js';
 import { measureArguments } from '../../contract/measure-arguments.js';
+import { findPeerListener } from '../serving-peer.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
 const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };
@@ -123,6 +124,7 @@ export class ClusterInvoker implements Invoker {
     const { subject, isWrite, isLong } = route.traits;
     const isMessage = subject === 'message';
     const expires = isWrite && !isMessage && !isAdminCall(route);
+    const onPeer = findPeerListener();
     const attempt: NewCall<ReplyOf<N, 'stored'>>['attempt'] = (endpoint, call) => {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
       if (isMessage) this.#order.leave(call.ticket);
@@ -134,6 +136,7 @@ export class ClusterInvoker implements Invoker {
         session: session?.getToken(),
       };
       const timeoutMs = isLong ? Infinity : getRemainingMs(call.deadline);
+      onPeer?.({ id: endpoint.report?.id, name: endpoint.report?.name, url: endpoint.url });
       return endpoint.send({ name, args, options, header, timeoutMs });
     };
     const streams = this.#starting.size > 0 ? this.#whenStreamsStarted(route) : undefined;

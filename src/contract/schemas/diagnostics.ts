@@ -63,6 +63,8 @@ const linkSummary = z.object({
   /** The id of the peer at the other end of the link. */
   peer: text,
   rttMs: number.nullable(),
+  /** The shorter of the last two round trips; absent unless it exceeds 150 ms. */
+  slowRttMs: number.exactOptional(),
   /** Buckets that are not replicated over the link, and why; absent if there are none. */
   refused: z.record(text, text).exactOptional(),
 });
@@ -92,7 +94,7 @@ const diskMeasurement = z.object({
 export type DiskMeasurement = Infer<typeof diskMeasurement>;
 
 const checkup = z.object({
-  /** Absent for a store in memory, if the file system reports no size, and if `diskError` is set. */
+  /** Absent for a store in memory, without a reported size, with a blocked event loop, and with `diskError`. */
   disk: diskMeasurement.exactOptional(),
   /** Why a test write to the data directory failed. */
   diskError: text.exactOptional(),
@@ -128,6 +130,18 @@ const peerSummary = z.object({
   failure: z.object({ code, message: text }).exactOptional(),
   /** The memory pressure on the peer's heap; absent if the state is `ok`. */
   memory: z.enum(MEMORY_STATES).exactOptional(),
+  /**
+   * The total and the longest time for which synchronous work blocked the event loop in the last 30 seconds.
+   * Only blocks from 100 ms count. `isBlocked` is true while they keep recurring. Absent if there were none.
+   */
+  eventLoop: z.object({ blockedMs: number, longestMs: number, isBlocked: z.boolean() }).exactOptional(),
+  /** The median duration of the store's latest flushes; absent if it has hardly flushed in 15 seconds. */
+  flushMs: number.exactOptional(),
+  /**
+   * Up to 16 callers that a quota has slowed in the last 10 seconds; absent if there are none. `limit` names the
+   * setting. Only an administrator sees `token`, the name of the access token.
+   */
+  throttled: z.array(z.object({ limit: text, token: text.exactOptional() })).exactOptional(),
   /** The cluster's scheduled backups; absent if the peer's config has no `backup`. */
   backup: z.object(backupStatus.shape).exactOptional(),
   buckets: z.record(bucket, bucketSummary),
@@ -349,12 +363,24 @@ export const trace = propagation.extend({
 export type Trace = Infer<typeof trace>;
 
 const latencySummary = z.object({ count, p50Ms: number, p99Ms: number });
-/** The median and 99th percentile latency, measured over `count` writes. @interface */
+/** The median and 99th percentile latency, measured over `count` writes or calls. @interface */
 export type LatencySummary = Infer<typeof latencySummary>;
 
 const metricsSample = z.object({
   /** The end of the interval, in milliseconds since 1970. */
   at: number,
+  /** The calls of clients and of the embedding application that ended, without administration and monitoring. */
+  callsPerSecond: number,
+  /** The part of `callsPerSecond` that failed. */
+  errorsPerSecond: number,
+  /** The requests and connections that a secure peer refused for their credentials, grants or quota. */
+  refusalsPerSecond: number,
+  /** How long calls took at this peer, except those that wait by design; `null` if there were none. */
+  callLatency: latencySummary.nullable(),
+  /** The longest block of the event loop; 0 if none reached 100 ms. */
+  blockedMs: number,
+  /** As in `PeerSummary`, or `null`. */
+  flushMs: number.nullable(),
   /** The number of data-changing writes per second. Both local and replicated writes are counted. */
   writesPerSecond: number,
   /** How long writes from other peers took to reach this peer; `null` if no write arrived. */

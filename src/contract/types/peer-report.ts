@@ -33,6 +33,8 @@ export interface ClusterIdentity {
 /** A peer's reply to the probe of a library client. */
 export interface PeerReport {
   readonly id: string;
+  /** Present if the client's token may read the state of the cluster. */
+  readonly name?: string;
   /** Present only if the probe asks for the peers. */
   readonly identity?: ClusterIdentity;
   /** The peer's `zone` label, if it has one. */

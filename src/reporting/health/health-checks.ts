@@ -22,6 +22,7 @@ import {
   listLeaderBuckets,
   getDemoState,
 } from './peer-conditions.js';
+import { listSpeedProblems, type SpeedProblem } from './speed-checks.js';
 
 /** The action that the console offers for a finding. */
 export type Remedy =
@@ -262,6 +263,17 @@ const checkLimits: Check = ({ clusterStatus }) => {
   };
 };
 
+const checkSpeed =
+  (code: SpeedProblem['code']): Check =>
+  ({ clusterStatus }) => {
+    const [first, ...others] = listSpeedProblems(clusterStatus).filter((problem) => problem.code === code);
+    if (!first) return undefined;
+    const { peer, sentence, detail, hint } = first;
+    const more =
+      others.length > 0 ? ` Run doctor to list ${pluralize(others.length, 'similar problem')}.` : '';
+    return { state: 'behind', sentence, detail: detail + more, hint, remedy: { do: 'inspect', peer } };
+  };
+
 const checkReplacedMembers: Check = ({ up }) => {
   const [member] = up.flatMap(({ status }) => status.replacedMembers ?? []);
   if (!member) return undefined;
@@ -482,11 +494,15 @@ const CHECKS = {
   CLOCK_OFFSET: checkClocks,
   WRITES_FAIL: checkWrites,
   BUCKET_MOVING: checkMoves,
+  EVENT_LOOP_BLOCKED: checkSpeed('EVENT_LOOP_BLOCKED'),
+  DISK_SLOW: checkSpeed('DISK_SLOW'),
+  LINK_SLOW: checkSpeed('LINK_SLOW'),
   PEER_BEHIND: checkLag,
   BUCKET_PLACEMENT: checkBucketWarnings({ isBlocking: false }),
   BACKUP_FAILING: checkBackups,
   CONNECTOR_FAILING: checkConnectors,
   LIMIT_NEAR: checkLimits,
+  CALLER_THROTTLED: checkSpeed('CALLER_THROTTLED'),
   MEMBER_REPLACED: checkReplacedMembers,
   KEY_CONFLICTS: checkConflicts,
 } satisfies Record<string, Check>;

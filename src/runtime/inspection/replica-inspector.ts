@@ -58,6 +58,7 @@ import {
 import { describeCluster } from './describe-cluster.js';
 import { findWriteError } from './find-write-error.js';
 import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.js';
+import { MAX_ZONE_RTT_MS } from '../../contract/limits.js';
 
 /** The parts of `Status` that describe replication. */
 export type ReplicationStatus = Pick<
@@ -161,6 +162,19 @@ export class ReplicaInspector {
 
   get linkCount(): number {
     return this.#links.length;
+  }
+
+  get flushMs(): number | undefined {
+    return this.#supervisor.incarnation.flushMs;
+  }
+
+  /** Lists the links whose last round trip was slow, is pending, or began before `since` on the monotonic clock. */
+  listLinksToCheck(since = -Infinity): Link['id'][] {
+    const links = this.#links.filter(({ rttMs, ping, pingSentAt }) => {
+      const isOutdated = ping !== undefined || pingSentAt < since;
+      return isOutdated || (rttMs ?? 0) > MAX_ZONE_RTT_MS;
+    });
+    return links.map(({ id }) => id);
   }
 
   tables(onlyKind?: TableKind): TableUsage[] {
@@ -372,6 +386,7 @@ export class ReplicaInspector {
       return {
         peer: hello.peer,
         rttMs: rttMs === null ? null : Math.round(10 * rttMs) / 10,
+        ...(link.rtt.confirmedMs > MAX_ZONE_RTT_MS && { slowRttMs: Math.round(link.rtt.confirmedMs) }),
         ...describeRefusedBuckets(link),
       };
     });

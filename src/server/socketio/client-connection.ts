@@ -117,7 +117,7 @@ export class ClientConnection implements FullCaller {
       isLibrary,
       callerId: auth.callerId ?? socket.id,
       quota: auth.quota,
-      run: (call, value) => this.#runCall(call, value),
+      run: (call, value, receivedAt) => this.#runCall(call, value, receivedAt),
     });
     this.watches = new ConnectionWatches(this, {
       backlog: {
@@ -221,14 +221,20 @@ export class ClientConnection implements FullCaller {
     replies.flush();
   }
 
-  #runCall(call: readonly unknown[], value?: Uint8Array): void {
+  #runCall(call: readonly unknown[], value?: Uint8Array, receivedAt?: number): void {
     const [id, event, header, ...payload] = call;
     // Only a `set` has an attached value, which follows its key.
     if (value) payload[1] = new AttachedValue(value);
-    this.#receive(event, payload, (body) => this.#replies?.add(id as number, body), header);
+    this.#receive(event, payload, (body) => this.#replies?.add(id as number, body), header, receivedAt);
   }
 
-  #receive(event: unknown, payload: readonly unknown[], ack: Ack | undefined, rawHeader: unknown = {}): void {
+  #receive(
+    event: unknown,
+    payload: readonly unknown[],
+    ack: Ack | undefined,
+    rawHeader: unknown = {},
+    receivedAt?: number,
+  ): void {
     // Ignore packets that arrived in the same chunk as the client's disconnect.
     if (!this.#socket.connected) return;
     const name = describeEvent(event);
@@ -267,7 +273,7 @@ export class ClientConnection implements FullCaller {
         const sent = session?.recordReply(body) ?? this.#shortenToken(body);
         ack({ ok: true, ...sent });
       };
-      const reply = this.#shared.dispatcher.dispatch(this, operation, args, options);
+      const reply = this.#shared.dispatcher.dispatch(this, operation, args, options, receivedAt);
       if (reply instanceof Promise) void this.#await(reply, respond, operation, ack);
       else respond(reply);
     } catch (thrown) {

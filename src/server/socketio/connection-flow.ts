@@ -45,7 +45,7 @@ interface FlowClient {
   readonly callerId: string;
   readonly quota: AuthContext['quota'];
   /** Runs a call that was held. */
-  readonly run: (call: PipelinedCall, value?: Uint8Array) => void;
+  readonly run: (call: PipelinedCall, value: Uint8Array | undefined, receivedAt: number) => void;
 }
 
 export class ConnectionFlow {

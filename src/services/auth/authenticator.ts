@@ -11,6 +11,7 @@ import { type Principal, PrincipalStore } from './principal-store.js';
 import { MAX_PAUSE_MS } from './caller-quota.js';
 import type { JwtPrincipals } from './jwt-principals.js';
 import { ConsoleLogins } from './console-logins.js';
+import { ThrottledCallers } from './throttled-callers.js';
 
 /**
  * Milliseconds between checks for expired clients. Expiry is polled because a timer per client would fire
@@ -65,6 +66,7 @@ const TOO_MANY_FAILURES = new RumeurError(
 export class Authenticator {
   readonly secureListener: SecureListener;
   readonly logins: ConsoleLogins;
+  readonly throttled = new ThrottledCallers();
   readonly #principals: PrincipalStore;
   readonly #jwtPrincipals: JwtPrincipals | undefined;
   readonly #audit: AuditLog;
@@ -149,7 +151,7 @@ export class Authenticator {
     address: string,
     principal: Principal = this.#principals.getAnonymous(address),
   ): Authorizer {
-    return new Authorizer(principal, address, this.#audit);
+    return new Authorizer(principal, address, this.#audit, this.throttled);
   }
 
   /**

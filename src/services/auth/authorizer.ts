@@ -18,6 +18,7 @@ import {
   protectConnectors,
   type AccessRequest,
 } from './required-permissions.js';
+import type { ThrottledCallers } from './throttled-callers.js';
 
 export const unauthenticatedError = (reason: string): RumeurError =>
   new RumeurError('UNAUTHENTICATED', reason, {
@@ -64,13 +65,15 @@ export class Authorizer implements AuthContext {
    */
   hasPerformed = false;
   readonly #audit: AuditLog;
+  readonly #throttled: ThrottledCallers;
 
-  constructor(principal: Principal, address: string, audit: AuditLog) {
+  constructor(principal: Principal, address: string, audit: AuditLog, throttled: ThrottledCallers) {
     this.principal = principal;
     this.address = address;
     this.subjectGrants =
       principal.jwt && principal.grants.filter(({ accesses }) => accesses.includes('write'));
     this.#audit = audit;
+    this.#throttled = throttled;
   }
 
   get identity(): Identity {
@@ -98,7 +101,18 @@ export class Authorizer implements AuthContext {
 
   countRequest(): void {
     const rejection = this.principal.quota?.countOperation();
+    this.#recordThrottling();
     if (rejection) throw this.reject({ act: 'request' }, rejection);
+  }
+
+  #recordThrottling(): void {
+    const { quota, grants, jwt } = this.principal;
+    const limit = quota?.findReachedLimit();
+    // A stranger without grants has no calls that could be slow.
+    if (limit === undefined || grants.length === 0) return;
+    // All end users share one entry, so that they cannot fill the table.
+    const token = jwt ? null : this.identity.name;
+    this.#throttled.add(token === null ? { limit } : { limit, token });
   }
 
   /**

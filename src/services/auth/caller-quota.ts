@@ -48,6 +48,8 @@ const BURST_SECONDS = 2;
  * requests of plain clients. A client in a burst leaves twice as much, so that it cannot starve a quiet one.
  */
 const RESERVED_SECONDS = 1 / 4;
+/** The allowance of a throttled caller stays at the reserve of a burst or below, and so is less than this. */
+const THROTTLED_SECONDS = 3 * RESERVED_SECONDS;
 /** Bursts leave the rest of the pending requests to those calls, and to the first call of each connection. */
 const BURST_SHARE = 3 / 4;
 
@@ -118,6 +120,20 @@ export class CallerQuota {
     const operationsAt = this.#operations.readyAt(now, 1 + seconds * this.#limits.operationsPerSecond);
     const bytesAt = this.#bytes.readyAt(now, seconds * this.#limits.bytesPerSecond);
     return Math.max(operationsAt, bytesAt) - now;
+  }
+
+  /** Returns the name of the setting that limits the caller's requests now, if any does. */
+  findReachedLimit(): string | undefined {
+    const now = performance.now();
+    const { operationsPerSecond, bytesPerSecond, pendingRequests } = this.#limits;
+    if (this.#operations.readyAt(now, THROTTLED_SECONDS * operationsPerSecond) > now) {
+      return `limits.${this.#section}.operationsPerSecond`;
+    }
+    if (this.#bytes.readyAt(now, THROTTLED_SECONDS * bytesPerSecond) > now) {
+      return `limits.${this.#section}.bytesPerSecond`;
+    }
+    if (this.#held.pendingRequests >= pendingRequests) return `limits.${this.#section}.pendingRequests`;
+    return undefined;
   }
 
   /** Whether a library client that has this many pending requests may start another. */

@@ -10,13 +10,29 @@ import { trySpend } from '../../replica/core/rate-limits.js';
 import { fetchSummary } from './fetch-summary.js';
 import { type DiskCheckup, measureDisk } from './measure-disk.js';
 import type { LocalState } from './node-summary.js';
+import { pollUntil } from '../../contract/poll-until.js';
+import type { Engine } from '../../runtime/engine.js';
+import { startDiskTimer } from '../../storage/flush-times.js';
+import type { EventLoopMonitor } from './event-loop-monitor.js';
 
 /** The time limit for each dial, and for the disk test. */
 export const CHECKUP_TIMEOUT_MS = 3_000;
 /** Any client with read access, and any peer, can request checkups. */
 const CHECKUP_RATE = { burst: 16, perMs: 1 / 500 };
+/** A slow link needs two pings, which the heartbeat sends at least a second apart. */
+const LINK_TEST = { intervalMs: 50, timeoutMs: 2_200 };
+/** A ping of this age still describes the present. */
+const FRESH_PING_MS = 1_000;
+
+/** Pings the links that `listLinksToCheck` selects, at most once a second. Returns their number. */
+export function checkLinks(engine: Engine, since?: number): number {
+  const links = engine.inspector.listLinksToCheck(since);
+  for (const link of links) engine.enqueue({ kind: 'checkLink', link });
+  return links.length;
+}
 
 export interface CheckupContext {
+  readonly eventLoop: EventLoopMonitor;
   readonly secureChannels?: SecureChannelProvider | undefined;
   /** `undefined` for a store in memory. */
   readonly dataDir: string | undefined;
@@ -44,6 +60,9 @@ export class Checkups {
   async run(requester: PeerId): Promise<Checkup | undefined> {
     if (!trySpend(this.#budget, performance.now(), 1)) return undefined;
     const { engine, ownStatus } = this.#context.readState();
+    this.#context.eventLoop.probeFor(LINK_TEST.timeoutMs);
+    const since = performance.now() - FRESH_PING_MS;
+    const linkTest = pollUntil(() => checkLinks(engine, since) === 0, LINK_TEST);
     const isRequester = requester === engine.peerId;
     const dials = engine.inspector
       .advertisedAddresses()
@@ -58,8 +77,9 @@ export class Checkups {
         return { peer, url, error: reason, ...code };
       });
     const { certificateExpiresAt, jwtKeys, temporary } = ownStatus;
+    const [disk] = await Promise.all([this.#testDisk(), linkTest]);
     return {
-      ...(await this.#testDisk()),
+      ...disk,
       ...(certificateExpiresAt !== undefined && { certificateExpiresAt }),
       ...(jwtKeys && { jwtKeys }),
       ...(temporary && { temporary }),
@@ -83,7 +103,11 @@ export class Checkups {
     if (dataDir === undefined) return {};
     this.#diskTest ??= measureDisk(dataDir).finally(() => (this.#diskTest = undefined));
     const diskError = `a test write took more than ${CHECKUP_TIMEOUT_MS / 1000} s`;
-    const timeout = sleep(CHECKUP_TIMEOUT_MS, { diskError }, { ref: false });
-    return Promise.race([this.#diskTest, timeout]);
+    const readMs = startDiskTimer();
+    const timeout = sleep(CHECKUP_TIMEOUT_MS, undefined, { ref: false });
+    const result = await Promise.race([this.#diskTest, timeout]);
+    if (result) return result;
+    // A blocked event loop delays each step of the test, however fast the disk is.
+    return readMs() > CHECKUP_TIMEOUT_MS / 2 ? { diskError } : {};
   }
 }

@@ -2,10 +2,13 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { readLocalMetrics, buildNodeSummary, type SummaryRequest } from './node-summary.js';
 import { SAMPLE_INTERVAL_MS } from './metrics-recorder.js';
-import { Checkups } from './checkup.js';
+import { checkLinks, Checkups } from './checkup.js';
 import type { Fault } from '../../contract/demo-fault.js';
 import type { Checkup, DemoTopology, RecentMetrics } from '../../contract/schemas/diagnostics.js';
 import type { ClusterQuery, MonitorContext } from './cluster-query.js';
+
+/** With longer blocks of the event loop, a checkup would end too late, and the peer would look unreachable. */
+const MAX_CHECKUP_BLOCK_MS = 500;
 
 /** Queries the status of other peers, answers their status queries, and samples this peer's metrics. */
 export class ClusterMonitor {
@@ -21,7 +24,9 @@ export class ClusterMonitor {
       const local = context.readState();
       local.clients.endInterval();
       const metrics = readLocalMetrics(local);
-      context.recorder.endInterval(metrics, performance.now());
+      const blockedMs = context.eventLoop.endInterval();
+      const calls = context.calls.endInterval();
+      context.recorder.endInterval({ ...metrics, ...calls, blockedMs }, performance.now());
     };
     this.#timer = setInterval(sample, SAMPLE_INTERVAL_MS).unref();
   }
@@ -39,7 +44,10 @@ export class ClusterMonitor {
   }
 
   nodeSummary(request: SummaryRequest = {}, checkup?: Checkup): string {
-    return JSON.stringify(buildNodeSummary(this.#context.readState(), request, checkup));
+    const local = this.#context.readState();
+    // The next query then shows whether a slow link has recovered.
+    checkLinks(local.engine);
+    return JSON.stringify(buildNodeSummary(local, request, checkup));
   }
 
   handleMessage(message: StatusRequest | StatusResponse): void {
@@ -50,7 +58,9 @@ export class ClusterMonitor {
     const { sender: to, round, checkupFor } = message;
     const respond = (checkup?: Checkup): void =>
       this.#context.enqueue({ kind: 'statusResponse', to, round, text: this.nodeSummary(message, checkup) });
-    if (checkupFor === undefined) {
+    const eventLoop = this.#context.eventLoop.read();
+    const isTooBlocked = eventLoop?.isBlocked && eventLoop.longestMs > MAX_CHECKUP_BLOCK_MS;
+    if (checkupFor === undefined || isTooBlocked) {
       respond();
       return;
     }
@@ -73,5 +83,6 @@ export class ClusterMonitor {
 
   close(): void {
     clearInterval(this.#timer);
+    this.#context.eventLoop.stop();
   }
 }

@@ -17,15 +17,16 @@ import type {
 import type { FaultInjector } from './fault-injector.js';
 import type { ReplicaInput } from '../../replica/core/inputs-and-effects.js';
 import type { PeerId } from '../../model/base/ids.js';
-import { CHECKUP_TIMEOUT_MS, type Checkups, type CheckupContext } from './checkup.js';
+import { CHECKUP_TIMEOUT_MS, checkLinks, type Checkups, type CheckupContext } from './checkup.js';
 import { fetchSummary } from './fetch-summary.js';
-import { buildNodeSummary, listExpectedPeers } from './node-summary.js';
+import { buildNodeSummary, listExpectedPeers, type LocalState } from './node-summary.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { isJson } from '../../model/base/is-json.js';
 import { completeVectors } from './complete-vectors.js';
 import type { ClientList } from '../../contract/schemas/clients.js';
 import { mergeClients } from './merge-clients.js';
 import { waitAtMost } from '../../contract/abort.js';
+import type { CallRecorder } from './call-recorder.js';
 
 /**
  * A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. Each response adds
@@ -70,6 +71,7 @@ export interface QueryResult extends Pick<RoundResult, 'responses'> {
 export interface MonitorContext extends CheckupContext {
   readonly faultInjector: FaultInjector | undefined;
   readonly recorder: MetricsRecorder;
+  readonly calls: CallRecorder;
   /** Returns the current time, in milliseconds since 1970. */
   clock(): number;
   /** Passes a `ReplicaInput` to the replica, if the replica is running. */
@@ -79,9 +81,11 @@ export interface MonitorContext extends CheckupContext {
 const listAwaited = ({ awaited }: ResponseCollector): ExpectedPeer[] =>
   awaited.map((id) => ({ id, name: null, url: null, disconnectedMs: 0 }));
 
-function addCheckup(peer: ClusterPeer, checkup: Checkup | undefined): ClusterPeer {
+function addCheckup(peer: ClusterPeer, checkup: Checkup | undefined, local: LocalState): ClusterPeer {
   if (!checkup || !peer.status) return peer;
-  return { ...peer, status: { ...peer.status, checkup } };
+  // The checkup has measured the links and the event loop since the summary was built.
+  const links = local.engine.inspector.responsiveLinks();
+  return { ...peer, status: { ...peer.status, ...local.describeSpeed(), links, checkup } };
 }
 
 /**
@@ -245,7 +249,7 @@ export class ClusterQuery {
     recorder.addClusterStatus(peers, convergenceTimes);
     const status = {
       self: (responses[0] as PeerResponse).id,
-      peers: peers.map((peer) => (peer.id === checkupFor ? addCheckup(peer, checkup) : peer)),
+      peers: peers.map((peer) => (peer.id === checkupFor ? addCheckup(peer, checkup, local) : peer)),
       writes: this.#sampler.latest.map(({ propagation }) => propagation),
       writesPerSecond: recorder.writesPerSecond,
       ...(demo && { demo }),
@@ -261,6 +265,7 @@ export class ClusterQuery {
   ): Promise<RoundResult> {
     const context = this.#context;
     const local = context.readState();
+    checkLinks(local.engine);
     const own = buildNodeSummary(local, { traced });
     const vectors = new Map(local.engine.buckets().map(({ name, vector }) => [name, vector.clone()]));
     const collector = new ResponseCollector(own, () => context.clock(), vectors);

@@ -22,6 +22,9 @@ import { MetricsRecorder } from './metrics-recorder.js';
 import { ProvenanceLog } from './provenance-log.js';
 import type { LocalState } from './node-summary.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
+import type { ThrottledCallers } from '../auth/throttled-callers.js';
+import { CallRecorder } from './call-recorder.js';
+import { EventLoopMonitor } from './event-loop-monitor.js';
 
 /** The dependencies of `DiagnosticsService`. */
 export interface DiagnosticsDependencies extends Pick<
@@ -37,21 +40,29 @@ export interface DiagnosticsDependencies extends Pick<
   readonly faultInjector: FaultInjector | undefined;
   /** Absent if security is off. */
   readonly secureChannels: SecureChannelProvider | undefined;
+  readonly security:
+    { readonly throttled: ThrottledCallers; readonly refusalCounts: ReadonlyMap<string, number> } | undefined;
 }
 
 /** Explains where the value of a key came from, traces writes, and collects the status of all peers. */
 export class DiagnosticsService implements EngineListener {
   readonly monitor: ClusterMonitor;
   readonly clients = new ClientTable();
+  readonly calls: CallRecorder;
+  readonly #eventLoop = new EventLoopMonitor();
   readonly #dependencies: DiagnosticsDependencies;
   readonly #provenance = new ProvenanceLog();
   readonly #recorder = new MetricsRecorder(performance.now());
 
   constructor(dependencies: DiagnosticsDependencies) {
-    const { engine, config, faultInjector, secureChannels, tables, wallClock } = dependencies;
+    const { engine, config, faultInjector, secureChannels, tables, wallClock, security, onLog } =
+      dependencies;
     this.#dependencies = dependencies;
     this.#provenance.registerTables(tables);
+    this.calls = new CallRecorder(config.log.slowCallMs, onLog, security?.refusalCounts);
     this.monitor = new ClusterMonitor({
+      calls: this.calls,
+      eventLoop: this.#eventLoop,
       faultInjector,
       secureChannels,
       dataDir: config.storage === 'memory' ? undefined : config.dataDir,
@@ -138,8 +149,21 @@ export class DiagnosticsService implements EngineListener {
       provenance: this.#provenance,
       clients: this.clients,
       describeLimits: () => status.describeLimits(),
+      describeSpeed: () => this.#describeSpeed(),
       describePlacement: () => status.describePlacement(),
       buckets: () => this.#describeBuckets(),
+    };
+  }
+
+  #describeSpeed(): ReturnType<LocalState['describeSpeed']> {
+    const { engine, security } = this.#dependencies;
+    const { flushMs } = engine.inspector;
+    const eventLoop = this.#eventLoop.read();
+    const throttled = security?.throttled.list() ?? [];
+    return {
+      ...(eventLoop && { eventLoop }),
+      ...(flushMs !== undefined && { flushMs }),
+      ...(throttled.length > 0 && { throttled }),
     };
   }
 

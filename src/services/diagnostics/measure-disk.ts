@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Checkup } from '../../contract/schemas/diagnostics.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { ignoreUnsupported } from '../../storage/optional-file-features.js';
+import { MAX_FLUSH_MS } from '../../contract/limits.js';
+import { startDiskTimer } from '../../storage/flush-times.js';
 
-/** A hard disk flushes in about 10 ms. Ten times that allows only ten durable commits per second. */
-export const MAX_FLUSH_MS = 100;
 /** A slow flush is repeated after a pause, until the test has lasted `MAX_REPEAT_MS`. */
 const REPEAT_PAUSE_MS = 250;
 const MAX_REPEAT_MS = 1_500;
@@ -51,9 +51,9 @@ async function measureFlush(directory: string): Promise<number> {
     let fastestMs = Infinity;
     for (;;) {
       await file.write(Buffer.alloc(TEST_WRITE_BYTES));
-      const startedAt = performance.now();
+      const readMs = startDiskTimer();
       await file.datasync();
-      fastestMs = Math.min(fastestMs, performance.now() - startedAt);
+      fastestMs = Math.min(fastestMs, readMs());
       if (fastestMs <= MAX_FLUSH_MS) break;
       if (performance.now() + REPEAT_PAUSE_MS >= deadline) break;
       await sleep(REPEAT_PAUSE_MS);

@@ -6,6 +6,7 @@ import type {
   ClusterPeer,
 } from '../../contract/schemas/diagnostics.js';
 import type { CallCounters } from '../status/status-service.js';
+import type { CallMetrics } from './call-recorder.js';
 
 export const SAMPLE_INTERVAL_MS = 2_000;
 const MAX_SAMPLES = 300;
@@ -21,7 +22,7 @@ interface SampledCounters extends CallCounters {
 
 /** The state of a peer at the end of a sample interval. */
 export interface LocalMetrics
-  extends LagFields, Pick<MetricsSample, 'at' | 'links' | 'memoryBytes' | 'diskBytes'> {
+  extends LagFields, Pick<MetricsSample, 'at' | 'links' | 'memoryBytes' | 'diskBytes' | 'flushMs'> {
   readonly counters: SampledCounters;
 }
 
@@ -67,7 +68,10 @@ export class MetricsRecorder {
   }
 
   /** Ends the current interval and stores its sample. */
-  endInterval({ counters, ...metrics }: LocalMetrics, now: number): void {
+  endInterval(
+    { counters, ...metrics }: LocalMetrics & CallMetrics & Pick<MetricsSample, 'blockedMs'>,
+    now: number,
+  ): void {
     const before = this.#before;
     const { behind, unreachable } = this.#clusterLag ?? metrics;
     const elapsedMs = Math.max(1, now - before.now);

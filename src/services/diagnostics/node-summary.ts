@@ -37,6 +37,7 @@ export interface LocalState {
   readonly provenance: ProvenanceLog;
   readonly clients: ClientTable;
   describeLimits(): Pick<PeerSummary, 'limitWarnings'>;
+  describeSpeed(): Pick<PeerSummary, 'eventLoop' | 'flushMs' | 'throttled'>;
   describePlacement(): PlacementReport;
   /** By stored name. */
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
@@ -74,6 +75,7 @@ export function buildNodeSummary(
       buckets: summarizeBuckets(local),
       ...(bucketWarnings && { bucketWarnings }),
       ...local.describeLimits(),
+      ...local.describeSpeed(),
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),
       writes: listRecentWrites(local),
@@ -163,6 +165,7 @@ export function readLocalMetrics(local: LocalState): LocalMetrics {
     links: inspector.linkCount,
     behind: inspector.lagByName(),
     unreachable: listUnreachable(local).flatMap((peer) => peer.name ?? peer.url ?? []),
+    flushMs: inspector.flushMs ?? null,
     memoryBytes: readResidentBytes(),
     diskBytes: ownStatus.disk?.fileBytes ?? null,
   };

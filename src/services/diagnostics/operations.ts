@@ -9,9 +9,11 @@ import { defineArgument, flagOption, integerOption } from '../../contract/parame
 import { FAULT } from '../../contract/demo-fault.js';
 import type { CurrentWrite } from '../../contract/types/explain-key-result.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
-import { defineOperation, type Operation } from '../define-operation.js';
+import { type AuthContext, defineOperation, type Operation } from '../define-operation.js';
 import type { ExplainedValue, ValueOf } from '../../contract/operations/operation-map.js';
 import { invalidArgument } from '../../model/base/errors.js';
+import type { PeerSummary } from '../../contract/schemas/diagnostics.js';
+import { ALL_KEYS, CLUSTER } from '../../model/security/grant.js';
 
 const VERSION = defineArgument({
   name: 'version',
@@ -21,6 +23,14 @@ const VERSION = defineArgument({
   expected: 'a version id',
   hint: 'use a version returned by the "set", "entries" or "explain" operation',
 });
+
+/** Only an administrator may see the names of tokens. */
+function hideTokenNames<T extends { readonly status: PeerSummary | null }>(peer: T, auth: AuthContext): T {
+  const { status } = peer;
+  if (!status?.throttled || auth.isAllowed('admin', CLUSTER, ALL_KEYS)) return peer;
+  const throttled = status.throttled.map(({ limit }) => ({ limit }));
+  return { ...peer, status: { ...status, throttled } };
+}
 
 export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
   defineOperation({
@@ -58,11 +68,12 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     resource: 'everything',
     http: { method: 'GET', path: '/cluster-status' },
     uses: ['diagnostics', 'readConnectors'],
-    handler: async ({ services }, _args, { checkup }) => {
-      const [status, connectors] = await Promise.all([
+    handler: async ({ services, auth }, _args, { checkup }) => {
+      const [full, connectors] = await Promise.all([
         services.diagnostics.monitor.loadQuery().then((query) => query.clusterStatus(checkup)),
         services.readConnectors(),
       ]);
+      const status = { ...full, peers: full.peers.map((peer) => hideTokenNames(peer, auth)) };
       return { value: connectors?.length === 0 ? status : { ...status, connectors } };
     },
   }),
@@ -94,9 +105,10 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     resource: 'everything',
     http: { method: 'GET', path: '/node-summary' },
     uses: ['diagnostics'],
-    handler: ({ services }) => ({
-      value: JSON.parse(services.diagnostics.monitor.nodeSummary()) as ValueOf<'nodeSummary'>,
-    }),
+    handler: ({ services, auth }) => {
+      const summary = JSON.parse(services.diagnostics.monitor.nodeSummary()) as ValueOf<'nodeSummary'>;
+      return { value: hideTokenNames(summary, auth) };
+    },
   }),
   defineOperation({
     name: 'trace',
@@ -132,7 +144,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'recentMetrics',
-    summary: 'returns ten minutes of metric samples: writes, latency, redundancy, lag, memory, disk',
+    summary: 'returns ten minutes of metric samples: calls, writes, latency, redundancy, lag, memory, disk',
     output: ({ reply, recentMetrics }) => reply(recentMetrics),
     access: 'read',
     resource: 'cluster',

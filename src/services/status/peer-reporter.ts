@@ -1,7 +1,7 @@
 import type { PeerInfo } from '../../contract/schemas/status.js';
 import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
 import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
-import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
+import { type Access, ALL_KEYS, CLUSTER, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import { toDisplayName } from './display-names.js';
@@ -43,11 +43,13 @@ function listReachable(rows: readonly PeerInfo[]): PeerInfo[] {
  */
 export class PeerReporter {
   readonly #engine: Engine;
+  readonly #name: string;
   readonly #consensus: ConsensusService;
   readonly #readHealth: () => Readiness;
   #cached: { readonly summary: Summary; readonly until: number } | undefined;
 
-  constructor(engine: Engine, consensus: ConsensusService, readHealth: () => Readiness) {
+  constructor(name: string, engine: Engine, consensus: ConsensusService, readHealth: () => Readiness) {
+    this.#name = name;
     this.#engine = engine;
     this.#consensus = consensus;
     this.#readHealth = readHealth;
@@ -78,6 +80,7 @@ export class PeerReporter {
     const lockBucket = this.#consensus.findDefaultName();
     return {
       id: this.#engine.peerId,
+      ...(auth.isAllowed('read', CLUSTER, ALL_KEYS) && { name: this.#name }),
       clockMs,
       ...summary,
       leaders: Object.fromEntries(leaders),

@@ -62,7 +62,9 @@ export class StatusService {
 
   constructor(dependencies: StatusDependencies) {
     const { engine, consensus } = dependencies;
-    this.reporter = new PeerReporter(engine, consensus, () => this.#checker.check());
+    this.reporter = new PeerReporter(dependencies.config.name, engine, consensus, () =>
+      this.#checker.check(),
+    );
     this.#dependencies = dependencies;
     this.#checker = new HealthChecker(dependencies);
     this.#readiness = new ReadinessWaiter(

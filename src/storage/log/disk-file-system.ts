@@ -18,6 +18,7 @@ import process from 'node:process';
 import { getErrorCode, ShortWriteError } from '../disk-errors.js';
 import { isUnsupported } from '../optional-file-features.js';
 import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
+import { FlushTimes, startDiskTimer } from '../flush-times.js';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR, O_WRONLY } = constants;
 /** On macOS and Windows, `O_DSYNC` promises less than `fdatasync`. See docs/internals/log-format.md. */
@@ -55,6 +56,7 @@ export class DiskFileSystem implements FileSystem {
   /** The end of the zeros that follow the data of the newest file. */
   #preallocatedEnd = 0;
   busySince: number | undefined;
+  readonly flushTimes = new FlushTimes();
   /** Removed files. They stay open and readable until the next `remove` call. */
   #removed: readonly string[] = [];
   #whenIdle: (() => void) | undefined;
@@ -105,7 +107,8 @@ export class DiskFileSystem implements FileSystem {
     this.#write(name, this.#fd(name), parts, done);
   }
 
-  appendAndFlush(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
+  appendAndFlush(name: string, parts: readonly Uint8Array[], onFlushed: IoCallback): void {
+    const done = this.#timeFlush(onFlushed);
     if (name !== this.#newest || !this.#open.has(DSYNC_KEY)) {
       const fd = this.#fd(name);
       this.#write(name, fd, parts, (error) => {
@@ -173,7 +176,15 @@ export class DiskFileSystem implements FileSystem {
 
   flush(name: string, done: IoCallback): void {
     const fd = this.#fd(name);
-    fdatasync(fd, this.#trackOperation(done));
+    fdatasync(fd, this.#trackOperation(this.#timeFlush(done)));
+  }
+
+  #timeFlush(done: IoCallback): IoCallback {
+    const readMs = startDiskTimer();
+    return (error) => {
+      this.flushTimes.add(readMs());
+      done(error);
+    };
   }
 
   flushDirectory(done: IoCallback): void {

@@ -57,6 +57,7 @@ export interface FileSystem {
   remove(names: readonly string[]): void;
   /** When the current operation started, in milliseconds on the monotonic clock. */
   readonly busySince?: number | undefined;
+  readonly flushTimes?: { readonly medianMs: number | undefined };
   /**
    * Whether the file is still in the directory. An explicit check is needed because writes to a deleted file
    * still succeed. A file system omits this method if its files cannot be deleted externally.

@@ -44,16 +44,17 @@ describe.each<[string, () => Promise<Database>]>([
   });
   afterAll(() => db.close());
 
-  test('publishes the method and its bucket', async () => {
+  test('publishes the method, its bucket and its peer', async () => {
     await db.set('a', { bucket: 'a value' });
     await db.has('a', { bucket: 'carts' });
     await db.session().bucket('carts').get('a');
-    await db.status();
+    const { id, name } = await db.status();
+    const served = expect.objectContaining({ id, name });
     expect(calls).toEqual([
-      { operation: 'set', bucket: 'default' },
-      { operation: 'has', bucket: 'carts' },
-      { operation: 'get', bucket: 'carts' },
-      { operation: 'status' },
+      { operation: 'set', bucket: 'default', peer: served },
+      { operation: 'has', bucket: 'carts', peer: served },
+      { operation: 'get', bucket: 'carts', peer: served },
+      { operation: 'status', peer: served },
     ]);
   });
 
@@ -71,6 +72,7 @@ describe.each<[string, () => Promise<Database>]>([
     await db.entries().return();
     await expect(db.keys({ bucket: 'none' }).next()).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
     await eventually('all scans have ended', () => calls.length === 3);
+    expect(calls[0]?.peer).toBeDefined();
     expect(calls.map(({ error }) => error?.code)).toEqual([undefined, undefined, 'BUCKET_UNKNOWN']);
   });
 

@@ -14,7 +14,7 @@ export interface DoctorReport {
 }
 
 /** Codes that a busy test machine can cause at any time. A test sees one only if it expects it. */
-const DEPENDS_ON_LOAD = ['DISK_SLOW'];
+const DEPENDS_ON_LOAD = ['DISK_SLOW', 'EVENT_LOOP_BLOCKED', 'LINK_SLOW'];
 
 export async function runDoctor(
   target: readonly string[],

@@ -39,7 +39,7 @@ test('reports the wrong clock and the slow disk of other peers', async () => {
   const report = await waitForCodes(good, 'CLOCK_OFFSET', 'DISK_SLOW');
   expect(getFinding(report, 'CLOCK_OFFSET')?.message).toMatch(/^The clock of early is \d+ s ahead/);
   expect(report.findings.map(({ message }) => message)).toContainEqual(
-    expect.stringMatching(/^a flush takes \d+ ms at slow$/),
+    expect.stringMatching(/^The disk of slow is slow\. A flush takes \d+ ms/),
   );
 }, 60_000);
 

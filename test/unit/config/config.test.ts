@@ -89,7 +89,7 @@ describe('defaults', () => {
         siblings: 64,
         idempotencyBytes: 134217728,
       },
-      log: { level: 'info', format: undefined },
+      log: { level: 'info', format: undefined, slowCallMs: 100 },
     });
   });
 

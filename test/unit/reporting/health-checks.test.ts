@@ -260,3 +260,31 @@ test('status --cluster lists only the queried peer and the peers with a problem 
   expect(text.match(/^peer\d+(?= {2})/gm)).toEqual(['peer1', 'peer50']);
   expect(text).toContain('and 98 more, all in sync');
 });
+
+const atPeer3 = (fields: Partial<PeerSummary>): Change => changeSummaries((_, n) => (n === 3 ? fields : {}));
+const blockedLoop = (isBlocked: boolean): Change =>
+  atPeer3({ eventLoop: { blockedMs: 9_000, longestMs: 400, isBlocked } });
+const slowLinks = changeSummaries(({ links }, n) => ({
+  links: links.map((link) => (n === 3 || link.peer === '3' ? { ...link, slowRttMs: 800 } : link)),
+}));
+const NOT_SLOW = 'All 3 peers hold the same data';
+
+test.each<[string, Change, string]>([
+  [
+    'a blocked loop',
+    combine(blockedLoop(true), slowLinks),
+    'The event loop of peer3 is blocked, for up to 400 ms at a time',
+  ],
+  ['a loop that has recovered since the last ping', combine(blockedLoop(false), slowLinks), NOT_SLOW],
+  ['a slow disk', atPeer3({ flushMs: 300 }), 'The disk of peer3 is slow'],
+  ['slow links', slowLinks, 'peer3 has slow links to peer1 and peer2'],
+  ['a distant zone', combine(slowLinks, changePeers([3], { zone: 'far' })), NOT_SLOW],
+  [
+    'a throttled token',
+    atPeer3({ throttled: [{ limit: 'limits.token.bytesPerSecond', token: 'shop' }] }),
+    'peer3 throttles the token shop',
+  ],
+])('reports at most one cause of slow calls for %s', (_, change, expected) => {
+  const findings = runHealthChecks(change(cluster(3)));
+  expect(findings.map(({ sentence }) => sentence)).toEqual([expected]);
+});

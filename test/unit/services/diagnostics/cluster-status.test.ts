@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseResponse, type PeerResponse } from '../../../../src/services/diagnostics/response-collector.js';
-import { type LocalMetrics, MetricsRecorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
+import { MetricsRecorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
 import type { WriteArrival } from '../../../../src/contract/schemas/diagnostics.js';
 import { LagTable } from '../../../../src/services/diagnostics/lag-table.js';
 import { TraceSampler, TraceBuilder } from '../../../../src/services/diagnostics/write-tracing.js';
@@ -148,7 +148,7 @@ test('for a write superseded during a partition, the sampler reports how long a 
 });
 
 /** Returns the state of a peer after some intervals of constant load. */
-const createMetrics = (intervals: number): LocalMetrics => ({
+const createMetrics = (intervals: number): Parameters<MetricsRecorder['endInterval']>[0] => ({
   at: intervals,
   counters: {
     pushesReceived: 150 * intervals,
@@ -164,6 +164,12 @@ const createMetrics = (intervals: number): LocalMetrics => ({
   unreachable: [],
   memoryBytes: 1,
   diskBytes: null,
+  flushMs: null,
+  blockedMs: 0,
+  callsPerSecond: 0,
+  errorsPerSecond: 0,
+  refusalsPerSecond: 0,
+  callLatency: null,
 });
 
 test('the recorder keeps the last ten minutes of an hour of samples', () => {

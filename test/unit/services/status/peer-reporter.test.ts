@@ -21,7 +21,7 @@ function createReport(neighbourState: PeerState): PeerReport {
     placement: { getLabels: () => ({}), catalog: { list: () => [] } },
   } as unknown as Engine;
   const consensus = { buckets: new Map(), findDefaultName: ignore } as unknown as ConsensusService;
-  const reporter = new PeerReporter(engine, consensus, () => ({}) as Readiness);
+  const reporter = new PeerReporter('one', engine, consensus, () => ({}) as Readiness);
   return reporter.report({ isAllowed: () => true }, true);
 }
 

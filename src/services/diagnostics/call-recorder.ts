@@ -1,0 +1,117 @@
+import { findTraits, type OperationTraits } from '../../contract/operations/operation-table.js';
+import type { MetricsSample } from '../../contract/schemas/diagnostics.js';
+import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import { TokenBucket } from '../../model/base/token-bucket.js';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
+import { trySpend } from '../../replica/core/rate-limits.js';
+import { WindowedHistogram } from '../status/latency-tracker.js';
+
+const LOG_RATE = { burst: 10, perMs: 1 / 5_000 };
+/** Sampling starts after this many calls in an interval. A prime rate avoids the period of a caller's loop. */
+const UNSAMPLED_CALLS = 1_000;
+const SAMPLE_RATE = 61;
+/** The bucket of a failed call can be any text. */
+const MAX_LOGGED_BUCKET_LENGTH = 128;
+/** These calls have a bucket only if their options name one. */
+const WITHOUT_DEFAULT_BUCKET = new Set(['lock', 'transaction', 'message', 'subscription', 'connection']);
+
+export type CallMetrics = Pick<
+  MetricsSample,
+  'callsPerSecond' | 'errorsPerSecond' | 'refusalsPerSecond' | 'callLatency'
+>;
+
+interface FinishedCall {
+  readonly operation: string;
+  readonly bucket: string | undefined;
+  /** The name of a token, the subject of a JWT, `anonymous` or `embedded`. */
+  readonly caller: string;
+  readonly address?: string | null | undefined;
+  /** `ok` or an error code. */
+  readonly outcome: string;
+  readonly durationMs: number;
+}
+
+/** Otherwise the polls of an open console would dominate the charts of a quiet peer. */
+const isApplicationCall = (traits: OperationTraits | undefined): traits is OperationTraits =>
+  traits !== undefined && traits.subject !== 'admin' && traits.subject !== 'peer';
+
+const waitsByDesign = ({ isBlocking, isLong, subject }: OperationTraits): boolean =>
+  isBlocking === true || isLong === true || subject === 'feed';
+
+/** Each interval has its own histogram, so its window never slides. */
+const createHistogram = (): WindowedHistogram => new WindowedHistogram(() => 0);
+
+/** Measures the rate, errors and latency of the applications' calls, and logs the slow calls. */
+export class CallRecorder {
+  readonly #slowMs: number;
+  readonly #onLog: (event: LogEvent) => void;
+  readonly #refusalCounts: ReadonlyMap<string, number> | undefined;
+  readonly #logBudget = new TokenBucket(performance.now(), LOG_RATE);
+  #skipped = 0;
+  #startedAt = performance.now();
+  #durations = createHistogram();
+  #calls = 0;
+  #offered = 0;
+  #errors = 0;
+  #earlierRefusals = 0;
+
+  constructor(slowMs: number, onLog: (event: LogEvent) => void, refusalCounts?: ReadonlyMap<string, number>) {
+    this.#slowMs = slowMs;
+    this.#onLog = onLog;
+    this.#refusalCounts = refusalCounts;
+  }
+
+  /** For calls that are too cheap to time each one: returns the weight of the next call, or 0 to skip it. */
+  nextWeight(): number {
+    this.#offered++;
+    if (this.#offered <= UNSAMPLED_CALLS) return 1;
+    return this.#offered % SAMPLE_RATE === 0 ? SAMPLE_RATE : 0;
+  }
+
+  record(call: FinishedCall, weight = 1): void {
+    const traits = findTraits(call.operation);
+    if (!isApplicationCall(traits)) return;
+    this.#calls += weight;
+    if (call.outcome !== 'ok') this.#errors += weight;
+    if (waitsByDesign(traits)) return;
+    this.#durations.add(call.durationMs, weight);
+    if (call.durationMs >= this.#slowMs) this.#log(call, traits);
+  }
+
+  #log(call: FinishedCall, { subject }: OperationTraits): void {
+    if (!trySpend(this.#logBudget, performance.now(), 1)) {
+      this.#skipped++;
+      return;
+    }
+    const defaultBucket = WITHOUT_DEFAULT_BUCKET.has(subject) ? undefined : DEFAULT_BUCKET;
+    const bucket = call.bucket?.slice(0, MAX_LOGGED_BUCKET_LENGTH) ?? defaultBucket;
+    const durationMs = Math.round(call.durationMs);
+    const fields = { ...call, bucket, durationMs, skipped: this.#skipped };
+    this.#skipped = 0;
+    const message = `${call.operation} took ${durationMs} ms; \`doctor\` looks for the cause`;
+    this.#onLog({ level: 'info', event: 'slow-call', message, fields });
+  }
+
+  /** Returns the metrics since the last call of this method. */
+  endInterval(): CallMetrics {
+    const now = performance.now();
+    const seconds = Math.max(1, now - this.#startedAt) / 1000;
+    const toRate = (count: number): number => Math.round((100 * count) / seconds) / 100;
+    let refusals = 0;
+    for (const count of this.#refusalCounts?.values() ?? []) refusals += count;
+    const times = this.#calls > 0 ? this.#durations.read()?.times : undefined;
+    const metrics = {
+      callsPerSecond: toRate(this.#calls),
+      errorsPerSecond: toRate(this.#errors),
+      refusalsPerSecond: toRate(refusals - this.#earlierRefusals),
+      callLatency: times ? { count: times.count, p50Ms: times.p50Ms ?? 0, p99Ms: times.p99Ms ?? 0 } : null,
+    };
+    this.#startedAt = now;
+    this.#durations = createHistogram();
+    this.#calls = 0;
+    this.#offered = 0;
+    this.#errors = 0;
+    this.#earlierRefusals = refusals;
+    return metrics;
+  }
+}
