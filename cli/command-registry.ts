@@ -99,6 +99,13 @@ export const COMMANDS = {
     shortSummary: 'finds problems, and prints a fix for each',
     load: () => import('./commands/doctor.js'),
   },
+  du: {
+    group: 'diagnostics',
+    aliases: [],
+    summary: 'sums keys and bytes by bucket and prefix, and lists the largest keys',
+    shortSummary: 'shows which prefixes and keys use the space',
+    load: () => import('./commands/du.js'),
+  },
   clients: {
     group: 'diagnostics',
     aliases: [],

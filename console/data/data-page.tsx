@@ -11,6 +11,7 @@ import { KeyList } from './key-list.js';
 import { KeyDetails } from './key-details.js';
 import type { DataRouteState } from './route-state.js';
 import { Search } from './search.js';
+import { SpaceUsage } from './space-usage.js';
 
 const POLICY_LABELS: Readonly<Record<BucketPolicy, string>> = {
   lww: 'Last write wins',
@@ -29,7 +30,8 @@ export function DataPage(props: PageProps): VNode {
   const bucket = bucketSegment || 'default';
   const name = keySegments.join('/');
   const summary = buckets.get(bucket);
-  const { view } = route.query;
+  const { view, prefix = '' } = route.query;
+  const isAboutBucket = view !== 'create' && view !== 'space';
   const showsKeys = view === undefined && summary !== undefined;
   const selection = { ...props, bucket, name };
   const hasKey = name !== '' || route.query['new'] !== undefined;
@@ -37,7 +39,7 @@ export function DataPage(props: PageProps): VNode {
     <div class={showsKeys && hasKey ? 'data with-key' : 'data'}>
       <header class="actions">
         {showsKeys ? <Title {...selection} summary={summary} /> : <h1>{formatHeading(view, bucket)}</h1>}
-        {view !== 'create' && summary && (
+        {isAboutBucket && summary && (
           <a class="btn" href={href(['data', bucket], showsKeys ? { view: 'placement' } : {})}>
             {showsKeys ? 'Placement' : 'Show keys'}
           </a>
@@ -50,14 +52,25 @@ export function DataPage(props: PageProps): VNode {
             name={listed}
             summary={summary}
             shards={clusterStatus.placement?.[listed]?.shards ?? null}
-            isCurrent={listed === bucket && view !== 'create'}
+            isCurrent={listed === bucket && isAboutBucket}
           />
         ))}
+        <a href={href(['data'], { view: 'space' })} aria-current={view === 'space'}>
+          Space usage
+        </a>
         <a href={href(['data'], { view: 'create' })} aria-current={view === 'create'}>
           New bucket…
         </a>
       </nav>
       {view === 'create' && <CreateBucket client={client} />}
+      {view === 'space' && (
+        <SpaceUsage
+          key={`${client.url}/${bucketSegment}/${prefix}`}
+          client={client}
+          bucket={bucketSegment}
+          prefix={prefix}
+        />
+      )}
       {view === 'placement' && (
         <BucketPlacement key={bucket} client={client} clusterStatus={clusterStatus} bucket={bucket} />
       )}
@@ -74,6 +87,7 @@ export function DataPage(props: PageProps): VNode {
 
 function formatHeading(view: string | undefined, bucket: string): string {
   if (view === 'create') return 'New bucket';
+  if (view === 'space') return 'Space usage';
   return view === 'placement' ? `Placement of ${bucket}` : `This peer has no bucket ${bucket}`;
 }
 

@@ -44,6 +44,9 @@ export function formatSize(bytes: number): string {
   return `${formatNumber(size)} TB`;
 }
 
+export const formatShare = (part: number, total: number): string =>
+  `${formatNumber(total === 0 ? 0 : (100 * part) / total)}%`;
+
 /** Matches a control character, a bidirectional control, a zero-width space, or white space at either end. */
 const INVISIBLE = /[\p{Cc}\p{Bidi_Control}\u200b]|^\s|\s$/gu;
 

@@ -24,6 +24,7 @@ import { CONSENSUS_OPERATIONS } from './consensus/operations.js';
 import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
 import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.js';
 import { KV_OPERATIONS } from './kv/operations.js';
+import { SIZE_OPERATIONS } from './kv/size-operations.js';
 import type { Meter } from './meter.js';
 import type { FullCaller, Operation } from './define-operation.js';
 import { createLocalRouter } from './placement/local-router.js';
@@ -51,6 +52,7 @@ export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './de
 /** All operations, in the order of the reference docs. */
 export const OPERATIONS: readonly Operation[] = [
   ...KV_OPERATIONS,
+  ...SIZE_OPERATIONS,
   ...PLACEMENT_OPERATIONS,
   ...EPHEMERAL_OPERATIONS,
   ...WATCH_OPERATIONS,

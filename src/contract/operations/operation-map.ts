@@ -96,6 +96,7 @@ interface OperationMap<E extends Encoding = 'json'> {
     KeyValue<EncodedValue<E>>,
     { key: string; values: (SetResult & ListedValue<E>)[] }
   >;
+  size: Call<[key: string], Shared<'bucket' | 'after'>, Schemas.KeySize>;
   getMany: Call<
     [keys: readonly string[]],
     Shared<'bucket' | 'raw' | 'consistency'>,
@@ -138,6 +139,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   // Ranges
   keys: Call<[], PageOptions, string[]>;
   entries: Call<[], PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'>, EntriesRow<E>[]>;
+  sizes: Call<[], Shared<'bucket' | 'prefix' | 'after' | 'limit'>, Schemas.KeySize[]>;
   clear: Call<[], RangeOptions & Shared<'all' | 'dryRun'>, { count: number }>;
   invalidate: Call<[], Shared<'bucket' | 'tag' | 'prefix' | 'pattern' | 'all' | 'dryRun'>, { count: number }>;
 

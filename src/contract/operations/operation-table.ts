@@ -71,6 +71,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   get: read('key'),
   entry: read('key'),
   smembers: read('key'),
+  size: read('key'),
   getMany: read('keyList'),
   set: writeKeys('key', 'put'),
   setMany: writeKeys('keyList', 'batch'),
@@ -87,6 +88,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
 
   keys: read('range'),
   entries: read('range'),
+  sizes: read('range'),
   clear: { ...write('prefix'), isLong: true },
   invalidate: { ...write('range'), isLong: true },
 

@@ -40,6 +40,16 @@ export const listedRow = row.extend({
   by: z.string().exactOptional().describe('the name of the peer that wrote the value, if known'),
   omitted,
 });
+export const keySize = z.strictObject({
+  key,
+  bytes: count.describe('the size of the key and its current values as stored, or 0 if it has no value'),
+  members: count.exactOptional().describe('in a set bucket: the number of members that `bytes` covers'),
+  after: z
+    .string()
+    .exactOptional()
+    .describe('present if the set has more members; pass it to `size`, and add the results'),
+});
+export type KeySize = Infer<typeof keySize>;
 export const siblings = z.strictObject({
   key,
   values: z.array(z.strictObject({ ...valueFields, ...written })),

@@ -12,6 +12,7 @@ import type {
   Siblings,
   WriteResult,
 } from '../../contract/types/rows.js';
+import type { KeySize } from '../../contract/schemas/kv-replies.js';
 import type { BucketInfo } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
@@ -174,6 +175,22 @@ export class KvService implements Reads, EngineListener {
     // must be able to free memory at a peer that cannot catch up.
     if (range.withExpired) return this.whenReadable(bucket, () => read(bucket));
     return this.#readWhole(bucket, this.#charge(budget, read));
+  }
+
+  /** Like `scanSizes`, for one key. @param after a member, if the key is a set */
+  measure(name: string, key: string, after?: string): MaybePromise<KeySize> {
+    const bucket = this.#engine.bucket(name);
+    return this.whenReadable(bucket, () => this.#reads.reader.measure(bucket, key, after));
+  }
+
+  /** It may see part of a batch, because it must also work at a peer that is too full to catch up. */
+  scanSizes(name: string, range: Omit<ScanRange, 'from'>): MaybePromise<Page<KeySize>> {
+    const bucket = this.#engine.bucket(name);
+    return this.whenReadable(bucket, () => {
+      const building = this.#reads.whenOrdered(bucket.name);
+      if (building) return building.then(() => this.scanSizes(name, range));
+      return this.#reads.reader.scanSizes(bucket, range);
+    });
   }
 
   /** Wraps a read, so that its budget is checked after any wait. */

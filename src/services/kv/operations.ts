@@ -510,7 +510,7 @@ function readPage<T>(
   return andThen(page, (found) => toPageReply(found, format));
 }
 
-function toPageReply<T, Formatted>(
+export function toPageReply<T, Formatted>(
   { rows, after }: Page<T>,
   format: (row: T) => Formatted,
 ): Reply<Formatted[]> {

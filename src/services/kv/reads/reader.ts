@@ -20,6 +20,7 @@ import type { StoreView } from '../../../replica/state/store-interface.js';
 import {
   addMetadata,
   formatWriteId,
+  measureCell,
   measureEntries,
   measureOversizedValue,
   measureRow,
@@ -30,6 +31,7 @@ import {
 import { PageBuilder } from './page-builder.js';
 import { chargeCells, type ReadBudget, SET_VALUE_COST } from './read-budget.js';
 import type { SetMemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.js';
+import type { KeySize } from '../../../contract/schemas/kv-replies.js';
 import { type MaybePromise, andThen } from '../../../contract/maybe-promise.js';
 import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
 import { SnapshotView } from '../snapshots/snapshot-view.js';
@@ -330,6 +332,28 @@ export class Reader {
     if (!listsSets) return this.#scanValues(bucket, range);
     if (range.keysOnly) return this.#sets.keys(bucket, range);
     return this.#runSetRead(bucket, (sets) => sets.entries(bucket, range));
+  }
+
+  /** @param after a member, if the key is a set */
+  measure(bucket: BucketState, key: string, after?: string): KeySize {
+    this.#checkComplete();
+    if (bucket.policy.storesSetMembers) return this.#sets.measure(bucket, key, after);
+    const visible = filterVisible(this.cell(bucket, key), this.#now);
+    return { key, bytes: measureCell(visible) };
+  }
+
+  scanSizes(bucket: BucketState, range: Omit<ScanRange, 'from'>): Page<KeySize> {
+    this.#checkComplete();
+    const { firstKey, storesSetMembers } = bucket.policy;
+    if (storesSetMembers) return this.#sets.sizes(bucket, range);
+    const page = new PageBuilder<KeySize>(range.limit, range.maxBytes ?? Infinity);
+    for (const cell of this.#readRange(bucket.name, { ...range, from: firstKey })) {
+      const key = getCellKey(cell);
+      const bytes = measureCell(filterVisible(cell, this.#now));
+      const hasRoom = bytes > 0 ? page.add({ key, bytes }, key, key.length) : page.skip(key);
+      if (!hasRoom) return page.partialPage;
+    }
+    return page.lastPage;
   }
 
   #scanValues(bucket: BucketState, range: ScanRange): Page<Row> {

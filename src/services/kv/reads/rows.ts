@@ -67,6 +67,12 @@ const measureValue = (entry: KeyAndValue): number =>
 export const measureEntries = (entries: readonly KeyAndValue[]): number =>
   entries.reduce((total, entry) => total + Buffer.byteLength(entry.key) + measureValue(entry), 0);
 
+/** Like `measureEntries` for the entries of one key, which counts once. Returns 0 if there are none. */
+export function measureCell(cell: Cell): number {
+  const keyBytes = Buffer.byteLength(cell[0]?.key ?? '');
+  return cell.reduce((total, entry) => total + measureValue(entry), keyBytes);
+}
+
 /**
  * Decodes the value of one write according to the bucket's policy. For a counter, the result is the sum of
  * all increments that have the same writer id as this write.

@@ -6,7 +6,8 @@ import { toSetMemberKey, splitSetMemberKey } from '../../../model/policies/set.j
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { IndexRange } from '../../../model/key-range.js';
 import { PageBuilder } from './page-builder.js';
-import { measureRow, toRow } from './rows.js';
+import { measureCell, measureRow, toRow } from './rows.js';
+import type { KeySize } from '../../../contract/schemas/kv-replies.js';
 import type { SetMemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { MaybePromise } from '../../../contract/maybe-promise.js';
@@ -23,6 +24,14 @@ const NUL = '\u0000';
  * any longer key that starts with `key`.
  */
 const PAST_SET_MEMBERS = '\u0001';
+
+/**
+ * A listing of sizes visits this many members of each set, and the client asks for the rest. The merge of shards
+ * discards rows and reads them again, so a row must be cheap.
+ */
+const MAX_LISTED_MEMBERS = 32;
+/** A page of sizes has this many times fewer sets than plain keys, so that it does not block the event loop. */
+const SET_ROW_COST = 8;
 
 /** Returns the stored entries of each key in a range, including tombstones. */
 type ReadCells = (bucket: BucketState, range: IndexRange) => Iterable<Cell>;
@@ -86,6 +95,26 @@ export class SetReader {
       if (!hasRoom) return page.partialPage;
       range = skipPastSet(requested, key);
     }
+  }
+
+  sizes(bucket: BucketState, range: ScanRange): Page<KeySize> {
+    const page = this.keys(bucket, { ...range, limit: Math.ceil(range.limit / SET_ROW_COST) });
+    const rows = page.rows.map(({ key }) => this.measure(bucket, key, undefined, MAX_LISTED_MEMBERS));
+    return { ...page, rows };
+  }
+
+  /** Measures the members that follow `after`. Removed members count towards `limit`. */
+  measure(bucket: BucketState, key: string, after?: string, limit = MAX_CELLS_PER_TURN): KeySize {
+    const size = { key, bytes: 0, members: 0 };
+    let visited = 0;
+    for (const { member, cell } of this.setMemberCells(bucket, key, after)) {
+      const live = cell.filter(isLive);
+      size.bytes += measureCell(live);
+      if (live.length > 0) size.members++;
+      visited++;
+      if (visited === limit) return { ...size, after: member };
+    }
+    return size;
   }
 
   /** Like `keys`, but each row has the array of all members as its value. */

@@ -48,7 +48,14 @@ export const changeBucket: OperatorAction = (context) => {
   if (choose.chance(0.2)) args.push('--everywhere');
   else args.push(...chooseSelectors(context));
   if (bucket.layout === 'sharded') args.push(...chooseReplicas(context));
-  return { run: () => operate(context, choose.one(deployment.permanentPeers), args) };
+  return {
+    async run() {
+      const peer = choose.one(deployment.permanentPeers);
+      await operate(context, peer, args);
+      // The scan must succeed while the copies move.
+      await operate(context, peer, ['du', '--bucket', bucket.name]);
+    },
+  };
 };
 
 function prepareDelete(
