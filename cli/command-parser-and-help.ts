@@ -33,8 +33,7 @@ const OVERVIEW_FOOTER = `
 The config is a path, or the name of a file in configs/, with or without .json.
 The default is rumeur.json, or the peer that the environment describes.
 To reach a peer without its config, pass --url <peer> or set RUMEUR_URL.
-Exit codes: 0 done, 1 not found, 2 wrong usage or config, 3 peer not reachable,
-4 refused, 5 timed out.
+Exit codes: 0 done, 1 not found, 2 bad input, 3 no peer, 4 refused, 5 timed out.
 Run ${PROGRAM_NAME} help <command> for a command's options and examples.
 `;
 
@@ -152,8 +151,7 @@ const TERM_WIDTH = 29;
 async function formatOverview(texts: HelpTexts): Promise<string> {
   const { pc } = await import('./format/colors.js');
   const lines = [
-    `${pc.bold('Usage:')} ${PROGRAM_NAME} <config> <command> [arguments]`,
-    `       ${PROGRAM_NAME} --version`,
+    `${pc.bold('Usage:')} ${PROGRAM_NAME} <config> <command> [arguments] | --version`,
     'A peer-to-peer gossip database over Socket.IO.',
   ];
   for (const [group, heading] of Object.entries(COMMAND_GROUPS)) {
