@@ -53,6 +53,7 @@ async function bundle(options) {
 mkdirSync(`${ROOT}dist/console`, { recursive: true });
 const metafiles = await Promise.all([
   bundle({ entryPoints: ['console/main.tsx', 'console/style.css'], plugins: [withoutDefaultTransports] }),
+  bundle({ entryPoints: ['src/reporting/space/measure-space.ts'] }),
   bundle({
     entryPoints: { worker: 'console/simulate/worker/main.ts' },
     alias: Object.fromEntries(

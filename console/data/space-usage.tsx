@@ -1,14 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { escapeKey, formatNumber, formatShare, formatSize, pluralize } from '../../src/reporting/format.js';
-import {
-  type BucketUsage,
-  DEFAULT_GROUPING,
-  estimateKeys,
-  type LargeKey,
-  measureSpace,
-  type SpaceReport,
-} from '../../src/reporting/space/measure-space.js';
+import type * as Space from '../../src/reporting/space/measure-space.js';
 import type { Usage } from '../../src/reporting/space/prefix-sums.js';
 import type { ConsoleClient } from '../base/client.js';
 import { usePoll } from '../base/hooks.js';
@@ -31,8 +24,11 @@ async function measure(
   { client, bucket, prefix }: SpaceProps,
   signal: AbortSignal,
   onProgress: (progress: Progress) => void,
-): Promise<SpaceReport> {
+): Promise<Space.SpaceReport> {
   onProgress({ keys: 0 });
+  // The summing has its own bundle, so that the other pages do not load it.
+  const bundle = new URL('measure-space.js', import.meta.url);
+  const { DEFAULT_GROUPING, estimateKeys, measureSpace } = (await import(bundle.href)) as typeof Space;
   const listing = await client.call('buckets', []);
   const buckets = new Map(Object.entries(listing).filter(([name]) => bucket === '' || name === bucket));
   const total = estimateKeys(buckets, prefix);
@@ -55,7 +51,7 @@ async function measure(
 export function SpaceUsage(props: SpaceProps): VNode {
   const { bucket, prefix } = props;
   const [progress, setProgress] = useState<Progress | undefined>({ keys: 0 });
-  const load = (signal: AbortSignal): Promise<SpaceReport> =>
+  const load = (signal: AbortSignal): Promise<Space.SpaceReport> =>
     measure(props, signal, setProgress).finally(() => setProgress(undefined));
   const { value: report, error, refresh } = usePoll(load, Infinity, []);
   if (progress) {
@@ -84,7 +80,13 @@ export function SpaceUsage(props: SpaceProps): VNode {
   );
 }
 
-const Report = ({ report, prefix }: { readonly report: SpaceReport; readonly prefix: string }): VNode => (
+const Report = ({
+  report,
+  prefix,
+}: {
+  readonly report: Space.SpaceReport;
+  readonly prefix: string;
+}): VNode => (
   <>
     <p role="status">
       <b>
@@ -116,7 +118,13 @@ const Report = ({ report, prefix }: { readonly report: SpaceReport; readonly pre
   </>
 );
 
-const BucketRows = ({ usage, total }: { readonly usage: BucketUsage; readonly total: number }): VNode => (
+const BucketRows = ({
+  usage,
+  total,
+}: {
+  readonly usage: Space.BucketUsage;
+  readonly total: number;
+}): VNode => (
   <tbody>
     <UsageRow usage={usage} total={total} level={0}>
       <a href={href(['data', usage.bucket], { view: 'space' })}>
@@ -159,7 +167,7 @@ function UsageRow({ usage, total, level, children }: RowProps): VNode {
   );
 }
 
-const LargestKeys = ({ keys }: { readonly keys: readonly LargeKey[] }): VNode => (
+const LargestKeys = ({ keys }: { readonly keys: readonly Space.LargeKey[] }): VNode => (
   <table>
     <thead>
       <tr>

@@ -5,7 +5,7 @@
 import type { ArgsOf, BucketListing, OptionsOf, ReplyOf } from '../../contract/operations/operation-map.js';
 import type { KeySize } from '../../contract/schemas/kv-replies.js';
 import { compareUtf8 } from '../../model/base/compare-utf8.js';
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import type { ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { covers, type Grant, parseGrant, SOME_KEY } from '../../model/security/grant.js';
 import { LargestItems } from './largest-items.js';
@@ -69,8 +69,10 @@ export async function measureSpace(query: SpaceQuery): Promise<SpaceReport> {
       report.keys += usage.keys;
       report.bytes += usage.bytes;
     } catch (error) {
-      if (!(error instanceof RumeurError) || !BUCKET_ERRORS.includes(error.code)) throw error;
-      report.failed.push({ bucket, code: error.code, message: error.message });
+      // The console bundles this module separately, so `instanceof` would test another class.
+      const { code, message } = error as RumeurError;
+      if (!BUCKET_ERRORS.includes(code)) throw error;
+      report.failed.push({ bucket, code, message });
     }
   }
   report.buckets.sort((a, b) => b.bytes - a.bytes);

@@ -15,6 +15,7 @@ const SCRIPT = '/console/main.js';
 /** The build output of `console/`. Each file is stored gzipped. */
 const FILES: ReadonlyMap<string, string> = new Map([
   [SCRIPT, 'text/javascript'],
+  ['/console/measure-space.js', 'text/javascript'],
   ['/console/worker.js', 'text/javascript'],
   ['/console/style.css', 'text/css'],
 ]);
