@@ -1,9 +1,11 @@
-/** Chooses and builds the commit that this checkout is compared with. It changes nothing in the repository. */
+/** Names the commit of a checkout, and builds the one to compare with. It changes nothing in the repository. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 
 const MAIN_BRANCHES = ['main', 'origin/main'];
+/** Recording changes these files, and they affect no measurement. */
+const REPORT_FILES = ['*.md', 'docs', 'bench/*results.json'];
 
 /** Returns the output of a Git command, or `undefined` if it fails. */
 function askGit(checkout: string, ...args: string[]): string | undefined {
@@ -12,8 +14,17 @@ function askGit(checkout: string, ...args: string[]): string | undefined {
 }
 
 /** Returns the short id of a commit, or `undefined` if the checkout has no such commit. */
-export const findCommit = (checkout: string, revision: string): string | undefined =>
+const findCommit = (checkout: string, revision: string): string | undefined =>
   askGit(checkout, 'rev-parse', '--short', '--verify', '--end-of-options', `${revision}^{commit}`);
+
+/** Returns the short id of `HEAD`, with the suffix `-dirty` if the code differs from it. Needs Git. */
+export function describeCommit(checkout: string): string {
+  const commit = findCommit(checkout, 'HEAD');
+  if (commit === undefined) return 'unknown';
+  const exclusions = REPORT_FILES.map((pattern) => `:(exclude)${pattern}`);
+  const changes = askGit(checkout, 'status', '--porcelain', '--untracked-files=no', '--', ...exclusions);
+  return changes === '' ? commit : `${commit}-dirty`;
+}
 
 /** Returns the revision at which the current work began. */
 function chooseDefaultBase(checkout: string): string {

@@ -2,12 +2,18 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { cpus, release, totalmem, type } from 'node:os';
 import { VERSION } from '../../src/index.js';
+import { THIS_CHECKOUT } from '../systems/rumeur-peer.js';
+import { describeCommit } from './base-commit.js';
 import { readProcessTicks } from './cpu-time.js';
 
 const GIB = 2 ** 30;
+/** Read at the start, because the checkout can change during a long run. */
+const COMMIT = describeCommit(THIS_CHECKOUT);
 
-/** Describes the machine that ran a benchmark. It omits the host name. */
+/** Describes the machine and the code that ran a benchmark. It omits the host name. */
 export interface MachineInfo {
+  /** Such as `c25458a4`, `c25458a4-dirty` or `unknown`. */
+  readonly commit: string;
   readonly cpu: string;
   readonly cores: number;
   readonly memoryGiB: number;
@@ -19,6 +25,7 @@ export interface MachineInfo {
 export function describeMachine(versions: MachineInfo['versions'] = {}): MachineInfo {
   const cores = cpus();
   return {
+    commit: COMMIT,
     cpu: cores[0]?.model.trim() ?? process.arch,
     cores: cores.length,
     memoryGiB: Math.round(totalmem() / GIB),

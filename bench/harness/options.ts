@@ -65,7 +65,7 @@ What to measure:
 
 What to do with the results:
   --json              print all measurements as JSON
-  --save <file>       write them to a result file. Its other scenarios stay if machine and sizes are equal
+  --save <file>       write them to a result file. Its other scenarios stay if commit, machine and sizes match
   --from <file>       read them from a result file instead of measuring
   --report            write the tables and charts of docs/internals/benchmarks.md
 `;

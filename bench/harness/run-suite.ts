@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm, statfs } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { checkRows, formatCheckTable, judgeRounds, toExitCode } from '../report/regression-check.js';
-import { buildBase, findCommit, resolveBase } from './base-commit.js';
+import { buildBase, describeCommit, resolveBase } from './base-commit.js';
 import { describeMachine, BackgroundLoad, getInstalledVersion } from './machine-info.js';
 import { parseOptions, type BenchOptions } from './options.js';
 import type { Variant } from '../systems/bench-peer.js';
@@ -119,7 +119,7 @@ function findSystems(
   versions: Record<string, string>;
 } {
   const versions: Record<string, string> = {};
-  if (before !== undefined) versions['before'] = base ?? findCommit(before, 'HEAD') ?? 'unknown';
+  if (before !== undefined) versions['before'] = base ?? describeCommit(before);
   const installed: Variant[] = [];
   const compared = keepOwnRows(suite, ALL_ROWS).flatMap(({ variant, against }) => [variant, against]);
   for (const variant of systems) {

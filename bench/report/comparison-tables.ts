@@ -1,5 +1,6 @@
 import { COMPARED_ROWS, FIGURES, fillSizes, toRow, type ComparedFigure } from './figures.js';
 import type { Variant } from '../systems/bench-peer.js';
+import { formatOrigin } from './pages.js';
 import { formatAlignedTable, type ResultRow } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
 import { formatNumber, formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
@@ -104,13 +105,13 @@ export function formatTargetTable(results: BenchResults, wanted = COMPARED_ROWS)
 const MAX_BACKGROUND_LOAD = 0.05;
 const CORE_SIZES = 'Writes: up to {writes} sets. YCSB: {records} records. Timed runs: {durationMs} ms.';
 
-/** Describes the sizes, the machine, and the scenarios that other programs disturbed. */
+/** Describes the sizes, the commit, the machine, and the scenarios that other programs disturbed. */
 export function formatConditions(
   { date, firstDate, machine, sizes, scenarios }: BenchResults,
   sizeNote = CORE_SIZES,
 ): string {
-  const { cpu, cores, memoryGiB, system, node, versions } = machine;
-  const software = [system, `Node ${node}`, ...Object.entries(versions).map((entry) => entry.join(' '))];
+  const { memoryGiB, system, versions } = machine;
+  const software = [system, ...Object.entries(versions).map((entry) => entry.join(' '))];
   const all = Object.entries(scenarios);
   const seconds = all.reduce((sum, [, scenario]) => sum + scenario.seconds, 0);
   // The rounds of `cli-get` are pairs of commands.
@@ -121,7 +122,8 @@ export function formatConditions(
   const lines = [
     `Median (lowest-highest) of ${rounds} round${rounds === '1' ? '' : 's'}. Ratios are computed per round.`,
     fillSizes(sizeNote, sizes),
-    `${cores} x ${cpu}, ${memoryGiB} GiB, ${software.join(', ')}; ${seconds} s, ${dates}.`,
+    formatOrigin(machine),
+    `${memoryGiB} GiB, ${software.join(', ')}; ${seconds} s, ${dates}.`,
   ];
   for (const [name, { foreign = 0 }] of all) {
     if (foreign <= MAX_BACKGROUND_LOAD) continue;

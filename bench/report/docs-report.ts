@@ -8,7 +8,7 @@ import {
   summarizeFigure,
 } from './comparison-tables.js';
 import { FIGURES, fillSizes, type ComparedFigure } from './figures.js';
-import { readRepositoryFile, replaceSection, writeRepositoryFiles } from './pages.js';
+import { formatOrigin, readRepositoryFile, replaceSection, writeRepositoryFiles } from './pages.js';
 import { formatResultTable, ROWS } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
 import { SYSTEM_NAMES } from '../systems/system-names.js';
@@ -60,6 +60,7 @@ export function renderDocs(
     const panels = selectFigures(results, figures).map((figure) => buildPanel(results, figure));
     return { file: `bench-${name}.svg`, title, svg: formatBarChart(title, panels) };
   });
+  const origin = formatOrigin(results.machine);
   const sections = {
     rivals: [
       ...charts.map(({ file, title }) => `${title}\n\n![${title}](${file})\n`),
@@ -71,8 +72,8 @@ export function renderDocs(
     ]
       .filter((part) => part !== '')
       .join('\n'),
-    targets: formatTargetTable(results),
-    results: [formatResultTable(evaluateAll(ROWS, results)), ...notes].join('\n'),
+    targets: [formatTargetTable(results), origin].join('\n'),
+    results: [formatResultTable(evaluateAll(ROWS, results)), ...notes, origin].join('\n'),
   };
   const page = 'docs/internals/benchmarks.md';
   let text = readPage(page);

@@ -1,4 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import type { MachineInfo } from '../harness/machine-info.js';
+
+/** Returns the sentence that names the source of published figures. */
+export const formatOrigin = ({ commit, cores, cpu, node }: MachineInfo): string =>
+  `Recorded at commit \`${commit}\`, on ${cores} cores (${cpu}) with Node.js ${node}.`;
 
 /** Without padding, a new figure changes only its own line. */
 const removePadding = (tables: string): string =>
@@ -20,4 +25,10 @@ export const readRepositoryFile = (path: string): string => readFileSync(locate(
 /** @param files the content of each file, by its path in the repository */
 export function writeRepositoryFiles(files: Readonly<Record<string, string>>): void {
   for (const [path, text] of Object.entries(files)) writeFileSync(locate(path), text);
+}
+
+/** Writes figures and their origin into a marked section of the page at `path`. */
+export function writeSection(path: string, name: string, figures: string, machine: MachineInfo): void {
+  const text = `${figures.trim()}\n\n${formatOrigin(machine)}`;
+  writeRepositoryFiles({ [path]: replaceSection(readRepositoryFile(path), name, text) });
 }

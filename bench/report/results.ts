@@ -26,7 +26,7 @@ export interface BenchResults {
 export const evaluateAll = (specs: readonly RowSpec[], { scenarios }: BenchResults): ResultRow[] =>
   specs.flatMap((spec) => evaluate(spec, scenarios[spec.scenario]?.rounds) ?? []);
 
-/** Adds the scenarios that only `earlier` has, provided that both runs had the same machine and sizes. */
+/** Adds the scenarios that only `earlier` has, if both runs had the same commit, machine and sizes. */
 export function mergeResults(earlier: BenchResults, later: BenchResults): BenchResults {
   // The software versions may differ, because each run lists only the systems that it has measured.
   const getConditions = ({ machine, sizes }: BenchResults): object => ({ ...machine, versions: {}, sizes });

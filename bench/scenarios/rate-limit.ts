@@ -9,6 +9,7 @@ import { Command } from 'commander';
 import { parsePositive } from '../../test/tools/parse-positive.js';
 import { findFreePorts } from '../../test/tools/ports.js';
 import { describeMachine } from '../harness/machine-info.js';
+import { formatOrigin, writeSection } from '../report/pages.js';
 import { formatAlignedTable } from '../report/result-table.js';
 import type { LimitedRoute, LimitedServerSetup } from './rate-limit-server.js';
 
@@ -21,12 +22,13 @@ const ROUTES = LIMITS.flatMap((limit): LimitedRoute[] => [
   { path: `/${limit}/on`, limit, syncIntervalMs: undefined },
 ]);
 
-const { rounds, json } = new Command('npm run bench -- rate-limit')
+const { rounds, report, json } = new Command('npm run bench -- rate-limit')
   .description('Counts the requests that pass a rate limit, with local counting off and on.')
   .option('--rounds <n>', 'rounds of each attack; the table shows the worst', parsePositive, 3)
+  .option('--report', 'write the table of docs/guides/without-redis.md')
   .option('--json', 'print JSON instead of a table')
   .parse()
-  .opts<{ rounds: number; json?: true }>();
+  .opts<{ rounds: number; report?: true; json?: true }>();
 
 /** Sends a request to one process, and returns whether it was admitted. */
 type Target = () => Promise<boolean>;
@@ -108,14 +110,13 @@ async function run(folder: string) {
 
 const folder = await mkdtemp(join(tmpdir(), 'rumeur-bench-'));
 const results = await run(folder).finally(() => rm(folder, { recursive: true, force: true }));
-if (json) {
-  console.log(JSON.stringify({ machine: describeMachine(), results }, null, 2));
-} else {
-  const cells = results.map(({ limit, countsLocally, admitted }) => [
-    String(limit),
-    countsLocally ? 'on' : 'off',
-    ...Object.values(admitted).map((counts) => String(Math.max(...counts))),
-  ]);
-  console.log(`Requests admitted by ${PROCESSES} processes, in the worst of ${rounds} rounds\n`);
-  console.log(formatAlignedTable(['limit', 'local counting', ...Object.keys(ATTACKS)], cells));
-}
+const machine = describeMachine();
+const cells = results.map(({ limit, countsLocally, admitted }) => [
+  String(limit),
+  countsLocally ? 'on' : 'off',
+  ...Object.values(admitted).map((counts) => String(Math.max(...counts))),
+]);
+const table = formatAlignedTable(['limit', 'local counting', ...Object.keys(ATTACKS)], cells);
+const figures = `Requests admitted by ${PROCESSES} processes, in the worst of ${rounds} rounds:\n\n${table}`;
+console.log(json ? JSON.stringify({ machine, results }, null, 2) : `${figures}\n${formatOrigin(machine)}`);
+if (report) writeSection('docs/guides/without-redis.md', 'rate-limit', figures, machine);

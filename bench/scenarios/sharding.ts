@@ -9,6 +9,7 @@ import { eventually } from '../../test/tools/eventually.js';
 import { parsePositive } from '../../test/tools/parse-positive.js';
 import { Cluster, type TestPeer } from '../../test/tools/test-peer.js';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
+import { formatOrigin, writeSection } from '../report/pages.js';
 import { formatAlignedTable } from '../report/result-table.js';
 import { buildKey, buildValue } from '../harness/test-data.js';
 import { readCpuMicros } from '../harness/cpu-time.js';
@@ -22,7 +23,7 @@ const PATIENT = { withinMs: 120_000, everyMs: 250 };
 const REPORT_EVERY_CALLS = 2_000;
 const BATCH_SIZE = 100;
 
-const { writes, shards, concurrency, json } = new Command('npm run bench -- sharding')
+const { writes, shards, concurrency, report, json } = new Command('npm run bench -- sharding')
   .description('Measures the storage, the CPU time and the rebalancing of a sharded bucket. Needs Linux.')
   .option(
     '--writes <n>',
@@ -32,11 +33,12 @@ const { writes, shards, concurrency, json } = new Command('npm run bench -- shar
   )
   .option('--shards <n>', 'shards of the bucket', parsePositive, 16)
   .option('--concurrency <n>', 'writes in flight', parsePositive, 64)
+  .option('--report', 'write the ratios of the CPU time into docs/guides/placement.md')
   .option('--json', 'print JSON instead of a table')
   .parse()
-  .opts<Record<'writes' | 'shards' | 'concurrency', number> & { json?: true }>();
+  .opts<Record<'writes' | 'shards' | 'concurrency', number> & { report?: true; json?: true }>();
 
-const report = (step: string): void => {
+const printStep = (step: string): void => {
   console.error(`${process.uptime().toFixed(1).padStart(6)} s  ${step}`);
 };
 
@@ -95,11 +97,11 @@ async function measureWrites(cluster: Cluster, settings: object) {
   // Starting a peer appends it to `peers`.
   while (peers.length < PEERS) await startPeer(cluster);
   for (const peer of peers) await peer.connected(PEERS - 1);
-  report(`${PEERS} peers are connected`);
+  printStep(`${PEERS} peers are connected`);
   await peers[0]?.value('createBucket', BUCKET, settings);
   const copies = await waitForPlacement(cluster);
   await waitForSync(cluster);
-  report('the bucket is in place');
+  printStep('the bucket is in place');
   await using db = await connect({ endpoints: peers.map(({ url }) => url), timeoutMs: 60_000 });
   const bucket = db.bucket(BUCKET);
   const single = await measureCalls(cluster, 'single writes', writes, (index) =>
@@ -143,7 +145,7 @@ async function measureCalls(
         await call(next++);
         acknowledged++;
         if (acknowledged % REPORT_EVERY_CALLS === 0) {
-          report(`${acknowledged} of ${warmUp + count} ${title}`);
+          printStep(`${acknowledged} of ${warmUp + count} ${title}`);
         }
       }
     };
@@ -155,7 +157,7 @@ async function measureCalls(
   const pids = cluster.peers.map(({ pid }) => pid).filter((pid) => pid !== undefined);
   const cpuBefore = readCpuMicros(pids);
   await runUntil(warmUp + count);
-  report(`the peers are in sync after the ${title}`);
+  printStep(`the peers are in sync after the ${title}`);
   return {
     cpuMicrosPerCall: (readCpuMicros(pids) - cpuBefore) / count,
     callsPerSecond: (1000 * count) / (performance.now() - begin),
@@ -165,7 +167,7 @@ async function measureCalls(
 async function measureSharded(cluster: Cluster) {
   const before = await measureWrites(cluster, { shards, replicas: REPLICAS });
   const begin = performance.now();
-  report('adding a peer');
+  printStep('adding a peer');
   await startPeer(cluster);
   const after = await waitForPlacement(cluster);
   const rebalanceMs = performance.now() - begin;
@@ -177,7 +179,7 @@ async function measureSharded(cluster: Cluster) {
 }
 
 async function withCluster<T>(title: string, measure: (cluster: Cluster) => Promise<T>): Promise<T> {
-  report(title);
+  printStep(title);
   const cluster = new Cluster();
   return measure(cluster).finally(() => cluster.stop());
 }
@@ -232,7 +234,7 @@ if (json) {
     (value / reference).toFixed(2),
     `${maxRatio}: ${formatVerdict(value / reference <= maxRatio)}`,
   ]);
-  console.log(`${machine.cores} cores of ${machine.cpu}, ${machine.system}, Node ${machine.node}`);
+  console.log(formatOrigin(machine));
   console.log(`${PEERS} peers, ${shards} shards, ${REPLICAS} replicas, ${writes} writes\n`);
   console.log(
     formatAlignedTable(['figure', 'sharded', 'full replication, or fair share', 'ratio', 'at most'], rows),
@@ -242,4 +244,10 @@ if (json) {
     `\n${rates.join(' and ')} writes per second; the rebalancing took ${(sharded.rebalanceMs / 1000).toFixed(1)} s`,
   );
   others.warn();
+}
+if (report) {
+  const single = (sharded.cpuMicrosPerWrite / full.cpuMicrosPerWrite).toFixed(2);
+  const batched = (sharded.cpuMicrosPerBatchedWrite / full.cpuMicrosPerBatchedWrite).toFixed(2);
+  const text = `Compared with full replication on ${PEERS} peers, single writes took ${single} of the CPU time, and batches of ${BATCH_SIZE} took ${batched}.`;
+  writeSection('docs/guides/placement.md', 'sharding', text, machine);
 }

@@ -6,7 +6,7 @@ import {
   summarizeFigure,
 } from '../../report/comparison-tables.js';
 import { toRow } from '../../report/figures.js';
-import { replaceSection } from '../../report/pages.js';
+import { formatOrigin, replaceSection } from '../../report/pages.js';
 import { type BenchResults, evaluateAll } from '../../report/results.js';
 import type { Variant } from '../../systems/bench-peer.js';
 import { SYSTEM_NAMES } from '../../systems/system-names.js';
@@ -82,11 +82,10 @@ function formatReadmeSection(results: BenchResults): string {
     const row = toRow(defineFigure(DEFAULT_WORKLOAD, setup, 'requests/s'), plainRedis);
     return evaluateAll([row], results).map(({ ratio }) => `${setup.name} **${ratio.median.toFixed(2)}**`);
   });
-  const { cores, cpu, node } = results.machine;
   const rounds = results.scenarios[DEFAULT_WORKLOAD.scenario]?.rounds.length ?? 0;
   const runs = rounds === 1 ? 'One run' : `Medians of ${rounds} runs`;
   const summary = `Requests per second, as a ratio to untuned Redis with as many copies: ${ratios.join(', ')}.`;
-  const conditions = `${runs} on ${cores} cores (${cpu}) with Node.js ${node}.`;
+  const conditions = `${runs}. ${formatOrigin(results.machine)}`;
   return `![${CHART_TITLE}](docs/${CHART_FILE})\n\n${summary} ${conditions}`;
 }
 

@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { parsePositive } from '../../../test/tools/parse-positive.js';
 import { findProgram } from '../../../test/tools/programs.js';
 import { BackgroundLoad, describeMachine } from '../../harness/machine-info.js';
+import { formatOrigin, writeRepositoryFiles, writeSection } from '../../report/pages.js';
 import { type FleetResult, formatFleetChart, formatFleetTable } from './figures.js';
 import { measureRumeur } from './rumeur.js';
 import { measureSerf, readSerfVersion } from './serf.js';
@@ -16,12 +17,14 @@ const command = new Command('npm run bench -- fleet')
   .option('--sizes <list>', 'comma-separated numbers of peers', parseSizes, DEFAULT_SIZES)
   .option('--rounds <n>', 'runs of each size; the table shows the median and the range', parsePositive, 1)
   .option('--chart <file>', 'also draw the results into this SVG file')
+  .option('--report', 'write the table and the chart of docs/guides/sizing.md', false)
   .option('--json', 'print the results of every round as JSON', false)
   .parse();
-const { sizes, rounds, chart, json } = command.opts<{
+const { sizes, rounds, chart, report, json } = command.opts<{
   sizes: number[];
   rounds: number;
   chart?: string;
+  report: boolean;
   json: boolean;
 }>();
 if (process.platform !== 'linux') command.error('error: this benchmark reads /proc, so run it on Linux');
@@ -50,15 +53,21 @@ for (let round = 1; round <= rounds; round++) {
 }
 
 const machine = describeMachine(serf === undefined ? {} : { serf: readSerfVersion(serf) });
+const versions = Object.entries(machine.versions).map(([name, version]) => `${name} ${version}`);
+const runs = rounds === 1 ? 'One round' : `Median (lowest-highest) of ${rounds} rounds`;
+const figures = `${formatFleetTable(results)}\n${runs}, with ${versions.join(', ')}.`;
 if (json) {
   console.log(JSON.stringify({ machine, foreign: load.share(), results }));
 } else {
-  console.log(formatFleetTable(results));
-  const versions = Object.entries(machine.versions).map(([name, version]) => `${name} ${version}`);
-  console.log(`${machine.cores} cores of ${machine.cpu}, Node.js ${machine.node}, ${versions.join(', ')}`);
+  console.log(figures);
+  console.log(formatOrigin(machine));
   load.warn();
 }
 if (chart !== undefined) writeFileSync(chart, formatFleetChart(results));
+if (report) {
+  writeSection('docs/guides/sizing.md', 'fleet', figures, machine);
+  writeRepositoryFiles({ 'docs/guides/sizing.svg': formatFleetChart(results) });
+}
 
 function parseSizes(text: string): number[] {
   const parsed = text.split(',').map(Number);

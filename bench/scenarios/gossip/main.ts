@@ -1,4 +1,6 @@
-import { type GossipBenchOptions, HELP, parseGossipOptions } from './options.js';
+import { describeMachine } from '../../harness/machine-info.js';
+import { writeSection } from '../../report/pages.js';
+import { type GossipBenchOptions, HELP, parseGossipOptions, PUBLISHED_TABLES } from './options.js';
 import { RunProgress } from './progress.js';
 import {
   formatMarkdownTable,
@@ -23,14 +25,18 @@ export function main(argv: readonly string[]): number {
   return 0;
 }
 
-function runTable({ quick, seeds, only, json }: GossipBenchOptions): void {
+function runTable({ quick, seeds, only, json, report }: GossipBenchOptions): void {
   const begin = performance.now();
   const results: Record<string, RowResults[]> = {};
   for (const table of buildExperiments({ quick })) {
     if (only.length > 0 && !only.includes(table.name)) continue;
     const outcomes = table.rows.map((row) => measureRow(table, row, seeds));
     results[table.name] = outcomes;
-    if (!json) process.stdout.write(`${formatMarkdownTable(table, outcomes)}\n`);
+    const text = formatMarkdownTable(table, outcomes);
+    if (!json) process.stdout.write(`${text}\n`);
+    if (report && PUBLISHED_TABLES.includes(table.name)) {
+      writeSection('docs/internals/gossip.md', table.name, text, describeMachine());
+    }
   }
   if (json) process.stdout.write(`${JSON.stringify(results)}\n`);
   process.stderr.write(`bench gossip: ${Math.round((performance.now() - begin) / 1000)} s\n`);

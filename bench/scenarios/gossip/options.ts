@@ -3,11 +3,15 @@ import { parseArgs } from 'node:util';
 export interface GossipBenchOptions {
   readonly help: boolean;
   readonly json: boolean;
+  readonly report: boolean;
   readonly quick: boolean;
   readonly seeds: number;
   /** The names of the tables to run. An empty list runs all tables. */
   readonly only: readonly string[];
 }
+
+/** The tables that docs/internals/gossip.md shows. */
+export const PUBLISHED_TABLES = ['redundancy', 'background', 'loss'];
 
 export const HELP = `npm run bench -- gossip [options]
 
@@ -17,6 +21,7 @@ tables. Except for \`speed\`, the same seeds give the same results on any machin
   --quick         use smaller clusters, which is much faster
   --seeds <n>     run seeds 1 to n for each row (default 1); the largest clusters run once
   --only <names>  comma-separated tables: redundancy, background, hops, crash, loss, prune, speed
+  --report        write the tables of docs/internals/gossip.md. Without --only, it runs only those
   --json          print the results of every run as JSON
 `;
 
@@ -27,16 +32,17 @@ export function parseGossipOptions(argv: readonly string[], tables: readonly str
     options: {
       quick: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
+      report: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
       seeds: { type: 'string' },
       only: { type: 'string' },
     },
   });
-  const { quick, json, help } = values;
-  const only = values.only?.split(',') ?? [];
+  const { quick, json, report, help } = values;
+  const only = values.only?.split(',') ?? (report ? PUBLISHED_TABLES : []);
   const unknown = only.find((name) => !tables.includes(name));
   if (unknown !== undefined) throw new Error(`unknown table '${unknown}'; expected ${tables.join(', ')}`);
-  return { help, json, quick, seeds: parseSeeds(values.seeds ?? '1'), only };
+  return { help, json, report, quick, seeds: parseSeeds(values.seeds ?? '1'), only };
 }
 
 function parseSeeds(text: string): number {

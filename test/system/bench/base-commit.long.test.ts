@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { buildBase, resolveBase } from '../../../bench/harness/base-commit.js';
+import { buildBase, describeCommit, resolveBase } from '../../../bench/harness/base-commit.js';
 
 const SETTINGS = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false'];
 
@@ -53,4 +53,17 @@ test('builds the base from its own sources', () => {
   const folder = join(checkout, 'base');
   buildBase(checkout, first, folder);
   expect(readFileSync(join(folder, 'built'), 'utf8')).toBe('first');
+});
+
+test('a commit is dirty after a change to the code, but not after recording results', () => {
+  expect(describeCommit(checkout)).toBe('unknown');
+  mkdirSync(join(checkout, 'bench'));
+  mkdirSync(join(checkout, 'docs'));
+  const reports = ['README.md', 'docs/chart.svg', 'bench/results.json', 'bench/app-results.json'];
+  for (const path of reports) writeFileSync(join(checkout, path), 'old');
+  const first = commit('first');
+  for (const path of reports) writeFileSync(join(checkout, path), 'new');
+  expect(describeCommit(checkout)).toBe(first);
+  writeBuildScript('uncommitted');
+  expect(describeCommit(checkout)).toBe(`${first}-dirty`);
 });

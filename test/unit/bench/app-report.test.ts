@@ -12,7 +12,15 @@ const ROUND = { fsync: fill(100), redis: fill(200), 'redis-tuned': fill(400), 'r
 function render(round: BenchRound, read = (path: string) => readPage(path).text): Record<string, string> {
   const results: BenchResults = {
     date: '2026-01-01',
-    machine: { cpu: 'CPU', cores: 2, memoryGiB: 8, system: 'Linux', node: '20', versions: {} },
+    machine: {
+      commit: 'abc1234',
+      cpu: 'CPU',
+      cores: 2,
+      memoryGiB: 8,
+      system: 'Linux',
+      node: '20',
+      versions: {},
+    },
     sizes: parseOptions([]).sizes,
     scenarios: { app: { seconds: 1, rounds: [round] } },
   };
@@ -28,6 +36,10 @@ test('compares each setup only with a Redis that has as many copies', () => {
 test('the README states the ratios to plain Redis, also where Rumeur loses', () => {
   const readme = render(ROUND)['README.md'];
   expect(readme).toContain('embedded peers **0.50**, cluster client **0.50**, openShared **0.20**. One run');
+});
+
+test.each(['README.md', 'docs/internals/benchmarks.md'])('%s names the commit', (path) => {
+  expect(render(ROUND)[path]).toContain('Recorded at commit `abc1234`');
 });
 
 test('a second report changes nothing', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseGossipOptions } from '../../../bench/scenarios/gossip/options.js';
+import { parseGossipOptions, PUBLISHED_TABLES } from '../../../bench/scenarios/gossip/options.js';
 import { formatMarkdownTable, type ExperimentTable } from '../../../bench/scenarios/gossip/markdown-table.js';
 import { buildExperiments } from '../../../bench/scenarios/gossip/experiments.js';
 import { extractProse, readPage } from '../../tools/markdown.js';
@@ -51,7 +51,8 @@ describe('the tables of `npm run bench -- gossip`', () => {
   // the replica has changed but the page was not regenerated.
   test('match the headers and the first row in docs/internals/gossip.md', () => {
     const text = extractProse(readPage('docs/internals/gossip.md'));
-    const documented = ['redundancy', 'background', 'loss'];
+    const documented = parseGossipOptions(['--report'], PUBLISHED_TABLES).only;
+    expect(documented).toEqual(['redundancy', 'background', 'loss']);
     for (const table of buildExperiments({ quick: false }).filter(({ name }) => documented.includes(name))) {
       expect(text).toContain(formatMarkdownTable(table, []).trimEnd());
     }

@@ -14,7 +14,15 @@ import { ROOT } from '../../tools/markdown.js';
 
 const results: BenchResults = {
   date: '2026-01-01',
-  machine: { cpu: 'CPU', cores: 2, memoryGiB: 8, system: 'Linux', node: '20', versions: { Redis: '7' } },
+  machine: {
+    commit: 'abc1234',
+    cpu: 'CPU',
+    cores: 2,
+    memoryGiB: 8,
+    system: 'Linux',
+    node: '20',
+    versions: { Redis: '7' },
+  },
   sizes: parseOptions([]).sizes,
   scenarios: {
     write: {
@@ -72,6 +80,17 @@ describe('the benchmark report', () => {
     expect(files['docs/internals/benchmarks.md']).toContain('](bench-costs.svg)');
     expect(files['docs/internals/bench-costs.svg']).toContain('join of 100,000 keys');
     expect(renderDocs(results, [], (path) => files[path] ?? '')).toEqual(files);
+  });
+
+  test.each(['rivals', 'targets', 'results'])('names the commit in the section %s', (name) => {
+    const files = renderDocs(results, [], (path) => readFileSync(join(ROOT, path), 'utf8'));
+    const section = files['docs/internals/benchmarks.md']?.split(`bench:${name} -->`)[1];
+    expect(section).toContain('Recorded at commit `abc1234`');
+  });
+
+  test('never combines the scenarios of two commits', () => {
+    const later = { ...results, machine: { ...results.machine, commit: 'def5678' }, scenarios: {} };
+    expect(mergeResults(results, later)).toEqual(later);
   });
 
   test('draws bars in proportion to the medians', () => {
