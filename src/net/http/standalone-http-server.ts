@@ -23,12 +23,10 @@ export interface StandaloneHttpServerOptions
   maxConnections?: number;
   /** The room for a JWT, which is added to the limit on the headers of a request. Default 0. */
   tokenBytes?: number | undefined;
-  /** How long `close` waits for open connections to finish, in milliseconds. Default 300. */
-  closeGraceMs?: number;
 }
 
 const DEFAULT_MAX_CONNECTIONS = 1200;
-const DEFAULT_CLOSE_GRACE_MS = 300;
+const CLOSE_GRACE_MS = 300;
 const HEADERS_TIMEOUT_MS = 10_000;
 /** Enough for 5 MiB on the thinnest supported link. `requireBodyProgress` ends a stalled request much sooner. */
 const REQUEST_TIMEOUT_MS = 900_000;
@@ -53,13 +51,11 @@ export class StandaloneHttpServer extends HttpMux {
    */
   readonly #idle = new IdleConnections<Socket>();
   readonly #maxConnections: number;
-  readonly #closeGraceMs: number;
   #closed: Promise<void> | undefined;
 
   constructor(options: StandaloneHttpServerOptions) {
     const checkOrigin = createOriginCheck(options);
     super({ ...options, checkRequest: ({ rawHeaders }) => checkOrigin(rawHeaders) });
-    this.#closeGraceMs = options.closeGraceMs ?? DEFAULT_CLOSE_GRACE_MS;
     this.#maxConnections = options.maxConnections ?? DEFAULT_MAX_CONNECTIONS;
     this.#server = createServer({
       headersTimeout: HEADERS_TIMEOUT_MS,
@@ -147,12 +143,12 @@ export class StandaloneHttpServer extends HttpMux {
     return this.address?.port ?? 0;
   }
 
-  /** Stops listening, and destroys the connections that are still open after `closeGraceMs`. */
+  /** Stops listening, and destroys the connections that are still open after `CLOSE_GRACE_MS`. */
   close(): Promise<void> {
     this.#closed ??= new Promise((resolve) => {
       const grace = setTimeout(() => {
         for (const socket of this.#sockets) socket.destroy();
-      }, this.#closeGraceMs);
+      }, CLOSE_GRACE_MS);
       // The callback's error only means that the server was not listening, so ignore it.
       this.#server.close(() => {
         clearTimeout(grace);
