@@ -26,6 +26,10 @@ export class Compactor {
   readonly #index: LogIndex;
   readonly #limits: CompactionLimits;
   #budget = 0;
+  /**
+   * Whether compaction must continue without new writes, after a wipe or `startPurge`. A purge starts only if
+   * its cost is in proportion to the bytes that it frees.
+   */
   #isPurging = false;
   /** A purge continues at least until it has compacted this segment. */
   #purgeUpTo = 0;
@@ -72,14 +76,6 @@ export class Compactor {
     this.#budget = 0;
   }
 
-  /**
-   * Whether compaction must continue without new writes, after a wipe or `startPurge`. A purge starts only if
-   * its cost is in proportion to the bytes that it frees.
-   */
-  get isPurging(): boolean {
-    return this.#isPurging;
-  }
-
   /** Call this after the index has forgotten a segment. Returns whether that segment completed a purge. */
   finishPurge(segment: number): boolean {
     if (segment < this.#purgeUpTo) return false;
@@ -88,8 +84,12 @@ export class Compactor {
     return true;
   }
 
+  get hasBudget(): boolean {
+    return this.#budget > 0;
+  }
+
   get isDue(): boolean {
-    return this.#budget > 0 || this.#isPurging;
+    return this.hasBudget || this.#isPurging;
   }
 
   /** Returns the next group of current writes to copy from the oldest segment, or `undefined` when done. */
@@ -112,7 +112,7 @@ export class Compactor {
    * the next segment to compact, so free copies would never end.
    */
   charge(bytes: number): void {
-    if (!this.#isPurging) this.#budget -= bytes;
+    if (this.hasBudget || !this.#isPurging) this.#budget -= bytes;
   }
 
   #collect({ frame, base }: FrameLocation, copies: FrameBuilder): void {

@@ -38,7 +38,7 @@ interface Waiter {
   readonly done: () => void;
 }
 
-/** A deleted file stays readable for this many calls of `releaseFiles`, for the reads that are in progress. */
+/** Reads may be in progress, so `releaseFiles` closes a deleted file only after this many calls. */
 const GRACE_CALLS = 3;
 
 const ALWAYS_UNRELIABLE = (): boolean => true;

@@ -30,7 +30,7 @@ export const DEFAULT_LOG_LIMITS: LogLimits = {
 const SEGMENT_SHARE = 1 / 8;
 /** A row takes about 35 bytes of a checkpoint, so the rows fill at most a seventh of a full segment. */
 const SEGMENT_BYTES_PER_ROW = 256;
-/** With more writes between two calls of `reclaimSpace`, their budget makes compaction fast enough. */
+/** A log is quiet if it receives at most this many bytes between two calls of `reclaimSpace`. */
 const MAX_QUIET_BYTES = 2 ** 20;
 
 export interface LogCallbacks {
@@ -231,9 +231,9 @@ export class Log {
         this.#fail(error, { isUnreliable: false });
       }
     };
-    // No budget limits a purge, so each step waits for the disk. Otherwise its copies would fill the memory.
-    if (this.#compactor.isPurging) this.#writer.when('written', () => this.#fs.defer(step));
-    else this.#fs.defer(step);
+    // Beyond the budget, each step of a purge waits for the disk. Otherwise its copies would fill the memory.
+    if (this.#compactor.hasBudget) this.#fs.defer(step);
+    else this.#writer.when('written', () => this.#fs.defer(step));
   }
 
   /** Compacts one piece of the oldest segment. Returns `false` if only the active segment remains. */

@@ -32,7 +32,7 @@ function openLog(limits = LIMITS) {
     while (hasPendingIo) hasPendingIo = fs.step();
   };
   /** Commits one value of each length. */
-  const write = (lengths: Record<string, number>): void => {
+  const commit = (lengths: Record<string, number>): void => {
     const turn = new BatchBuilder(model, log.index);
     for (const [key, length] of Object.entries(lengths)) {
       seq++;
@@ -40,6 +40,9 @@ function openLog(limits = LIMITS) {
       turn.apply(BUCKET, sealEntry({ key, value, seq, writerId: ids.writerId, stamp: createStamp(seq) }));
     }
     log.commit(turn.batch());
+  };
+  const write = (lengths: Record<string, number>): void => {
+    commit(lengths);
     log.when('flushed', () => undefined);
     finishIo();
   };
@@ -50,7 +53,7 @@ function openLog(limits = LIMITS) {
     }
   };
   const measureFiles = (): number => [...disk.names.values()].reduce((sum, { size }) => sum + size, 0);
-  return { log, fs, write, idle, measureFiles };
+  return { log, fs, commit, write, idle, measureFiles };
 }
 
 test('an idle log deletes and closes the files of replaced values, even if small values share their frames', () => {
@@ -86,4 +89,27 @@ test('an idle log that cannot shrink is not rewritten again', () => {
   const files = fs.list();
   idle();
   expect(fs.list()).toEqual(files);
+});
+
+test('a purge keeps up with large writes that start after it', () => {
+  const { log, fs, commit, write, measureFiles } = openLog({ ...LIMITS, segmentBytes: 1_000_000 });
+  for (let i = 0; i < 60; i++) write({ [`k${i}`]: 70_000 });
+  log.reclaimSpace();
+  for (let i = 28; i < 60; i++) write({ [`k${i}`]: 1 });
+  // The event loop turns many times during each disk operation.
+  const deferred: (() => void)[] = [];
+  fs.defer = (run) => void deferred.push(run);
+  log.reclaimSpace();
+  for (let i = 0; i < 25; i++) {
+    commit({ hot: 500_000 });
+    const flush = { isDone: false };
+    log.when('flushed', () => {
+      flush.isDone = true;
+    });
+    while (!flush.isDone) {
+      while (deferred.length > 0) deferred.shift()?.();
+      fs.step();
+    }
+    expect(measureFiles()).toBeLessThan(4 * log.index.liveBytes);
+  }
 });
