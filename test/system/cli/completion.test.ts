@@ -48,6 +48,9 @@ test.each([
         withinMs: 60_000,
       });
       expect(readFileSync(log, 'utf8')).toBe('shop.json import cities.csv --format tsv\n');
+      // A shell that is hung up may still write its history while the folder is removed.
+      child.stdin.write('exit\n');
+      await closed;
     } finally {
       child.kill('SIGKILL');
       await closed;
