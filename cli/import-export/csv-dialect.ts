@@ -47,20 +47,38 @@ export function guessQuoting(sample: string, header: Header, isWhole: boolean): 
   const rows = splitRows(sample, header, 'csv');
   if (!isWhole) rows.pop();
   if (rows.some((row) => row.errors.length > 0 || looksMerged(row, header))) return 'none';
-  return rows.some(hasNeededQuotes) ? 'csv' : 'none';
+  const fullRows = rows.filter((row) => hasAllFields(row, header));
+  return fullRows.some(hasNeededQuotes) ? 'csv' : 'none';
 }
 
+const hasAllFields = ({ fields }: Row, header: Header): boolean =>
+  fields.length === header.jsonPrefixes.length;
+
 const hasNeededQuotes = ({ fields, text }: Row): boolean =>
-  fields.some((field) => NEEDS_TSV_QUOTES.test(field) && text.includes(formatTsvField(field)));
+  fields.some((field) => NEEDS_TSV_QUOTES.test(field) && text.includes(quoteField(field)));
 
 const NEEDS_TSV_QUOTES = /["\t\r\n]/;
 
 /** Quotes a field only if it needs quotes, so that `guessQuoting` recognizes them. */
 export const formatTsvField = (field: string): string =>
-  NEEDS_TSV_QUOTES.test(field) ? `"${field.replaceAll('"', '""')}"` : field;
+  NEEDS_TSV_QUOTES.test(field) ? quoteField(field) : field;
+
+const quoteField = (field: string): string => `"${field.replaceAll('"', '""')}"`;
+
+/** Formats a row, without its line break, so that `looksMerged` is false whatever the fields contain. */
+export const quoteAllFields = (fields: readonly string[], { delimiter }: Header): string =>
+  fields.map(quoteField).join(delimiter);
 
 /** Whether a row with line breaks is more likely to be several rows between two stray quotes. */
-export function looksMerged({ text }: Row, header: Header): boolean {
+export function looksMerged(row: Row, header: Header): boolean {
+  const { fields, text } = row;
+  if (hasAllFields(row, header)) {
+    // Stray quotes swallow the delimiters between them, and do not enclose every field.
+    const mayEncloseRows = fields.some(
+      (field) => field.includes(header.newline) && field.includes(header.delimiter),
+    );
+    if (!mayEncloseRows || text.startsWith(quoteAllFields(fields, header))) return false;
+  }
   const [first = '', ...others] = text.split(header.newline).filter((line) => line.trim() !== '');
   const rowCount = others.filter((line) => looksLikeRow(line, header)).length;
   return rowCount > others.length / 2 && looksLikeRow(first, header);

@@ -2,7 +2,7 @@
 import Papa from 'papaparse';
 import { listProperties } from '../../src/contract/json-text.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { formatTsvField } from './csv-dialect.js';
+import { formatTsvField, type Header, looksMerged, parseHeader, quoteAllFields } from './csv-dialect.js';
 import type { ValueFormatter } from './export-pages.js';
 import { type FileFormat, isTabular } from './files.js';
 import { type KeyField, readKey } from './key-field.js';
@@ -38,6 +38,8 @@ function createCsvFormatter({ format, keyField, warn }: RecordFile): ValueFormat
   const formatRow = format === 'tsv' ? formatTsvRow : formatCsvRow;
   /** The first record determines the columns. */
   let columns: string[] | undefined;
+  /** The first line, as `import` will read it. */
+  let header: Header | undefined;
   let hasWarned = false;
 
   function formatCell(key: string, json = ''): string {
@@ -58,10 +60,15 @@ function createCsvFormatter({ format, keyField, warn }: RecordFile): ValueFormat
     format(key, value) {
       checkKeyField(key, value, keyField);
       const fields = new Map(listProperties(value));
-      const header = columns ? '' : formatRow([...fields.keys()]);
+      checkKeyColumn(key, fields.get(keyField.name));
+      const firstLine = columns ? '' : formatRow([...fields.keys()]);
       columns ??= [...fields.keys()];
       checkColumns(key, fields.keys(), columns);
-      return header + formatRow(columns.map((name) => formatCell(key, fields.get(name))));
+      header ??= parseHeader(firstLine, keyField.name, { format });
+      const cells = columns.map((name) => formatCell(key, fields.get(name)));
+      const text = formatRow(cells);
+      const isAmbiguous = looksMerged({ fields: cells, text, errors: [] }, header);
+      return firstLine + (isAmbiguous ? `${quoteAllFields(cells, header)}\n` : text);
     },
   };
 }
@@ -73,6 +80,13 @@ function checkKeyField(key: string, value: string, keyField: KeyField): void {
   throw new RumeurError('VALUE_INVALID', message, {
     hint: 'use the --bucket, --key and --prefix of the import, or export to an .ndjson file without --key',
   });
+}
+
+/** Throws `VALUE_INVALID` unless the key is a whole cell, because `import` would not find it otherwise. */
+function checkKeyColumn(key: string, json: string | undefined): void {
+  if (json !== undefined && !json.trim().startsWith('{')) return;
+  const message = `the value of ${JSON.stringify(key)} has its key in a nested field, which cannot be a column`;
+  throw new RumeurError('VALUE_INVALID', message, { hint: 'export to a .json file instead' });
 }
 
 /** @throws RumeurError `VALUE_INVALID` if a field has no column */

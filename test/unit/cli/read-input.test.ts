@@ -142,15 +142,17 @@ describe('quoting', () => {
     expect(await read('tsv', toTsv(['"a"']), 'id', { quoting: 'csv' })).toEqual(toRows(['a']));
   });
 
-  test.each(['"Heroes"', ' a ', 'a\tb', 'a\nb', 'a\n\tb'])(
-    'a TSV export of %j is read back',
-    async (title) => {
-      const keyField = { name: 'id', prefix: '' };
-      const formatter = createRecordFormatter({ format: 'tsv', keyField, warn: () => undefined });
-      const text = formatter.format('0', JSON.stringify({ id: '0', title }));
-      expect(await read('tsv', text, 'id')).toEqual(toRows([title]));
-    },
-  );
+  test('TSV from a spreadsheet may have a line break in any column', async () => {
+    expect(await read('tsv', 'id\ta\tb\n0\t"x\ny"\tz\n', 'id')).toEqual([
+      row({ id: '0', a: 'x\ny', b: 'z' }),
+    ]);
+  });
+
+  test('two stray quotes in TSV do not merge fields', async () => {
+    expect(await read('tsv', 'id\ta\tb\n0\t"x\t12"\n', 'id')).toContainEqual(
+      row({ id: '0', a: '"x', b: '12"' }),
+    );
+  });
 
   test('two stray quotes in CSV merge rows only on request', async () => {
     const text = 'id,title\n0,"a\n1,b"\n';
@@ -158,6 +160,30 @@ describe('quoting', () => {
     expect(await read('csv', text, 'id', { quoting: 'none' })).toEqual(toRows(['"a', 'b"']));
     expect(await read('csv', text, 'id', { quoting: 'csv' })).toEqual(toRows(['a\n1,b']));
     expect(await read('csv', 'id,title\n0,"a\nLyon, France"\n', 'id')).toEqual(toRows(['a\nLyon, France']));
+  });
+});
+
+describe.each(['csv', 'tsv'] as const)('an export as %s', (format) => {
+  const createFormatter = (name: string) =>
+    createRecordFormatter({ format, keyField: { name, prefix: '' }, warn: () => undefined });
+
+  test('is read back without options, even if a value contains rows', async () => {
+    const unit = fc.constantFrom('a', '"', ',', '\t', '\r', '\n', ' ', '\n1,b,c', '\n1\tb');
+    const cell = fc.string({ unit, maxLength: 4 });
+    const record = fc.record({ a: cell, id: cell.filter((id) => id !== ''), b: cell });
+    const property = fc.asyncProperty(fc.array(record, { minLength: 1, maxLength: 3 }), async (records) => {
+      const formatter = createFormatter('id');
+      const lines = records.map((each) => formatter.format(each.id, JSON.stringify(each)));
+      expect(await read(format, lines.join(''), 'id')).toEqual(records.map(row));
+    });
+    await fc.assert(property, { numRuns: 30, examples: [[[{ a: '', id: '0', b: 'x\n1,b,c\td' }]]] });
+  });
+
+  test.each([
+    ['a.b', '{"a":{"b":"7"}}'],
+    ['_id', '{"_id":{"$oid":"7"}}'],
+  ])('is refused if no column would have the key %s', (name, value) => {
+    expect(() => createFormatter(name).format('7', value)).toThrow('nested');
   });
 });
 
