@@ -24,10 +24,11 @@ const VERSION = defineArgument({
   hint: 'use a version returned by the "set", "entries" or "explain" operation',
 });
 
-/** Only an administrator may see the names of tokens. */
-function hideTokenNames<T extends { readonly status: PeerSummary | null }>(peer: T, auth: AuthContext): T {
+const maySeeTokenNames = (auth: AuthContext): boolean => auth.isAllowed('admin', CLUSTER, ALL_KEYS);
+
+function hideTokenNames<T extends { readonly status: PeerSummary | null }>(peer: T): T {
   const { status } = peer;
-  if (!status?.throttled || auth.isAllowed('admin', CLUSTER, ALL_KEYS)) return peer;
+  if (!status?.throttled) return peer;
   const throttled = status.throttled.map(({ limit }) => ({ limit }));
   return { ...peer, status: { ...status, throttled } };
 }
@@ -73,7 +74,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
         services.diagnostics.monitor.loadQuery().then((query) => query.clusterStatus(checkup)),
         services.readConnectors(),
       ]);
-      const status = { ...full, peers: full.peers.map((peer) => hideTokenNames(peer, auth)) };
+      const status = maySeeTokenNames(auth) ? full : { ...full, peers: full.peers.map(hideTokenNames) };
       return { value: connectors?.length === 0 ? status : { ...status, connectors } };
     },
   }),
@@ -107,7 +108,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     uses: ['diagnostics'],
     handler: ({ services, auth }) => {
       const summary = JSON.parse(services.diagnostics.monitor.nodeSummary()) as ValueOf<'nodeSummary'>;
-      return { value: hideTokenNames(summary, auth) };
+      return { value: maySeeTokenNames(auth) ? summary : hideTokenNames(summary) };
     },
   }),
   defineOperation({
