@@ -56,11 +56,12 @@ export function checkFlushTime(name: string, flushMs: number): SpeedProblem[] {
   ];
 }
 
-/** Returns how much of each of two round trips the peer itself may have caused. */
+/** Returns the part of a round trip that the peer itself may have caused. */
 function estimateOwnDelayMs({ eventLoop, flushMs = 0 }: PeerSummary): number {
   const { longestMs = 0, blockedMs = 0 } = eventLoop ?? {};
   // A peer answers no ping while the backlog of a slow disk is full.
   const diskMs = flushMs > MAX_FLUSH_MS ? flushMs : 0;
+  // A link is slow after two slow round trips, so the blocked time must explain both.
   return Math.min(BLOCKS_PER_MESSAGE * longestMs, blockedMs / 2) + diskMs;
 }
 

@@ -48,7 +48,7 @@ const BURST_SECONDS = 2;
  * requests of plain clients. A client in a burst leaves twice as much, so that it cannot starve a quiet one.
  */
 const RESERVED_SECONDS = 1 / 4;
-/** The allowance of a throttled caller stays at the reserve of a burst or below, and so is less than this. */
+/** A caller with less allowance than this is throttled. It exceeds both reserves, at which library clients wait. */
 const THROTTLED_SECONDS = 3 * RESERVED_SECONDS;
 /** Bursts leave the rest of the pending requests to those calls, and to the first call of each connection. */
 const BURST_SHARE = 3 / 4;

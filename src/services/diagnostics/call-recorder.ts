@@ -7,7 +7,7 @@ import { trySpend } from '../../replica/core/rate-limits.js';
 import { WindowedHistogram } from '../status/latency-tracker.js';
 
 const LOG_RATE = { burst: 10, perMs: 1 / 5_000 };
-/** Sampling starts after this many calls in an interval. A prime rate avoids the period of a caller's loop. */
+/** Sampling starts after this many calls in an interval. The rate is prime, so that it hits every call of a loop. */
 const UNSAMPLED_CALLS = 1_000;
 const SAMPLE_RATE = 61;
 /** The bucket of a failed call can be any text. */
@@ -31,7 +31,7 @@ interface FinishedCall {
   readonly durationMs: number;
 }
 
-/** Otherwise the polls of an open console would dominate the charts of a quiet peer. */
+/** Excludes administration, because the polls of an open console would dominate the charts of a quiet peer. */
 const isApplicationCall = (traits: OperationTraits | undefined): traits is OperationTraits =>
   traits !== undefined && traits.subject !== 'admin' && traits.subject !== 'peer';
 
@@ -51,7 +51,7 @@ export class CallRecorder {
   #startedAt = performance.now();
   #durations = createHistogram();
   #calls = 0;
-  #offered = 0;
+  #embeddedCalls = 0;
   #errors = 0;
   #earlierRefusals = 0;
 
@@ -61,11 +61,11 @@ export class CallRecorder {
     this.#refusalCounts = refusalCounts;
   }
 
-  /** For calls that are too cheap to time each one: returns the weight of the next call, or 0 to skip it. */
+  /** Samples the embedded calls. Returns how many calls the next one stands for, or 0 if it is not timed. */
   nextWeight(): number {
-    this.#offered++;
-    if (this.#offered <= UNSAMPLED_CALLS) return 1;
-    return this.#offered % SAMPLE_RATE === 0 ? SAMPLE_RATE : 0;
+    this.#embeddedCalls++;
+    if (this.#embeddedCalls <= UNSAMPLED_CALLS) return 1;
+    return this.#embeddedCalls % SAMPLE_RATE === 0 ? SAMPLE_RATE : 0;
   }
 
   record(call: FinishedCall, weight = 1): void {
@@ -109,7 +109,7 @@ export class CallRecorder {
     this.#startedAt = now;
     this.#durations = createHistogram();
     this.#calls = 0;
-    this.#offered = 0;
+    this.#embeddedCalls = 0;
     this.#errors = 0;
     this.#earlierRefusals = refusals;
     return metrics;

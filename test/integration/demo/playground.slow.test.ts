@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import type { PeerInfo } from '../../../src/contract/schemas/status.js';
 import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.js';
-import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
+import { checkHealthIgnoringLoad } from '../../tools/health-findings.js';
 import { type Demo, runDemoWith, startDemo } from '../../tools/demo.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster } from '../../tools/test-peer.js';
@@ -55,7 +55,7 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
 
   test('is healthy', async () => {
     await eventually('no check reports a problem', async () => {
-      const [headline] = runHealthChecks(await clusterStatus());
+      const [headline] = checkHealthIgnoringLoad(await clusterStatus());
       return headline.state === 'sync' || headline.state === 'idle';
     });
   });

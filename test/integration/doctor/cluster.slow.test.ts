@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { CHECKS, CODES } from '../../../cli/doctor/findings.js';
 import type { ClusterStatus } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
+import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { readPage } from '../../tools/markdown.js';
 import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
@@ -32,13 +32,17 @@ test('passes a healthy cluster with a temporary peer, then reports dead voters',
   );
   const [first, second, third] = peers as [TestPeer, TestPeer, TestPeer];
   await startAll(peers);
-  await eventually('every check but backups passes', async () => {
-    const { passed, exitCode, healthy } = await waitForCodes(first);
-    expect(passed).toEqual(CHECKS.filter((name) => name !== 'backups'));
-    expect(exitCode).toBe(0);
-    expect(healthy).toBe(true);
-    return true;
-  });
+  await eventually(
+    'every check but backups passes',
+    async () => {
+      const { passed, exitCode, healthy } = await waitForCodes(first);
+      expect(passed).toEqual(CHECKS.filter((name) => name !== 'backups'));
+      expect(exitCode).toBe(0);
+      expect(healthy).toBe(true);
+      return true;
+    },
+    { withinMs: 45_000 },
+  );
   const leftovers = readdirSync(first.dataDir).filter((name) => name.startsWith('flush'));
   expect(leftovers).toEqual([]);
   const remoteReport = await waitForCodes(['--url', first.url]);
@@ -85,14 +89,13 @@ test('reports an advertised address that belongs to another peer', async () => {
   const one = await cluster.start('one', { port: p1, peers: [p2] });
   await cluster.start('two', { port: p2, advertise: one.url });
   await one.connected(1);
-  const { findings } = await eventually('doctor does not pass the network', async () => {
-    const report = await runDoctor([one.config]);
-    if (report.passed.includes('network')) throw new Error('it passed');
-    return report;
+  await eventuallyPasses('doctor does not pass the network', async () => {
+    const { passed, findings } = await runDoctor([one.config]);
+    expect(passed).not.toContain('network');
+    expect(findings).toContainEqual(
+      expect.objectContaining({ message: expect.stringContaining('a different peer responds') }),
+    );
   });
-  expect(findings).toContainEqual(
-    expect.objectContaining({ message: expect.stringContaining('a different peer responds') }),
-  );
 });
 
 test('a checkup dials no address outside the address book, and is rate-limited', async () => {

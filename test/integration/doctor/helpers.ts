@@ -1,6 +1,7 @@
 import type { Finding } from '../../../cli/doctor/findings.js';
 import type { ConfigInput } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { DEPENDS_ON_LOAD } from '../../tools/health-findings.js';
 import { cli, type Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
@@ -12,9 +13,6 @@ export interface DoctorReport {
   /** The sorted codes of the errors and warnings. */
   readonly codes: string[];
 }
-
-/** Codes that a busy test machine can cause at any time. A test sees one only if it expects it. */
-const DEPENDS_ON_LOAD = ['DISK_SLOW', 'EVENT_LOOP_BLOCKED', 'LINK_SLOW'];
 
 export async function runDoctor(
   target: readonly string[],
@@ -28,7 +26,7 @@ export async function runDoctor(
   return { ...report, exitCode: code, codes: [...codes].sort() };
 }
 
-/** Waits until `doctor` reports exactly these codes. */
+/** Waits until `doctor` reports exactly these codes, apart from those that depend on load. */
 export function waitForCodes(peer: TestPeer | readonly string[], ...codes: string[]): Promise<DoctorReport> {
   const probe = async (): Promise<DoctorReport> => {
     const target = 'config' in peer ? [peer.config] : peer;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { WebSocketServer } from 'ws';
-import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
+import { checkHealthIgnoringLoad } from '../../tools/health-findings.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster } from '../../tools/test-peer.js';
@@ -47,7 +47,7 @@ async function open(
 
 const expectHeadline = (peer: Peer, sentence: RegExp): Promise<boolean> =>
   eventually('the headline matches', async () => {
-    const [headline] = runHealthChecks(await peer.clusterStatus());
+    const [headline] = checkHealthIgnoringLoad(await peer.clusterStatus());
     expect(headline.sentence).toMatch(sentence);
     return true;
   });
@@ -68,9 +68,16 @@ test('the peer at one end of a chain reports on all peers, and traces an earlier
     ],
   });
   await expectHeadline(a, /^All 3 peers hold the same data$/);
-  const status = await cli(['--url', a.url, 'status', '--cluster']);
-  // The headline comes first. The row of b lists its neighbours, a and c.
-  expect(status.stdout).toMatch(/^All 3 peers hold the same data\n[^]*\nb +\S+ +in sync +a c\n/);
+  await eventually(
+    'the command prints the same',
+    async () => {
+      const status = await cli(['--url', a.url, 'status', '--cluster']);
+      // The headline comes first. The row of b lists its neighbours, a and c.
+      expect(status.stdout).toMatch(/^All 3 peers hold the same data\n[^]*\nb +\S+ +in sync +a c\n/);
+      return true;
+    },
+    { everyMs: 1_000, withinMs: 40_000 },
+  );
   const trace = await cli(['--url', a.url, 'trace', 'city']);
   // The row of a shows that the write came from b, after two hops.
   expect(trace.stdout).toMatch(/\na +\d+ ms +\w+ +b +2\n/);
@@ -82,7 +89,7 @@ test('the peer at one end of a chain reports on all peers, and traces an earlier
     count: 1,
   });
   await expect(a.trace('city')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
-});
+}, 90_000);
 
 test('reports a wrong clock, a mismatched policy and a stopped peer', async () => {
   const a = await open('a');

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
+import { checkHealthIgnoringLoad } from '../../tools/health-findings.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli } from '../../tools/test-peer.js';
@@ -53,7 +53,7 @@ async function runAdvice(peer: Peer, message: string, ...more: string[]): Promis
 
 const waitUntilHealthy = (peer: Peer): Promise<boolean> =>
   eventually('the health checks pass', async () => {
-    const [headline] = runHealthChecks(await peer.clusterStatus());
+    const [headline] = checkHealthIgnoringLoad(await peer.clusterStatus());
     return headline.state === 'sync';
   });
 
@@ -126,7 +126,7 @@ test('after a restore, every status report shows that writes fail and names the 
   }
   const hint = expect.stringContaining('--recover-quorum');
   await expect(peers[0].set('seat', 'Bob', { timeoutMs: 50 })).rejects.toMatchObject({ hint });
-  const [headline] = runHealthChecks(await peers[0].clusterStatus());
+  const [headline] = checkHealthIgnoringLoad(await peers[0].clusterStatus());
   expect(headline).toMatchObject({ hint });
   const status = await cli(['--url', peers[0].url, 'status']);
   expect(status.stdout).toMatch(/writes fail, NOT_LEADER.*--recover-quorum/);

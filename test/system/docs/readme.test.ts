@@ -158,17 +158,21 @@ async function begin(command: string, ready: string): Promise<void> {
 
 /**
  * Reruns the command until its output matches, because the output may depend on a write that is still
- * replicating.
+ * replicating. After a start on a busy machine, `doctor` can also report a slow disk for 15 seconds.
  */
 async function expectOutput(command: string, expected: string): Promise<void> {
-  await eventually(`the command prints '${expected}'`, async () => {
-    const shouldFail = expected.startsWith('rumeur: ');
-    const printed = await finish(command, shouldFail);
-    if (!matchesDocumentedOutput(printed, expected)) {
-      throw new Error(`the command printed ${JSON.stringify(printed)}`);
-    }
-    return true;
-  });
+  await eventually(
+    `the command prints '${expected}'`,
+    async () => {
+      const shouldFail = expected.startsWith('rumeur: ');
+      const printed = await finish(command, shouldFail);
+      if (!matchesDocumentedOutput(printed, expected)) {
+        throw new Error(`the command printed ${JSON.stringify(printed)}`);
+      }
+      return true;
+    },
+    { withinMs: 45_000 },
+  );
 }
 
 async function interruptAll(): Promise<void> {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { getHost, NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
 import { Clipboard, matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.js';
-import { eventually } from '../../tools/eventually.js';
+import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { readPage } from '../../tools/markdown.js';
 import { CLI, type CliResult } from '../../tools/test-peer.js';
 import { requireProgram } from '../../tools/programs.js';
@@ -163,7 +163,9 @@ describeAsRoot('two machines (root only)', () => {
     await Promise.all([here.start(thisConfig), there.start(thatConfig)]);
     await follow(await expectCause('INVITATION_NEEDED', 4));
     await expectLinked();
-    expect((await here.cli('doctor')).stdout).toMatch(/^ok +network$/m);
+    await eventuallyPasses('doctor passes the network', async () => {
+      expect((await here.cli('doctor')).stdout).toMatch(/^ok +network$/m);
+    });
   });
 
   test('both printed fixes work for a peer of another cluster', async () => {

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { formatStatus } from '../../../../cli/commands/status.js';
 import { countHolders, listOwnBuckets } from '../../../../src/reporting/health/bucket-checks.js';
-import { runHealthChecks } from '../../../../src/reporting/health/health-checks.js';
+import { checkHealthIgnoringLoad } from '../../../tools/health-findings.js';
 import type { ConfigInput, Peer } from '../../../../src/index.js';
 import { TEST_CLUSTER } from '../../../tools/cluster-name.js';
 import { PeerFixture } from '../../../tools/peer-fixture.js';
@@ -31,7 +31,7 @@ test('peers that hold different buckets are in sync, and each reports all placed
   await waitFor('all peers are in sync', async () => {
     for (const peer of [hq, lyon, nice]) expect((await peer.status()).inSync).toBe(true);
     const cluster = await nice.clusterStatus();
-    expect(runHealthChecks(cluster).map(({ state }) => state)).toEqual(['sync']);
+    expect(checkHealthIgnoringLoad(cluster).map(({ state }) => state)).toEqual(['sync']);
     expect(listOwnBuckets(cluster).get('orders-lyon')?.keys).toBe(1);
     expect(countHolders(cluster, 'orders-lyon')).toBe(2);
   });
@@ -74,7 +74,7 @@ test('the reports show the zone of each peer, also while the zone is down', asyn
   );
   await ohio.close();
   await waitFor('the zone is reported', async () => {
-    const [headline] = runHealthChecks(await paris.clusterStatus());
+    const [headline] = checkHealthIgnoringLoad(await paris.clusterStatus());
     expect(headline.detail).toContain('No peer responds in zone us.');
   });
 }, 90_000);

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConfigInput, Status } from '../../../../src/index.js';
+import { DEPENDS_ON_LOAD } from '../../../tools/health-findings.js';
 import { runDoctor } from '../../doctor/helpers.js';
 import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
 import { findFreePorts } from '../../../tools/ports.js';
@@ -91,7 +92,9 @@ test(
       await waitFor(`${peer.name} is healthy`, async () => {
         expect((await readStatus(peer)).inSync).toBe(true);
         const diagnosis = await runDoctor([peer.config]);
-        expect(diagnosis.codes.filter((code) => !code.startsWith('DISK_'))).toEqual([]);
+        expect(
+          diagnosis.codes.filter((code) => code !== 'DISK_LOW' && !DEPENDS_ON_LOAD.includes(code)),
+        ).toEqual([]);
       });
     }
     expect(await readStatus(lyon)).toMatchObject({

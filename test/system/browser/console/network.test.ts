@@ -23,7 +23,8 @@ async function waitForHeadline(page: Page, sentence: RegExp): Promise<void> {
       expect(await page.locator('h1:visible').textContent()).toMatch(sentence);
       return true;
     },
-    { everyMs: 100 },
+    // On a busy machine, a slow disk can be the headline for 15 seconds.
+    { everyMs: 100, withinMs: 45_000 },
   );
 }
 

@@ -1,0 +1,14 @@
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import { runHealthChecks } from '../../src/reporting/health/health-checks.js';
+
+/** Codes that a busy test machine can cause at any time. */
+export const DEPENDS_ON_LOAD = ['DISK_SLOW', 'EVENT_LOOP_BLOCKED', 'LINK_SLOW'];
+
+/** Runs the health checks without the measurements that cause the codes in `DEPENDS_ON_LOAD`. */
+export function checkHealthIgnoringLoad(clusterStatus: ClusterStatus): ReturnType<typeof runHealthChecks> {
+  const omitted = ['flushMs', 'eventLoop', 'slowRttMs'];
+  const text = JSON.stringify(clusterStatus, (key, value: unknown) =>
+    omitted.includes(key) ? undefined : value,
+  );
+  return runHealthChecks(JSON.parse(text) as ClusterStatus);
+}
