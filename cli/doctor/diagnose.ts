@@ -165,9 +165,7 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
     versions: silent,
     replication: silent,
     limits: silent,
-    disk: cluster.peers.filter((peer) =>
-      isBlocked(peer) ? !peer.status?.checkup?.disk : !peer.status?.checkup,
-    ),
+    disk: cluster.peers.filter(({ status }) => !status?.checkup || status.checkup.diskUntested),
     certificates: unmeasured,
   };
   for (const [check, peers] of Object.entries(gaps)) {

@@ -94,10 +94,12 @@ const diskMeasurement = z.object({
 export type DiskMeasurement = Infer<typeof diskMeasurement>;
 
 const checkup = z.object({
-  /** Absent for a store in memory, without a reported size, with a blocked event loop, and with `diskError`. */
+  /** Absent for a store in memory, without a reported size, and with `diskError` or `diskUntested`. */
   disk: diskMeasurement.exactOptional(),
   /** Why a test write to the data directory failed. */
   diskError: text.exactOptional(),
+  /** Present if the event loop was too busy to finish the test write in time. */
+  diskUntested: z.literal(true).exactOptional(),
   /** In milliseconds since 1970. Absent if security is off. */
   certificateExpiresAt: number.exactOptional(),
   /** As in the status. */

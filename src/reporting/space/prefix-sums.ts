@@ -9,7 +9,7 @@ interface PrefixSum extends Usage {
   readonly prefix: string;
 }
 
-export interface PrefixUsage extends PrefixSum {
+interface PrefixUsage extends PrefixSum {
   /** The number of listed prefixes that contain this one. */
   readonly level: number;
 }

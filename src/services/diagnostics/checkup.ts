@@ -108,6 +108,6 @@ export class Checkups {
     const result = await Promise.race([this.#diskTest, timeout]);
     if (result) return result;
     // A blocked event loop delays each step of the test, however fast the disk is.
-    return readMs() > CHECKUP_TIMEOUT_MS / 2 ? { diskError } : {};
+    return readMs() > CHECKUP_TIMEOUT_MS / 2 ? { diskError } : { diskUntested: true };
   }
 }

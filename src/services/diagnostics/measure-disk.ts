@@ -15,7 +15,7 @@ const MAX_REPEAT_MS = 1_500;
 /** One block of a typical file system. */
 const TEST_WRITE_BYTES = 4096;
 
-export type DiskCheckup = Pick<Checkup, 'disk' | 'diskError'>;
+export type DiskCheckup = Pick<Checkup, 'disk' | 'diskError' | 'diskUntested'>;
 
 /** Measures the space and the flush time of a directory, with a temporary file. Never rejects. */
 export async function measureDisk(directory: string): Promise<DiskCheckup> {
