@@ -105,8 +105,9 @@ export class CsvReader {
   #readHeader(): Header {
     if (this.#rest.startsWith(BYTE_ORDER_MARK)) this.#rest = this.#rest.slice(1);
     const [firstLine = ''] = this.#rest.split(/[\r\n]/, 1);
-    if (this.#hasInvalidBytes(firstLine))
+    if (this.#hasInvalidBytes(firstLine)) {
       throw new RumeurError('ARGUMENT_INVALID', `the first line is ${NOT_UTF_8}`);
+    }
     return parseHeader(this.#rest, this.#keyField.name, this.#options);
   }
 

@@ -110,8 +110,10 @@ function traceMethod(operation: string, method: Method, bucket?: string): Method
   return (...args) => {
     if (!channel.hasSubscribers) return method(...args);
     const call = { operation, bucket: findBucket(operation, args, bucket) };
-    if (kind === 'scan')
-      return traceScan(call, recordPeer(call, () => method(...args)) as AsyncStream<unknown>);
+    if (kind === 'scan') {
+      const scan = recordPeer(call, () => method(...args)) as AsyncStream<unknown>;
+      return traceScan(call, scan);
+    }
     return tracePromise(call, () => method(...args));
   };
 }
