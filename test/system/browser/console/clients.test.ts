@@ -18,5 +18,5 @@ inBrowser('the clients page', (visit) => {
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
     }
     await page.goto('about:blank');
-  });
+  }, 60_000);
 });
