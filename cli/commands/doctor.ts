@@ -10,7 +10,7 @@ export const command: CommandModule = {
     arguments: [],
     details: `Checks the config, reachability in both directions, DNS, clocks, disk space and flush time,
       certificates, versions, voters, replication, backups and connectors. Each problem has a code and a fix.
-      If calls are slow, it tells a blocked event loop, a slow disk, a slow link and a throttled token apart.
+      If calls are slow, it names a blocked event loop, a slow disk, a slow link or a throttled token.
       If the peer is stopped, checks its config, port, data directory and configured peers. A check that cannot
       run is reported as skipped. A problem of many peers is printed once, with their names.
       Exits with code 4 if there is an error or a warning, and with 0 otherwise.`,

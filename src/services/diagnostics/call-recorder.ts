@@ -61,7 +61,7 @@ export class CallRecorder {
     this.#refusalCounts = refusalCounts;
   }
 
-  /** Samples the embedded calls. Returns how many calls the next one stands for, or 0 if it is not timed. */
+  /** Samples the embedded calls. Returns how many calls the next one represents, or 0 if it is not timed. */
   nextWeight(): number {
     this.#embeddedCalls++;
     if (this.#embeddedCalls <= UNSAMPLED_CALLS) return 1;

@@ -20,7 +20,7 @@ interface Blocks {
   at: number;
 }
 
-/** The time in which the loop did not wait for events. It stands still while an idle process is suspended. */
+/** The time in which the loop did not wait for events. It does not grow while an idle process is suspended. */
 const readActiveMs = (): number => performance.eventLoopUtilization().active;
 
 /**
