@@ -111,7 +111,7 @@ export const COMMANDS = {
     aliases: [],
     summary: 'lists the busiest clients of all peers, and the latest calls of clear',
     shortSummary: 'shows who is calling, and who cleared keys',
-    load: () => import('./commands/clients.js'),
+    load: loadTabular('clients'),
   },
   explain: {
     group: 'diagnostics',

@@ -1,6 +1,7 @@
 /** The small commands that print tables or colours. They share one chunk, which loads those packages. */
 export { command as bucket } from '../commands/bucket.js';
 export { command as buckets } from '../commands/buckets.js';
+export { command as clients } from '../commands/clients.js';
 export { command as getPeers } from '../commands/get-peers.js';
 export { command as locks } from '../commands/locks.js';
 export { command as status } from '../commands/status.js';

@@ -44,14 +44,12 @@ export const command: CommandModule = {
     if (allowInconsistent && action !== 'create') {
       throw usageError('backup', '--allow-inconsistent applies only to create');
     }
+    const { createBackup, printBackups, verifySource } = await import('../backup/actions.js');
     if (action === 'create') {
-      const { createBackup } = await import('../backup/create.js');
       await createBackup(cliSession, location, { withKeys, allowInconsistent });
     } else if (action === 'verify') {
-      const { verifySource } = await import('../backup/verify.js');
       await verifySource(cliSession, location);
     } else if (action === 'list') {
-      const { printBackups } = await import('../backup/print-backups.js');
       await printBackups(cliSession, location);
     } else {
       throw usageError('backup', 'expected create, verify or list, followed by a location');

@@ -100,20 +100,16 @@ async function runDemo(context: CommandContext): Promise<number> {
     return findFreePorts(count, firstPort);
   };
   const dataFolder = getTextOption(context, 'data');
+  const demos = await import('../demo/on-demand.js');
   const cluster = new DemoCluster(dataFolder);
 
-  if (configs) {
-    const { runPeersFromConfigs } = await import('../demo/run-peers-from-configs.js');
-    return runPeersFromConfigs(cluster, configs);
-  }
+  if (configs) return demos.runPeersFromConfigs(cluster, configs);
   if (scenario === 'leader') {
-    const { runInteractiveLeaderDemo } = await import('../demo/interactive-leader-demo.js');
-    return runInteractiveLeaderDemo(cluster, await findPorts(LEADER_DEMO.peers, LEADER_DEMO.firstPort));
+    return demos.runInteractiveLeaderDemo(cluster, await findPorts(LEADER_DEMO.peers, LEADER_DEMO.firstPort));
   }
   if (scenario === 'recovery') {
-    const { runRecoveryScenario } = await import('../demo/recovery/scenario.js');
     const { peers, firstPort, allRecords, defaultSeconds, maxSeconds } = RECOVERY_DEMO;
-    return runRecoveryScenario(cluster, {
+    return demos.runRecoveryScenario(cluster, {
       maxRecords: parseSetting('records', { fallback: allRecords, min: 1, max: allRecords }),
       syncTimeoutMs: 1000 * parseSetting('within', { fallback: defaultSeconds, min: 1, max: maxSeconds }),
       ports: await findPorts(peers, firstPort),
@@ -121,7 +117,6 @@ async function runDemo(context: CommandContext): Promise<number> {
   }
   const peerCount = parseSetting('n', { fallback: PLAYGROUND.defaultPeers, min: 1, max: MAX_DEMO_PEERS });
   const ports = await findPorts(peerCount, PLAYGROUND.firstPort);
-  const { runPlayground } = await import('../demo/playground/run-playground.js');
   const hasOperations = scenario === 'operations';
-  return runPlayground(cluster, { ports, json: context.cliSession.json, dataFolder, hasOperations });
+  return demos.runPlayground(cluster, { ports, json: context.cliSession.json, dataFolder, hasOperations });
 }

@@ -25,7 +25,7 @@ const MANIFEST = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as
   object
 >;
 const SUBPATHS = Object.keys(MANIFEST.exports).filter((path) => path !== './package.json');
-const MAX_FILES = 620;
+const MAX_FILES = 600;
 const MAX_UNPACKED_BYTES = 11_500_000;
 
 /**
