@@ -33,10 +33,13 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   // no peer id yet. The loop below skips address records that have one of these URLs but no id, so that no
   // peer is listed twice.
   const linkedAt = new Set<string | null | undefined>(links.flatMap(({ url, hello }) => [url, hello?.url]));
-  const rank = (address: KnownAddress): number => rankAddress(address, byId, membership.members);
-  const addresses = [...core.addresses.active()].sort((a, b) => rank(b) - rank(a));
+  const ranked = Array.from(core.addresses.active(), (stored) => ({
+    stored,
+    rank: rankAddress(stored, byId, membership.members),
+  }));
+  ranked.sort((a, b) => b.rank - a.rank);
   const membersByUrl = new Map(membership.members.listActive().map((member) => [member.url, member]));
-  for (const stored of addresses) {
+  for (const { stored } of ranked) {
     const { record } = stored;
     if (record.temporary) continue;
     // A partial view rarely dials an address, so it keeps the former one of a peer for minutes.
