@@ -48,8 +48,12 @@ export interface AuthContext {
   readonly quota?: CallerQuota | undefined;
   /** Returns whether the caller has this access. All permission checks go through this method. */
   isAllowed(access: Access, bucket: string, keys: Keys): boolean;
-  /** Counts one request against the rate limit. @throws `RATE_LIMITED` */
-  countRequest(): void;
+  /**
+   * Counts one request against the rate limit.
+   * @param pending the requests that use the connection's share of the quota. Default: 0.
+   * @throws `RATE_LIMITED`
+   */
+  countRequest(pending?: number): void;
   /** Starts a watch within the caller's quota, and returns its stop function. @throws `RATE_LIMITED` */
   watch(startWatch: () => () => void, since?: string): () => void;
   /** Returns the error without any details that the caller is not allowed to see. */

@@ -249,7 +249,7 @@ export class ClientConnection implements FullCaller {
       return;
     }
     try {
-      this.auth.countRequest();
+      this.auth.countRequest(this.#flow.requestsInShare);
       this.#updates = 0;
       this.#flow.disconnectIfNotReading();
       // A probe bypasses the limit on pending requests, the request metrics and the audit log.

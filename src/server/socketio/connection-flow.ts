@@ -95,10 +95,17 @@ export class ConnectionFlow {
     return computeShare(limits.clientBufferBytes, limits.pendingWriteBytes, bytes);
   }
 
-  /** Calls on locks do not count, because they may be waiting for the other calls of the lock's holder. */
+  /**
+   * The requests that use this connection's share of its caller's quota. Only a library client has a share.
+   * Calls on locks do not count, because they may be waiting for the other calls of the lock's holder.
+   */
+  get requestsInShare(): number {
+    return this.#client.isLibrary ? this.#requests - this.#lockRequests : 0;
+  }
+
   #exceedsQuota(): boolean {
     const { quota } = this.#client;
-    return quota !== undefined && !quota.mayStart(this.#requests - this.#lockRequests);
+    return quota !== undefined && !quota.mayStart(this.requestsInShare);
   }
 
   #isFull(): boolean {

@@ -99,15 +99,15 @@ export class Authorizer implements AuthContext {
     return this.principal.grants.some((grant) => covers(grant, access, name, keys));
   }
 
-  countRequest(): void {
+  countRequest(pending = 0): void {
     const rejection = this.principal.quota?.countOperation();
-    this.#recordThrottling();
+    this.#recordThrottling(pending);
     if (rejection) throw this.reject({ act: 'request' }, rejection);
   }
 
-  #recordThrottling(): void {
+  #recordThrottling(pending: number): void {
     const { quota, grants, jwt } = this.principal;
-    const limit = quota?.findReachedLimit();
+    const limit = quota?.findReachedLimit(pending);
     // A stranger without grants has no calls that could be slow.
     if (limit === undefined || grants.length === 0) return;
     // All end users share one entry, so that they cannot fill the table.

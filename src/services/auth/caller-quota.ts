@@ -122,8 +122,11 @@ export class CallerQuota {
     return Math.max(operationsAt, bytesAt) - now;
   }
 
-  /** Returns the name of the setting that limits the caller's requests now, if any does. */
-  findReachedLimit(): string | undefined {
+  /**
+   * Returns the name of the setting that limits the caller's requests now, if any does.
+   * @param pending as for `mayStart`, without the request that is about to start
+   */
+  findReachedLimit(pending: number): string | undefined {
     const now = performance.now();
     const { operationsPerSecond, bytesPerSecond, pendingRequests } = this.#limits;
     if (this.#operations.readyAt(now, THROTTLED_SECONDS * operationsPerSecond) > now) {
@@ -132,7 +135,9 @@ export class CallerQuota {
     if (this.#bytes.readyAt(now, THROTTLED_SECONDS * bytesPerSecond) > now) {
       return `limits.${this.#section}.bytesPerSecond`;
     }
-    if (this.#held.pendingRequests >= pendingRequests) return `limits.${this.#section}.pendingRequests`;
+    const used = this.#held.pendingRequests;
+    const fillsShare = pending > 0 && !isWithinShare(pending + 1, used + 1, pendingRequests);
+    if (fillsShare || used >= pendingRequests) return `limits.${this.#section}.pendingRequests`;
     return undefined;
   }
 

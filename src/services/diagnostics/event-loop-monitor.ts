@@ -7,11 +7,12 @@ const MIN_BLOCK_MS = 100;
 /** An interval with this much work starts the probes. An idle peer works far less. */
 const MIN_BUSY_MS = 250;
 const HISTORY_MS = 30_000;
-/** The probes end this long after the last busy interval, and the finding this long after the last block. */
+/** The finding ends this long after the last block. The probes outlast a busy interval by at most as much. */
 const RECOVERY_MS = 10_000;
 /** A start or a garbage collection blocks the loop too, but neither this often nor this long in total. */
 const MIN_BLOCKED_INTERVALS = 3;
 const MIN_BLOCKED_MS = 4_000;
+const MIN_BLOCKED_SHARE = MIN_BLOCKED_MS / HISTORY_MS;
 
 interface Blocks {
   blockedMs: number;
@@ -61,10 +62,13 @@ export class EventLoopMonitor {
     this.#history = this.#listRecent();
     this.#current = undefined;
     const activeMs = readActiveMs();
+    const busyMs = activeMs - this.#activeAtSampleMs;
+    // A block of this length leads to a finding only if it recurs within this time.
+    const recurrenceMs = Math.min(RECOVERY_MS, busyMs / MIN_BLOCKED_SHARE);
     // Every start is busy, so the first interval starts the probes only for the next one.
-    const probeMs = this.#isFirstInterval ? 0 : RECOVERY_MS;
+    const probeMs = this.#isFirstInterval ? 0 : recurrenceMs;
     this.#isFirstInterval = false;
-    if (activeMs - this.#activeAtSampleMs >= MIN_BUSY_MS) this.probeFor(probeMs);
+    if (busyMs >= MIN_BUSY_MS) this.probeFor(probeMs);
     else if (performance.now() >= this.#probeUntil) this.stop();
     this.#activeAtSampleMs = activeMs;
     return longestMs;

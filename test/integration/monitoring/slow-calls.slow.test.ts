@@ -2,7 +2,7 @@ import { afterEach, expect, jest, test } from '@jest/globals';
 import { pino } from 'pino';
 import { connect } from '../../../src/client/connect-node.js';
 import type { Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
+import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 
 jest.setTimeout(90_000);
@@ -41,6 +41,17 @@ test('a throttled token is named to administrators, and its calls are logged wit
   const slowCall = { event: 'slow-call', operation: 'get', bucket: 'default', caller: 'shop' };
   expect(lines.map((line): unknown => JSON.parse(line))).toContainEqual(expect.objectContaining(slowCall));
   expect(lines.join()).not.toContain('hunter');
+});
+
+test('a token is throttled while its writes wait for their share of pendingRequests', async () => {
+  const peer = await fixture.open('one', { ...SECURE, limits: { token: { pendingRequests: 8 } } });
+  const { token } = await peer.createToken('shop', { grants: ['write *:*'] });
+  const shop = fixture.track(await connect(peer.url, { token, timeoutMs: 60_000 }));
+  await eventuallyPasses('the peer reports the token', async () => {
+    await Promise.all(Array.from({ length: 60 }, (_, i) => shop.set(`key${i}`, i)));
+    const { peers } = await peer.clusterStatus();
+    expect(peers[0]?.status?.throttled).toEqual([{ limit: 'limits.token.pendingRequests', token: 'shop' }]);
+  });
 });
 
 test('the recent metrics count the failed call of an embedded peer', async () => {

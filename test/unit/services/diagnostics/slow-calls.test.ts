@@ -46,6 +46,25 @@ describe('the event loop', () => {
     expect(jest.getTimerCount()).toBe(0);
   });
 
+  test('is probed for only one interval after a little work', () => {
+    const monitor = new EventLoopMonitor();
+    runIntervals(monitor, 1, 0);
+    block(260);
+    monitor.endInterval();
+    runIntervals(monitor, 1, 0);
+    expect(jest.getTimerCount()).toBe(0);
+  });
+
+  test('is blocked by long tasks with idle intervals between them', () => {
+    const monitor = new EventLoopMonitor();
+    for (let i = 0; i < 4; i++) {
+      runIntervals(monitor, 3, 0);
+      block(1_500);
+      monitor.endInterval();
+    }
+    expect(monitor.read()?.isBlocked).toBe(true);
+  });
+
   test('is not blocked by many short tasks, or by one long one', () => {
     const monitor = new EventLoopMonitor();
     runIntervals(monitor, 10, 50);
@@ -81,10 +100,21 @@ test('a caller is throttled only while it stays at its limit', () => {
   const caller = { limit: 'limits.token.bytesPerSecond', token: 'shop' };
   callers.add(caller);
   expect(callers.list()).toEqual([]);
-  jest.advanceTimersByTime(1_000);
-  callers.add(caller);
+  for (let second = 0; second < 2; second++) {
+    jest.advanceTimersByTime(1_000);
+    callers.add(caller);
+  }
   expect(callers.list()).toEqual([caller]);
   jest.advanceTimersByTime(10_000);
+  expect(callers.list()).toEqual([]);
+});
+
+test('a caller that makes two short bursts is not throttled', () => {
+  const callers = new ThrottledCallers();
+  for (let burst = 0; burst < 2; burst++) {
+    for (let call = 0; call < 100; call++) callers.add({ limit: 'limits.token.bytesPerSecond' });
+    jest.advanceTimersByTime(4_000);
+  }
   expect(callers.list()).toEqual([]);
 });
 
