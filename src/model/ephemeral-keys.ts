@@ -1,4 +1,5 @@
 import { RumeurError } from './base/errors.js';
+import type { PeerId } from './base/ids.js';
 import type { Cell } from './cell.js';
 import { compareWrites, type Entry } from './entry.js';
 import { isExpiringChecksum, isTombstoneChecksum } from './entry-checksum.js';
@@ -28,6 +29,9 @@ export const EPHEMERAL_EXPIRY = 253_402_300_799_000;
 
 /** How long peers keep a release, and thus how long its owner can restore the value. */
 export const EPHEMERAL_RESTORE_WINDOW_MS = 3_600_000;
+
+/** A host id consists of a peer id, a dot, and a random id that changes when the peer restarts. */
+export const getHostPeer = (host: string): PeerId => host.split('.', 1)[0] as PeerId;
 
 /** Returns the owner of an ephemeral value. The checksum is tested first, because it needs no disk read. */
 export function getOwner(entry: Entry | undefined): Owner | undefined {

@@ -169,6 +169,8 @@ const memberRecord = (idField: Field<WriterId>): Field<MemberRecord> =>
 
 /** The header of a transient message: the sending peer, its session, a sequence number and a hop count. */
 const transientHeader = { peer, sender: session, n: seq, hops: uint };
+/** The host id includes the peer id. With a second copy, 100 hosts would fill the slowest supported link. */
+const hostHeartbeat = record({ sender: session, n: seq, hops: uint, host: text });
 
 /** Each item selects the writes that one writer made in one bucket, starting at a sequence number. */
 const requestedWrites = uniqueList(
@@ -366,7 +368,7 @@ export const MESSAGE_TABLE = {
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
   pastWriters: [43, record({ bucket, hash: orNull(hash), except: eachWriterId(writerId, MAX_WRITER_IDS) })],
-  hostAlive: [44, record({ heartbeats: listOf(record({ ...transientHeader, host: text }), MAX_SENDERS) })],
+  hostAlive: [44, record({ heartbeats: listOf(hostHeartbeat, MAX_SENDERS) })],
   bucketHeld: [45, record({ bucket, policy: text, copy: copyState })],
   bucketClosed: [46, record({ bucket, isAck: flag })],
   copyQuery: [47, record({ bucket, round: uint })],

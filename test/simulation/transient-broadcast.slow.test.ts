@@ -3,7 +3,7 @@ import type { LinkId, PeerSessionId } from '../../src/model/base/ids.js';
 import { highest } from '../../src/model/base/intervals.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { RequestOutcome, Quorum } from '../../src/replica/core/inputs-and-effects.js';
-import { encodeMessage } from '../../src/protocol/codec.js';
+import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
 import type { PeerMessage } from '../../src/protocol/messages.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
@@ -82,6 +82,28 @@ test('among 30 hosts, every heartbeat reaches every peer, and a peer sends fewer
   world.run(world.now + 1_000);
   for (const peer of peers) expect(getReceived(peer)).toHaveLength(seconds * (peers.length - 1));
 });
+
+test('the heartbeats of 100 hosts leave a fifth of a link of 64 kbit/s free', () => {
+  const peers = startCluster(4, 100, 12);
+  const seconds = 3;
+  const bytesByLink = new Map<string, number>();
+  world.network.tamper = (from, to, bytes) => {
+    const link = `${from.url} ${to.url}`;
+    if (decodeMessage(bytes).type !== 'hostAlive') return bytes;
+    bytesByLink.set(link, (bytesByLink.get(link) ?? 0) + bytes.length);
+    return bytes;
+  };
+  for (let second = 0; second < seconds; second++) {
+    for (const peer of peers) {
+      peer.take({ kind: 'hostAlive', host: `${peer.replica.peerId}.0123456789` });
+      world.run(world.now + 1_000 / peers.length);
+    }
+  }
+  world.run(world.now + 2_000);
+  for (const peer of peers) expect(getReceived(peer)).toHaveLength(seconds * (peers.length - 1));
+  const bitsPerSecond = (8 * Math.max(...bytesByLink.values())) / seconds;
+  expect(bitsPerSecond).toBeLessThan(0.8 * 64_000);
+}, 180_000);
 
 describe('topics', () => {
   test.each([

@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { PeerSessionId } from '../../model/base/ids.js';
+import { getHostPeer } from '../../model/ephemeral-keys.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_SENDERS } from '../../protocol/limits.js';
 import { type Link, tryAdmitControl } from '../../protocol/link-state.js';
@@ -61,14 +62,15 @@ export class HostHeartbeats implements Component {
 
   #receive(turn: Turn, link: Link, heartbeat: HostHeartbeat): void {
     const { sender, n, hops, host } = heartbeat;
-    if (!this.#transient.accept(turn, link, heartbeat)) {
+    const header = { peer: getHostPeer(host), sender, n, hops };
+    if (!this.#transient.accept(turn, link, header)) {
       const pending = this.#pending.get(sender);
       if (pending?.heartbeat.n === n) pending.targets.delete(link);
       return;
     }
     turn.deliver({ host, link: link.id });
     if (hops >= MAX_HOPS) return;
-    const targets = new Set(this.#transient.listTargets(turn, heartbeat, link));
+    const targets = new Set(this.#transient.listTargets(turn, header, link));
     this.#pending.set(sender, { heartbeat: { ...heartbeat, hops: hops + 1 }, targets });
     if (this.#pending.size >= MAX_SENDERS) this.#sendBatch(turn);
   }

@@ -1,6 +1,7 @@
 import { nanoid } from 'nanoid';
-import type { LinkId, PeerId } from '../../model/base/ids.js';
+import type { LinkId } from '../../model/base/ids.js';
 import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.js';
+import { getHostPeer } from '../../model/ephemeral-keys.js';
 import type { ReadClock } from '../../model/ttl.js';
 import type { Engine } from '../../runtime/engine.js';
 
@@ -14,9 +15,6 @@ export const HOST_TIMEOUT_MS = 4_000;
 const UNREACHABLE_TIMEOUT_MS = 1_500;
 /** When this many hosts are tracked, the heartbeats of further hosts count only if they have keys here. */
 export const MAX_HOSTS = 4_096;
-
-/** A host id consists of a peer id, a dot, and a random id that changes when the peer restarts. */
-export const getHostPeer = (host: string): PeerId => host.split('.', 1)[0] as PeerId;
 
 export interface HostObserver {
   hasKeys(host: string): boolean;

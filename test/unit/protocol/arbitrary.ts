@@ -330,7 +330,9 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   trust: messageOf('trust', { records: fc.array(fc.json(), { maxLength: 3 }) }),
   relay: messageOf('relay', { payload: fc.uint8Array() }),
   hostAlive: messageOf('hostAlive', {
-    heartbeats: fc.array(fc.record({ ...transientHeader, host: text }), { maxLength: 3 }),
+    heartbeats: fc.array(fc.record({ sender: peerSession, n: seq, hops: fc.nat(127), host: text }), {
+      maxLength: 3,
+    }),
   }),
   bucketHeld: messageOf('bucketHeld', { bucket, policy: text, copy: fc.constantFrom(...COPY_STATES) }),
   bucketClosed: messageOf('bucketClosed', { bucket, isAck: fc.boolean() }),
