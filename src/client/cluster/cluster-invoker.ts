@@ -7,6 +7,7 @@ import type { CallHeader, LibraryLimits, ReplayCondition } from '../../contract/
 import type { CallContext, Invoker } from '../../contract/invoker.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isUnanswered } from '../connection.js';
+import { createLostError } from '../connection-errors.js';
 import { checkInput } from '../request-checks.js';
 import { CallOrder, type OrderTicket } from '../flow/call-order.js';
 import { CallWindow, getRemainingMs, type QueuedCall } from '../flow/call-window.js';
@@ -360,7 +361,7 @@ export class ClusterInvoker implements Invoker {
     const attempt: NewCall<void>['attempt'] = async (endpoint, { deadline, failure }) => {
       // Even a late reply must arrive, because the client needs its id to stop the stream at the peer.
       const opened = endpoint.openStream({ name, args, options, header, timeoutMs: Infinity }, receiver);
-      if (isResuming) return opened;
+      if (isResuming) return treatExpiryAsDisconnect(opened, endpoint.url);
       const outcome = await waitAtMost(Promise.allSettled([opened]), getRemainingMs(deadline));
       if (outcome) return opened;
       const error = new RumeurError('TIMEOUT', `${endpoint.url} did not start the stream in time`, {
@@ -396,6 +397,17 @@ export class ClusterInvoker implements Invoker {
   async close(pendingCalls?: Promise<void>): Promise<void> {
     if (pendingCalls) await pendingCalls;
     this.#pool.close();
+  }
+}
+
+/** A peer closes a connection whose JWT has expired. Only the next handshake shows whether a new one exists. */
+async function treatExpiryAsDisconnect(opened: Promise<void>, url: string): Promise<void> {
+  try {
+    await opened;
+  } catch (thrown) {
+    const { code, details } = toRumeurError(thrown);
+    const hasExpired = code === 'UNAUTHENTICATED' && details?.['reason'] === 'expired';
+    throw hasExpired ? createLostError(url) : thrown;
   }
 }
 

@@ -166,6 +166,35 @@ describe('a client whose token has expired', () => {
     return socket;
   }
 
+  // This test comes first, because the second peer can join only while the clocks agree.
+  test('keeps a watch that resumes on a suspended connection, until its token function recovers', async () => {
+    const other = await peers.openInvited('b', peer);
+    const sign = (): string => signer.sign('eve', { ttlMs: offsetMs + 60_000 });
+    const token = jest.fn<() => string | Promise<string>>(sign);
+    const endpoints = [peer.url, other.url];
+    await using db = await connect({
+      endpoints,
+      token,
+      discover: false,
+      balance: 'round-robin',
+      onWarning: () => undefined,
+    });
+    const listDown = async () => (await db.endpoints()).filter(({ state }) => state === 'down');
+    await eventuallyPasses('both peers are up', async () => {
+      expect(await listDown()).toEqual([]);
+    });
+    const changes = Promise.allSettled(endpoints.map(() => db.watch({ prefix: 'users/eve/n/' }).next()));
+    await db.set('users/eve/started', true);
+
+    token.mockImplementation(fail);
+    offsetMs += 60_000;
+    await other.close();
+    await eventually('no connection is left', async () => (await listDown()).length === endpoints.length);
+    token.mockImplementation(sign);
+    await peer.set('users/eve/n/after', 1);
+    expect(await changes).toMatchObject([{ status: 'fulfilled' }, { status: 'fulfilled' }]);
+  });
+
   test.each(KINDS)('gets a named error from its feed, as a %s client with a fixed token', async (kind) => {
     const token = signer.sign('fixed', { ttlMs: offsetMs + 60_000 });
     const endpoints = [peer.url];
