@@ -44,8 +44,7 @@ export default {
   },
   // These numbers keep two cores busy, because many tests mostly wait for other processes.
   maxWorkers: process.env.RUMEUR_TEST === 'e2e' ? 4 : 3,
-  // This limit only ends a test that hangs. Beside three other workers, a slow test takes several times as long.
-  testTimeout: process.env.RUMEUR_TEST === 'core' ? 30_000 : 60_000,
+  testTimeout: 30000,
   // A worker with a large heap needs more than the default 500 ms to exit. A leaked handle still causes a warning.
   workerGracefulExitTimeout: 5000,
 };

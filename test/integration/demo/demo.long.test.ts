@@ -42,11 +42,6 @@ class Demo {
     return matches.map(([, pid]) => Number(pid));
   }
 
-  /** The demo first parses all cities, which is slow beside the tests that install the package. */
-  async waitForThreePeers(): Promise<void> {
-    await eventually('three peers run', () => this.pids.length === 3, { withinMs: 60_000 });
-  }
-
   async end(): Promise<void> {
     if (this.#child.exitCode === null) this.#child.kill('SIGTERM');
     await this.#ended;
@@ -94,26 +89,26 @@ describe('npm run demo', () => {
     'fails and cleans up when a peer dies unexpectedly',
     async () => {
       demo = new Demo(tmp, []);
-      await demo.waitForThreePeers();
+      await eventually('three peers run', () => demo.pids.length === 3);
       process.kill(demo.pids[1] ?? 0, 'SIGKILL');
       expect(await demo.code()).toBe(1);
       expect(demo.stderr).toContain('demo: peer2 was killed by SIGKILL');
       await eventually('no peer is left', () => !demo.pids.some(isAlive));
       expect(await readdir(tmp)).toEqual([]);
     },
-    120_000,
+    60_000,
   );
 
   longTest(
     'cleans up on Ctrl-C',
     async () => {
       demo = new Demo(tmp, []);
-      await demo.waitForThreePeers();
+      await eventually('three peers run', () => demo.pids.length === 3);
       demo.interrupt();
       expect(await demo.code()).toBe(130);
       await eventually('no peer is left', () => !demo.pids.some(isAlive));
       expect(await readdir(tmp)).toEqual([]);
     },
-    120_000,
+    60_000,
   );
 });

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -8,6 +8,9 @@ import { findFreePorts } from '../../tools/ports.js';
 import { kill } from '../../torture/kill/suite.js';
 import { runCases, listUnexpected } from '../../torture/jest-helpers.js';
 import { sampleRows, isLong } from '../../tools/long.js';
+
+// These tests start many processes in turn, while the other workers compete for the cores.
+jest.setTimeout(60_000);
 
 const CRASHES = isLong ? 20 : 2;
 

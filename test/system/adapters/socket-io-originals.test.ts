@@ -1,5 +1,5 @@
 /** Compares the adapter with Socket.IO's own. docs/guides/without-redis.md lists the differences. */
-import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { createAdapter as createRedisAdapter } from '@socket.io/redis-adapter';
 import { Redis } from 'ioredis';
 import type { ServerOptions } from 'socket.io';
@@ -18,6 +18,9 @@ import {
   runScenario,
   type ScenarioDomain,
 } from '../../integration/adapters/socket-io/scenario.js';
+
+// Each test makes hundreds of round trips in turn, while the other workers compete for the cores.
+jest.setTimeout(60_000);
 
 const ROOMS = ['red', '', ' ', 'a#b', '*', 'line\n\tbreak', '__proto__', 'é😀', '1', 1];
 const JSON_VALUES = [null, '', 'b\n"😀', 2 ** 53, -1.5, ['date', '0'], [[]], { constructor: 1, toJSON: 2 }];
