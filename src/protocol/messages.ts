@@ -169,7 +169,7 @@ const memberRecord = (idField: Field<WriterId>): Field<MemberRecord> =>
 
 /** The header of a transient message: the sending peer, its session, a sequence number and a hop count. */
 const transientHeader = { peer, sender: session, n: seq, hops: uint };
-/** The host id includes the peer id. With a second copy, 100 hosts would fill the slowest supported link. */
+/** It has no `peer`, because `host` includes that id. The heartbeats of 100 hosts must fit a slow link. */
 const hostHeartbeat = record({ sender: session, n: seq, hops: uint, host: text });
 
 /** Each item selects the writes that one writer made in one bucket, starting at a sequence number. */

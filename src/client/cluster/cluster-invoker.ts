@@ -400,7 +400,7 @@ export class ClusterInvoker implements Invoker {
   }
 }
 
-/** A peer closes a connection whose JWT has expired. Only the next handshake shows whether a new one exists. */
+/** A peer closes a connection whose JWT has expired. The next connection may have a valid token. */
 async function treatExpiryAsDisconnect(opened: Promise<void>, url: string): Promise<void> {
   try {
     await opened;

@@ -124,7 +124,7 @@ export class CallerQuota {
 
   /**
    * Returns the name of the setting that limits the caller's requests now, if any does.
-   * @param pending as for `mayStart`, without the request that is about to start
+   * @param pending the pending requests of a library client, without the one that is about to start
    */
   findReachedLimit(pending: number): string | undefined {
     const now = performance.now();

@@ -10,8 +10,9 @@ type ThrottledCaller = NonNullable<PeerSummary['throttled']>[number];
 
 interface Period {
   readonly caller: ThrottledCaller;
-  /** The number of separate seconds in which the caller has reached its limit, and the start of the last. */
+  /** The number of separate seconds in which the caller has reached its limit. */
   seconds: number;
+  /** When the last of those seconds began. */
   lastAt: number;
 }
 

@@ -7,7 +7,7 @@ const MIN_BLOCK_MS = 100;
 /** An interval with this much work starts the probes. An idle peer works far less. */
 const MIN_BUSY_MS = 250;
 const HISTORY_MS = 30_000;
-/** The finding ends this long after the last block. The probes outlast a busy interval by at most as much. */
+/** The finding ends this long after the last block. A busy interval starts probes for at most this long. */
 const RECOVERY_MS = 10_000;
 /** A start or a garbage collection blocks the loop too, but neither this often nor this long in total. */
 const MIN_BLOCKED_INTERVALS = 3;
