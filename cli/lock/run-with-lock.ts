@@ -12,9 +12,11 @@ import { printDiagnostic } from '../output.js';
 export const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] as const;
 
 const SIGNAL_EXIT_CODE_BASE = 128;
-/** The watchdog learns the lock's deadline this many times per TTL, and at least once per second. */
-const UPDATES_PER_TTL = 10;
-const MAX_UPDATE_INTERVAL_MS = 1_000;
+/** The watchdog learns the lock's deadline this many times per TTL, and at least twice per second. */
+const UPDATES_PER_TTL = 20;
+const MAX_UPDATE_INTERVAL_MS = 500;
+/** The watchdog acts this long before the deadline, because it must first scan the process table. */
+const SCAN_MARGIN = { ttlFraction: 0.1, maxMs: 1_000 };
 
 /** Returns the exit code that a shell reports for a process killed by this signal. */
 export const getSignalExitCode = (signal: NodeJS.Signals): number =>
@@ -42,7 +44,8 @@ export async function runWithLock(
 ): Promise<number> {
   const marker = randomUUID();
   const watchdog = await startWatchdog(marker);
-  const extend = (): void => watchdog.extend(lease.remainingMs);
+  const marginMs = Math.min(SCAN_MARGIN.maxMs, SCAN_MARGIN.ttlFraction * lease.ttlMs);
+  const extend = (): void => watchdog.extend(lease.remainingMs - marginMs);
   const timer = setInterval(extend, Math.min(MAX_UPDATE_INTERVAL_MS, lease.ttlMs / UPDATES_PER_TTL));
   const tree = new ProcessTree(marker);
   try {
@@ -60,6 +63,11 @@ export async function runWithLock(
     }
     const lost = once(lock.signal, 'abort').then(() => 'lock-lost' as const);
     const outcome = await Promise.race([exited, lost]);
+    if (outcome === 'lock-lost') {
+      // This process terminates the program itself, so the watchdog must not shorten the grace period.
+      clearInterval(timer);
+      watchdog.extend(lease.remainingMs);
+    }
     const { found, survivors } = await tree.terminate(() => lease.remainingMs);
     if (survivors.length > 0) {
       printDiagnostic(`rumeur: cannot kill these processes of ${program}: ${survivors.join(', ')}`);

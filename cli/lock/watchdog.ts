@@ -12,7 +12,7 @@ import { ProcessTree } from './process-tree.js';
 interface Update {
   /** The process id of the program. */
   readonly root?: number | undefined;
-  /** The earliest time at which the lock can expire, as measured by `readSystemClock`. */
+  /** The time at which the program must be killed, as measured by `readSystemClock`. */
   readonly deadline?: number;
 }
 
@@ -24,7 +24,7 @@ const DEADLINE_POLL_MS = 20;
 /** The `lock` command's handle on its watchdog. */
 export interface Watchdog {
   track(root: number): void;
-  /** Sends the watchdog the time left on the lock, in milliseconds. */
+  /** Sends the watchdog the time for which the program may still run, in milliseconds. */
   extend(remainingMs: number): void;
   stop(): void;
 }

@@ -1,7 +1,18 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { LockedJob, startLoneLeader } from '../../tools/locked-job.js';
 import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
 import { Terminal } from '../../tools/terminal.js';
+
+/** Delays each scan of the processes' environments by more than the last 5% of a TTL of 10 s. */
+const SLOW_SCAN = `const fs = require('fs');
+const { readFileSync } = fs;
+fs.readFileSync = (path, options) => {
+  if (path === '/proc/1/environ') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 650);
+  return readFileSync(path, options);
+};
+require('module').syncBuiltinESMExports();`;
 
 const cluster = new Cluster();
 let peer: TestPeer;
@@ -18,10 +29,15 @@ describeOnLinux('no process of the locked job is still running when the lock is 
   let job: LockedJob;
   let command: Terminal;
 
-  async function startJob(name: string, ttl: string, ending?: string): Promise<number> {
+  async function startJob(
+    name: string,
+    ttl: string,
+    { ending = 'wait', nodeOptions = '' } = {},
+  ): Promise<number> {
     job = new LockedJob(cluster.folder, name, ending);
     const words = ['lock', name, '--ttl', ttl, '--', 'sh', job.script];
-    command = new Terminal([NODE, CLI, peer.config, ...words], cluster.folder);
+    const node = ['env', `NODE_OPTIONS=${nodeOptions}`, NODE];
+    command = new Terminal([...node, CLI, peer.config, ...words], cluster.folder);
     await job.started();
     return command.child.pid ?? NaN;
   }
@@ -42,8 +58,15 @@ describeOnLinux('no process of the locked job is still running when the lock is 
     expect(await listRunningAtNextGrant(signal)).toEqual([]);
   });
 
+  test('after SIGSTOP, on a machine where a scan of the processes is slow', async () => {
+    writeFileSync(join(cluster.folder, 'slow-scan.cjs'), SLOW_SCAN);
+    const processGroup = await startJob('slow', '10s', { nodeOptions: '--require ./slow-scan.cjs' });
+    process.kill(-processGroup, 'SIGSTOP');
+    expect(await listRunningAtNextGrant('slow')).toEqual([]);
+  });
+
   test('after the program exits', async () => {
-    await startJob('exit', '10s', 'read line; exit 9');
+    await startJob('exit', '10s', { ending: 'read line; exit 9' });
     command.child.stdin.end('\n');
     expect(await listRunningAtNextGrant('exit')).toEqual([]);
     expect(await command.ended).toMatchObject({ code: 9, stderr: expect.stringContaining('3 processes') });
