@@ -113,11 +113,17 @@ describe('overload', () => {
       const refusals: unknown[] = [];
       const waitUntilServedOrRefused = (client: Socket): Promise<void> =>
         new Promise<void>((resolve) => {
-          // Send a request, because the peer may disconnect an idle client to make room for new clients.
-          client.once('connect', () => void call(client, 'get', 'k').then(() => resolve(), resolve));
+          // A full peer evicts a client that has sent no request within a second, even during its handshake.
+          const reconnect = (): void => void client.connect();
+          const finish = (): void => {
+            client.off('disconnect', reconnect);
+            resolve();
+          };
+          client.on('disconnect', reconnect);
+          client.on('connect', () => void call(client, 'get', 'k').then(finish, () => undefined));
           client.once('connect_error', (error) => {
             refusals.push((error as { data?: unknown }).data);
-            resolve();
+            finish();
           });
         });
       await Promise.all(clients.map(waitUntilServedOrRefused));
