@@ -248,6 +248,6 @@ if (json) {
 if (report) {
   const single = (sharded.cpuMicrosPerWrite / full.cpuMicrosPerWrite).toFixed(2);
   const batched = (sharded.cpuMicrosPerBatchedWrite / full.cpuMicrosPerBatchedWrite).toFixed(2);
-  const text = `Compared with full replication on ${PEERS} peers, single writes took ${single} of the CPU time, and batches of ${BATCH_SIZE} took ${batched}.`;
+  const text = `Compared with full replication on ${PEERS} peers, single writes took ${single} times the CPU time, and batches of ${BATCH_SIZE} took ${batched} times.`;
   writeSection('docs/guides/placement.md', 'sharding', text, machine);
 }
