@@ -19,6 +19,7 @@ const PACKAGES = Object.keys({ ...dependencies, ...peerDependencies });
 const EXTERNAL_PACKAGES = PACKAGES.filter((name) => name !== 'zod');
 /** ESM-only dependencies, which `require` cannot load in every environment. */
 const ESM_ONLY_PACKAGES = [
+  'asn1js',
   'jose',
   'nanoid',
   'quick-lru',

@@ -29,6 +29,13 @@ export const isTransientError = (thrown: unknown): boolean => TRANSIENT_CODES.ha
 export function toDiskError(thrown: unknown, directory: string): RumeurError {
   if (thrown instanceof RumeurError) return thrown;
   const reason = getErrorMessage(thrown);
+  // Opening a data directory also loads code on demand.
+  if (getErrorCode(thrown).endsWith('MODULE_NOT_FOUND')) {
+    return new RumeurError('CONFIG_INVALID', `the installation of Rumeur is incomplete: ${reason}`, {
+      hint: 'install the dependencies again, then restart the process',
+      cause: thrown,
+    });
+  }
   if (isDiskFullError(thrown)) {
     return new RumeurError('DISK_FULL', `no disk space left for the data in ${directory}: ${reason}`, {
       hint: 'free some space; a running peer resumes automatically',
