@@ -46,8 +46,18 @@ async function runCommandLine(argv: readonly string[]): Promise<number> {
 /** Returns the exit code. @param command the start of a command line that targets the peer, for the hint */
 function reportFailure(thrown: unknown, command: string): number {
   const error = toRumeurError(thrown);
-  printDiagnostic(formatFix(formatError(error), command));
+  printDiagnostic(hidePasswords(formatFix(formatError(error), command)));
   return getExitCode(error.code);
+}
+
+/** Any error can quote an argument, and any argument can be a URL with a password. */
+function hidePasswords(text: string): string {
+  let hidden = text;
+  for (const argument of process.argv) {
+    const credentials = /:\/\/([^:/]*:.*@)/.exec(argument)?.[1];
+    if (credentials !== undefined) hidden = hidden.replaceAll(credentials, '***@');
+  }
+  return hidden;
 }
 
 async function runInvocation(invocation: Invocation, defaultUrl: string | undefined): Promise<number> {

@@ -1,5 +1,6 @@
 import { closest, distance } from 'fastest-levenshtein';
 import * as z from 'zod';
+import { hideCredentials } from '../model/base/addresses.js';
 import { RumeurError } from '../model/base/errors.js';
 
 /** One invalid field: its path, and a message that says what was found and what was expected. */
@@ -28,12 +29,14 @@ export const WHOLE_SENTENCE = 'wholeSentence';
 
 const MAX_SHOWN_CHARS = 60;
 
-/** Formats a value as it appears in the file, truncated if it is long. */
+/** Formats a value as it appears in the file, without the credentials of a URL, and truncated if it is long. */
 export function formatValue(value: unknown): string {
   if (value === undefined) return 'nothing';
   if (typeof value === 'number' || typeof value === 'bigint') return String(value);
   if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
-  const text = JSON.stringify(value);
+  const text = JSON.stringify(value, (_name, field: unknown) =>
+    typeof field === 'string' ? hideCredentials(field) : field,
+  );
   return text.length <= MAX_SHOWN_CHARS ? text : `${text.slice(0, MAX_SHOWN_CHARS)}...`;
 }
 

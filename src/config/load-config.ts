@@ -1,6 +1,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, resolve, sep } from 'node:path';
 import type { ConnectorDefinition } from '../contract/connectors/definition.js';
+import { isUrl } from '../model/base/addresses.js';
 import { RumeurError } from '../model/base/errors.js';
 import { parseConfig, type Config, type ConfigInput } from './config.js';
 import { EnvironmentOverrides, type EnvironmentVariables } from './environment.js';
@@ -18,18 +19,28 @@ const SYNTAX_ERROR_MESSAGE = /^(?<problem>.*) at position (?<position>\d+)$/s;
  * Paths in a file are relative to that file, and the peer's name defaults to the file's name. Paths in an
  * object, or in a file inside an installed package, are relative to `cwd`.
  * @param variables environment variables, which override the file
+ * @param addDefaults completes the fields before they are validated
  * @throws RumeurError `CONFIG_INVALID` if the file is unreadable, is not JSON or has invalid fields
  */
 export async function loadConfig(
-  from: string | ConfigInput,
+  from: string | Partial<ConfigInput>,
   cwd: string = process.cwd(),
   variables: EnvironmentVariables = {},
+  addDefaults = (fields: unknown): unknown => fields,
 ): Promise<Config> {
-  if (typeof from !== 'string') return resolvePaths(parseConfig(applyStorageDefault(from)), cwd);
+  if (typeof from !== 'string') {
+    const fields = applyStorageDefault(addDefaults(from) as ConfigInput);
+    return resolvePaths(parseConfig(fields), cwd);
+  }
+  if (isUrl(from)) {
+    throw new RumeurError('CONFIG_INVALID', 'expected a config or the path of its file, but found a URL', {
+      hint: 'to use a peer that is already running, call connect(url) from rumeur/client',
+    });
+  }
   const path = resolve(cwd, from);
   const input = await parseJson(await readText(path), from);
   const environment = new EnvironmentOverrides(variables, { isOnlySource: false });
-  const config = parseConfig(input, from, toPeerName(path), environment);
+  const config = parseConfig(addDefaults(input), from, toPeerName(path), environment);
   return resolvePaths(config, isInstalled(path) ? cwd : dirname(path));
 }
 
@@ -174,7 +185,7 @@ async function parseJson(text: string, source: string): Promise<unknown> {
       'CONFIG_INVALID',
       `${source}: line ${before.length}, column ${column}: ${message}`,
       {
-        cause,
+        // The cause is omitted, because it quotes the file, which may contain a password.
         hint: 'a config must be plain JSON: use double quotes, and remove comments and trailing commas',
       },
     );

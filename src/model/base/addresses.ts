@@ -38,6 +38,8 @@ export function parsePeerUrl(input: string | number): string {
   const httpsPort = 443;
   const text = String(input).trim();
   if (typeof input === 'number' || /^\d+$/.test(text)) return `http://127.0.0.1:${parsePort(text, text)}`;
+  // This check comes first, because the other errors quote the text.
+  if (text.includes('@')) throw createAddressError(hideCredentials(text), 'a user name or password');
   if (text.length > MAX_URL_LENGTH) {
     const shownLength = 40;
     throw createAddressError(`${text.slice(0, shownLength)}...`, `more than ${MAX_URL_LENGTH} characters`);
@@ -46,7 +48,6 @@ export function parsePeerUrl(input: string | number): string {
     throw createAddressError(text, 'white space, a control character or a backslash');
   }
   if (text.includes('?') || text.includes('#')) throw createAddressError(text, 'a query or fragment');
-  if (text.includes('@')) throw createAddressError(text, 'a user name or password');
   const [, schemeText, authority] = URL_PATTERN.exec(text) ?? [];
   if (authority === undefined) {
     const problem = text === '' ? 'no characters' : 'an unexpected slash (a path is not allowed)';
@@ -72,6 +73,13 @@ export function parsePeerUrl(input: string | number): string {
   const hostname = new URL(url).hostname;
   return `${scheme ?? 'http'}://${hostname}:${port}`;
 }
+
+/** A scheme has at least two letters, so a drive letter is none. */
+export const isUrl = (text: string): boolean => /^[a-z][a-z0-9+.-]+:\/\//i.test(text);
+
+/** Hides the text between the scheme and the last `@` of an address, which need not be a valid URL. */
+export const hideCredentials = (address: string): string =>
+  address.replace(/^([\w+.-]+:\/\/)?.*@/s, '$1***@');
 
 function parsePort(text: string, digits: string): number {
   const port = /^\d{1,9}$/.test(digits) ? Number(digits) : 0;
