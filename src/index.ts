@@ -5,7 +5,7 @@
  */
 export { Peer, type Snapshot } from './node/peer.js';
 export { openShared } from './node/shared/open-shared.js';
-export type { OpenSharedOptions } from './contract/types/open-shared-options.js';
+export type { OpenSharedOptions, SharedDatabase } from './contract/types/open-shared-options.js';
 export type * from './contract/database.js';
 export {
   type CookieRequest,

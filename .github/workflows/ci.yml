@@ -58,7 +58,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: cluster package
+          - steps: programs cluster package
           - steps: programs stacks timing
           # Only the system tests need privileges, because they create namespaces and mount file systems.
           - steps: programs e2e

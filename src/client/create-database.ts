@@ -2,7 +2,13 @@
 /** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
 import type { Admin, Bucket, Database } from '../contract/database.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
-import { checkString, decodeValue, encodeValue, parseList } from '../contract/key-value-validation.js';
+import {
+  checkOptionNames,
+  checkString,
+  decodeValue,
+  encodeValue,
+  parseList,
+} from '../contract/key-value-validation.js';
 import { toToken } from '../model/base/session-token.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
 import { checkSchema } from './bucket-schema.js';
@@ -34,8 +40,10 @@ export function createDatabase(guard: CallGuard): Database {
       const { runTransaction } = await import('./transactions/run-transaction.js');
       return runTransaction(guard, callback, options);
     },
-    bucket<T>(name: string, { schema }: { readonly schema?: StandardSchema } = {}): Bucket<T> {
+    bucket<T>(name: string, options: { readonly schema?: StandardSchema } = {}): Bucket<T> {
       checkString(name, 'the name of a bucket');
+      checkOptionNames(options, ['schema']);
+      const { schema } = options;
       if (schema !== undefined) checkSchema(schema);
       const bucketGuard = new CallGuard(invoker, lifetime, name);
       return { name, ...createKeyValueStore(bucketGuard, schema) } as Bucket<T>;

@@ -9,14 +9,13 @@ import {
   followFeed,
   isTemporaryFailure,
 } from '../contract/follow-feed.js';
-import { rejectUnknownOptions } from '../contract/key-value-validation.js';
+import { checkOptionNames } from '../contract/key-value-validation.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { ItemOf } from '../contract/operations/operation-map.js';
 import type { KeyValue } from '../contract/types/options.js';
 import type { LiveView, ViewOptions, ViewSnapshot, ViewStatus } from '../contract/types/view.js';
 import { compareUtf8 } from '../model/base/compare-utf8.js';
 import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
-import { isRecord } from '../model/base/is-json.js';
 import type { CallGuard } from './call-guard.js';
 import { measureEntry, parseMaxBytes } from './entry-size.js';
 import { createClosedError } from './lifetime.js';
@@ -129,11 +128,8 @@ export class View<T> implements LiveView<T> {
   readonly close = (): void => this.#publish('closed');
 
   async #follow(options: ViewOptions): Promise<void> {
-    if (!isRecord(options)) {
-      throw invalidArgument('the options must be an object', "example: { prefix: 'flag:' }");
-    }
-    const { bucket, prefix, maxBytes, signal, ...unknown }: ViewOptions = options;
-    rejectUnknownOptions(unknown, 'prefix, bucket, maxBytes, signal');
+    checkOptionNames(options, ['prefix', 'bucket', 'maxBytes', 'signal']);
+    const { bucket, prefix, maxBytes, signal } = options;
     const limit = parseMaxBytes(maxBytes);
     if (getAbortSignal(options)?.aborted) return;
     const guard = this.#guard;

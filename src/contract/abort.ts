@@ -55,13 +55,15 @@ export function unlessAborted<T>(signal: AbortSignal, start: () => Promise<T>): 
 /** For code that also runs in browsers, which lack `node:timers/promises`. */
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Returns the result of `work`, which must not reject, or `undefined` after `ms` milliseconds. */
+/** Returns the result of `work`, or `undefined` after `ms` milliseconds. */
 export async function waitAtMost<T>(work: Promise<T>, ms: number): Promise<T | undefined> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const timeUp = new Promise<undefined>((resolve) => {
     timer = setTimeout(resolve, Math.max(0, ms), undefined);
   });
-  const result = await Promise.race([work, timeUp]);
-  clearTimeout(timer);
-  return result;
+  try {
+    return await Promise.race([work, timeUp]);
+  } finally {
+    clearTimeout(timer);
+  }
 }

@@ -17,6 +17,7 @@ import {
   valueTooLarge,
   type ValueLimits,
 } from './json-validation.js';
+import { isRecord } from '../model/base/is-json.js';
 
 export type { ValueLimits } from './json-validation.js';
 
@@ -109,11 +110,12 @@ export function checkString(text: unknown, what: string): asserts text is string
   throw invalidArgument(`${what} must be a string, not ${describeType(text)}`);
 }
 
-/** @throws `ARGUMENT_INVALID` if `unknown` has a property */
-export function rejectUnknownOptions(unknown: object, validNames: string): void {
-  const [name] = Object.keys(unknown);
-  if (name === undefined) return;
-  throw invalidArgument(`unknown option "${name}"`, `valid options: ${validNames}`);
+/** @throws `ARGUMENT_INVALID` unless `options` is an object whose fields all have valid names */
+export function checkOptionNames(options: unknown, validNames: readonly string[]): void {
+  const hint = `valid options: ${validNames.join(', ')}`;
+  if (!isRecord(options)) throw invalidArgument('the options must be an object', hint);
+  const name = Object.keys(options).find((given) => !validNames.includes(given));
+  if (name !== undefined) throw invalidArgument(`unknown option "${name}"`, hint);
 }
 
 /**

@@ -2,22 +2,26 @@
 import type { Bucket, Database } from '../contract/database.js';
 import { invalidArgument } from '../model/base/errors.js';
 
-/** A database, embedded or remote, or one of its buckets. A database selects its bucket `default`. */
-export type BucketSource = Database | Bucket<unknown, never>;
-
 /**
- * Returns the bucket that an integration uses.
- * @throws `ARGUMENT_INVALID`
+ * A database, embedded or remote, or one of its buckets, or the promise of either. The calls of an adapter wait
+ * for a promise. If it rejects, they reject with the same error.
  */
-export function toBucket<T>(source: BucketSource): Bucket<T> {
-  // `Object` turns `null` and `undefined` into an empty object, so that they also get the error below.
-  const candidate = Object(source) as Partial<Database>;
-  if (typeof candidate.bucket === 'function') return candidate.bucket<T>('default');
-  if (typeof candidate.getMany === 'function') return source as Bucket<T>;
-  throw invalidArgument(
-    'expected a Rumeur database or one of its buckets',
-    'pass the result of `await Peer.open(...)`, `await connect(...)` or `db.bucket(name)`',
-  );
+export type BucketSource = Database | Bucket<unknown, never> | PromiseLike<Database | Bucket<unknown, never>>;
+
+/** The options that all stores have. */
+export interface StoreOptions {
+  /** The name of the bucket, if the first argument is a database. Default `default`. */
+  readonly bucket?: string | undefined;
+}
+
+export const isDatabase = (source: unknown): source is Database => hasMethod(source, 'bucket');
+
+const hasMethod = (value: unknown, name: string): boolean =>
+  typeof (value as Record<string, unknown> | null | undefined)?.[name] === 'function';
+
+/** Calls `parse` with the first argument of an adapter: at once, or when its promise has resolved. */
+export function resolveSource<T>(source: unknown, parse: (opened: unknown) => T): T | Promise<T> {
+  return hasMethod(source, 'then') ? Promise.resolve(source).then(parse) : parse(source);
 }
 
 /** Returns `value`. @throws `ARGUMENT_INVALID` unless it is an integer from `min` to `max` */

@@ -7,8 +7,7 @@
 /* eslint @typescript-eslint/no-misused-promises: ["error", { "checksVoidReturn": { "inheritedMethods": false } }]
    -- The methods return a promise only without a callback. */
 import { type SessionData, Store } from 'express-session';
-import type { Bucket } from '../contract/database.js';
-import { type BucketSource, toBucket } from './arguments.js';
+import type { BucketSource } from './arguments.js';
 import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
 import {
   fromRecord,
@@ -32,7 +31,6 @@ type ListedSession = SessionData & { id: string };
  * See docs/guides/without-redis.md.
  */
 export class RumeurStore extends Store {
-  readonly #bucket: Bucket<unknown>;
   readonly #records: WebSessionRecords;
   /** The id under which an object was loaded or saved. `set` creates a session for any other object. */
   readonly #storedIds = new WeakMap<object, string>();
@@ -40,8 +38,7 @@ export class RumeurStore extends Store {
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: SessionStoreOptions = {}) {
     super();
-    this.#bucket = toBucket(source);
-    this.#records = new WebSessionRecords(this.#bucket, options);
+    this.#records = new WebSessionRecords(source, options);
   }
 
   /** Reads a session. The result is `null` if the session does not exist. */
@@ -150,8 +147,8 @@ export class RumeurStore extends Store {
 
   async #endAll(): Promise<void> {
     const { prefixes } = this.#records;
-    await this.#bucket.clear({ prefix: prefixes.active });
-    await this.#bucket.clear({ prefix: prefixes.data });
+    await this.#records.bucket.clear({ prefix: prefixes.active });
+    await this.#records.bucket.clear({ prefix: prefixes.data });
   }
 
   async #list(): Promise<ListedSession[]> {

@@ -4,17 +4,19 @@
  *
  * @packageDocumentation
  */
-import type { Bucket } from '../contract/database.js';
+import { createOldVersionError } from '../contract/loading/optional-packages.js';
 import { RumeurError } from '../model/base/errors.js';
-import { type BucketSource, toBucket } from './arguments.js';
+import type { BucketSource } from './arguments.js';
 import { hashId, settle, type StoreCallback, toTtl } from './stores/conversions.js';
 import { hasCode } from './stores/has-code.js';
 import {
   type CounterSettings,
+  getDefaultPrefix,
   LocalCounters,
   parseCounterOptions,
   type RateLimitStoreOptions,
 } from './stores/local-counters.js';
+import { StoreBucket } from './stores/store-bucket.js';
 import type { RateLimitUsage } from './stores/window-counters.js';
 
 export type { RateLimitStoreOptions };
@@ -49,7 +51,7 @@ interface Settings {
 }
 
 /**
- * Returns a class for the `store` option of `@fastify/rate-limit` 11.
+ * Returns a class for the `store` option of `@fastify/rate-limit` 10.2 or later.
  *
  * ```ts
  * await app.register(rateLimit, { max: 100, store: createRateLimitStore(db.bucket('limits')) });
@@ -64,16 +66,27 @@ export function createRateLimitStore(
   options: RateLimitStoreOptions = {},
 ): new (settings: object) => FastifyWindowStore {
   const counterSettings = parseCounterOptions(options);
-  const bucket = toBucket<number>(source);
+  const bucket = new StoreBucket<number>(source, options.bucket);
   return class extends WindowStore {
     constructor(settings: object) {
+      checkPluginVersion(settings);
       super(bucket, counterSettings, settings);
     }
   };
 }
 
+/**
+ * Version 9 passes the limit where `incr` expects the window, so the store would admit every request. The first
+ * version that its settings identify is 10.2, which has added `exponentialBackoff`.
+ */
+function checkPluginVersion(settings: object): void {
+  const isFromPlugin = 'keyGenerator' in settings;
+  if (isFromPlugin && !('exponentialBackoff' in settings))
+    throw createOldVersionError('@fastify/rate-limit', '10.2');
+}
+
 class WindowStore implements FastifyWindowStore {
-  readonly #bucket: Bucket<number>;
+  readonly #bucket: StoreBucket<number>;
   readonly #counterSettings: CounterSettings;
   readonly #settings: Settings;
   readonly #counters: LocalCounters;
@@ -81,11 +94,12 @@ class WindowStore implements FastifyWindowStore {
   readonly #childCounts = new Map<string, number>();
   #isLeaderBucket = false;
 
-  constructor(bucket: Bucket<number>, counterSettings: CounterSettings, settings: Settings) {
+  constructor(bucket: StoreBucket<number>, counterSettings: CounterSettings, settings: Settings) {
     this.#bucket = bucket;
     this.#counterSettings = counterSettings;
     this.#settings = settings;
-    this.#counters = new LocalCounters(bucket, counterSettings);
+    const defaultPrefix = getDefaultPrefix(settings.max, settings.timeWindow);
+    this.#counters = new LocalCounters(bucket, counterSettings, defaultPrefix);
   }
 
   incr(key: string, callback: StoreCallback<FastifyWindow>, timeWindow: number, max: number): void {
@@ -110,7 +124,7 @@ class WindowStore implements FastifyWindowStore {
     const index = this.#childCounts.get(name) ?? 0;
     this.#childCounts.set(name, index + 1);
     const childId = hashId(`${name}${index}`);
-    const prefix = `${this.#counterSettings.prefix}${childId}:`;
+    const prefix = `${this.#counters.prefix}${childId}:`;
     return new WindowStore(this.#bucket, { ...this.#counterSettings, prefix }, settings);
   }
 
@@ -132,7 +146,7 @@ class WindowStore implements FastifyWindowStore {
     if (this.#isLeaderBucket) return;
     try {
       // Only a leader bucket accepts a linearizable read. The key does not have to exist.
-      await this.#bucket.has(`${this.#counterSettings.prefix}policy`, { consistency: 'linearizable' });
+      await this.#bucket.has(`${this.#counters.prefix}policy`, { consistency: 'linearizable' });
       this.#isLeaderBucket = true;
     } catch (cause) {
       if (!hasCode(cause, 'UNSUPPORTED_BY_POLICY')) throw cause;

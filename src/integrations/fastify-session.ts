@@ -7,9 +7,9 @@
  *
  * @packageDocumentation
  */
-import type { Bucket } from '../contract/database.js';
+import { createOldVersionError } from '../contract/loading/optional-packages.js';
 import type { KeyValue } from '../contract/types/options.js';
-import { type BucketSource, toBucket } from './arguments.js';
+import type { BucketSource } from './arguments.js';
 import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
 import {
   hasMaxAge,
@@ -40,13 +40,11 @@ interface FastifySession extends WebSession {
  * The methods pass the errors of the database to their callbacks. See docs/guides/without-redis.md.
  */
 export class RumeurSessionStore {
-  readonly #bucket: Bucket<unknown>;
   readonly #records: WebSessionRecords;
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: SessionStoreOptions = {}) {
-    this.#bucket = toBucket(source);
-    this.#records = new WebSessionRecords(this.#bucket, options);
+    this.#records = new WebSessionRecords(source, options);
   }
 
   /** Reads a session. The result is `null` if the session does not exist. The type `S` is not checked. */
@@ -92,10 +90,13 @@ export class RumeurSessionStore {
   }
 
   async #create(id: string, session: FastifySession): Promise<void> {
+    // Older versions have no generations and save with `set`, so a concurrent save would undo a logout.
+    const isFromOldPlugin = 'isModified' in session && !session.__fastifySessionMetadata;
+    if (isFromOldPlugin) throw createOldVersionError('@fastify/session', '11.2');
     const ttlMs = this.#records.getTtl(session);
     if (ttlMs === 0) return this.#end(id);
     const previous = await this.#readGeneration(id);
-    if (previous !== undefined) await this.#bucket.delete(this.#getKeys(id, previous).data);
+    if (previous !== undefined) await this.#records.bucket.delete(this.#getKeys(id, previous).data);
     const generation = getGeneration(id, session);
     await this.#records.create(this.#getKeys(id, generation), generation, session, ttlMs);
   }

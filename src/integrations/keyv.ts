@@ -1,36 +1,70 @@
-import type { Bucket } from '../contract/database.js';
-import { type BucketSource, toBucket } from './arguments.js';
+import { checkOptionNames } from '../contract/key-value-validation.js';
+import { invalidArgument } from '../model/base/errors.js';
+import type { BucketSource, StoreOptions } from './arguments.js';
 import { toOptionalTtl } from './stores/conversions.js';
-import { getAll } from './stores/get-all.js';
+import { ItemStore } from './stores/item-store.js';
+import { StoreBucket } from './stores/store-bucket.js';
+
+/** Ends a namespace, as in `@keyv/redis` and in Keyv 6. */
+const SEPARATOR = '::';
 
 /**
- * A store for Keyv. TTLs require a bucket with the policy `lww` or `leader`.
+ * A store for Keyv. Its keys have the prefix `keyv:`, and any length. TTLs require a bucket with the policy
+ * `lww` or `leader`. Create one store for each Keyv instance.
  *
  * ```ts
  * const cache = new Keyv({ store: new RumeurKeyvStore(db), namespace: 'cache', ttl: 60_000 });
  * ```
  */
 export class RumeurKeyvStore {
-  /** Keyv sets this field, and prefixes all its keys with the namespace. */
-  namespace?: string;
-  /** Keyv reads this field. */
-  readonly opts = { url: '' };
-  readonly #bucket: Bucket;
+  /** Keyv 5 offers `iterator` only for a fixed list of dialects. */
+  readonly opts = { dialect: 'redis', url: '' };
+  readonly #items: ItemStore;
+  #namespace: string | undefined;
+  #isNamespaceAssigned = false;
+  #isShared = false;
+  #sharingError: Error | undefined;
 
-  constructor(source: BucketSource) {
-    this.#bucket = toBucket(source);
+  /** @throws `ARGUMENT_INVALID` */
+  constructor(source: BucketSource, options: StoreOptions = {}) {
+    checkOptionNames(options, ['bucket']);
+    this.#items = new ItemStore(new StoreBucket(source, options.bucket), 'keyv:');
+  }
+
+  /** Keyv 5 assigns its namespace here. Keyv 6 adds its namespace to each key instead. */
+  get namespace(): string {
+    return this.#namespace ?? '';
+  }
+
+  set namespace(namespace: string | undefined) {
+    if (this.#isShared && namespace !== this.#namespace) {
+      this.#sharingError = invalidArgument(
+        'two namespaces of Keyv share one store, which therefore refuses to clear',
+        'create one RumeurKeyvStore for each namespace',
+      );
+      // Keyv hides the errors of `clear` by default.
+      process.emitWarning(this.#sharingError);
+    }
+    this.#namespace = namespace;
+    this.#isNamespaceAssigned = true;
+  }
+
+  /** Each Keyv instance calls this method before it assigns its namespace. The store emits no events. */
+  on(): this {
+    this.#isShared = this.#isNamespaceAssigned;
+    return this;
   }
 
   get(key: string) {
-    return this.#bucket.get(key);
+    return this.#items.get(this.#toKey(key));
   }
 
   getMany(keys: string[]) {
-    return getAll(this.#bucket, keys);
+    return this.#items.getMany(keys.map((key) => this.#toKey(key)));
   }
 
   has(key: string) {
-    return this.#bucket.has(key);
+    return this.#items.has(this.#toKey(key));
   }
 
   async hasMany(keys: string[]) {
@@ -38,27 +72,39 @@ export class RumeurKeyvStore {
     return values.map((value) => value !== undefined);
   }
 
-  async set(key: string, value: string, ttlMs?: number) {
+  async set(key: string, value: unknown, ttlMs?: number) {
     // A value that has already expired still replaces the previous one.
-    if (ttlMs !== undefined && ttlMs < 0) {
-      await this.#bucket.delete(key);
+    if (ttlMs !== undefined && ttlMs < 0) await this.delete(key);
+    else await this.#items.set(this.#toKey(key), value, toOptionalTtl(ttlMs));
+  }
+
+  delete(key: string) {
+    return this.#items.delete(this.#toKey(key));
+  }
+
+  /** @throws `ARGUMENT_INVALID` if two namespaces share this store, because Keyv 5 does not say which one to clear */
+  async clear() {
+    if (this.#sharingError) throw this.#sharingError;
+    if (this.#namespace) {
+      await this.#items.clear(toPrefix(this.#namespace));
       return;
     }
-    await this.#bucket.set(key, value, { ttlMs: toOptionalTtl(ttlMs) });
+    const keys = await this.#items.listKeys('');
+    await this.#items.deleteMany(keys.filter(hasNoNamespace));
   }
 
-  async delete(key: string) {
-    return (await this.#bucket.delete(key)).found;
+  async *iterator(namespace = this.#namespace) {
+    const addedLength = toPrefix(this.#namespace).length;
+    for await (const { key, value } of this.#items.scan(toPrefix(namespace))) {
+      if (namespace || hasNoNamespace(key)) yield [key.slice(addedLength), value];
+    }
   }
 
-  async clear() {
-    await this.#bucket.clear({ prefix: toPrefix(this.namespace), all: !this.namespace });
-  }
-
-  async *iterator(namespace?: string) {
-    const entries = this.#bucket.entries({ prefix: toPrefix(namespace) });
-    for await (const { key, value } of entries) yield [key, value];
+  #toKey(key: string): string {
+    return toPrefix(this.#namespace) + key;
   }
 }
 
-const toPrefix = (namespace?: string) => (namespace ? `${namespace}:` : '');
+const toPrefix = (namespace: string | undefined): string => (namespace ? namespace + SEPARATOR : '');
+
+const hasNoNamespace = (key: string): boolean => !key.includes(SEPARATOR);

@@ -1,9 +1,12 @@
 import { AbstractIterator, AbstractLevel } from 'abstract-level';
 import type { AbstractDatabaseOptions, AbstractIteratorOptions } from 'abstract-level';
-import type { Bucket } from '../contract/database.js';
+import { checkOptionNames } from '../contract/key-value-validation.js';
+import { createOldVersionError } from '../contract/loading/optional-packages.js';
 import type { KeyChange } from '../contract/types/options.js';
-import { type BucketSource, toBucket } from './arguments.js';
-import { getAll } from './stores/get-all.js';
+import { invalidArgument, toRumeurError } from '../model/base/errors.js';
+import type { BucketSource, StoreOptions } from './arguments.js';
+import { createWarner } from './create-warner.js';
+import { StoreBucket } from './stores/store-bucket.js';
 
 type Bytes = Uint8Array;
 type Rows = AsyncGenerator<[key: Bytes, value: Bytes | undefined], undefined>;
@@ -11,19 +14,34 @@ type Rows = AsyncGenerator<[key: Bytes, value: Bytes | undefined], undefined>;
 type Range = AbstractIteratorOptions<Bytes, Bytes> & { readonly limit: number };
 
 /**
- * An abstract-level 3 database. It stores its data in the keys of a bucket that start with `prefix`.
+ * An abstract-level database. It stores its data in the keys of a bucket that start with `prefix`.
  *
  * ```ts
  * const users = new RumeurLevel(db, 'users/', { valueEncoding: 'json' });
  * ```
  */
 export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K, V> {
-  readonly #bucket: Bucket<Bytes>;
+  readonly #bucket: StoreBucket<Bytes>;
   readonly #prefix: string;
 
-  constructor(source: BucketSource, prefix: string, options?: AbstractDatabaseOptions<K, V>) {
+  /** @throws `ARGUMENT_INVALID`; `CONFIG_INVALID` for abstract-level 1 */
+  constructor(
+    source: BucketSource,
+    prefix: string,
+    options: AbstractDatabaseOptions<K, V> & StoreOptions = {},
+  ) {
+    // Only version 1 has this method. It passes callbacks to a store, so no call would ever end.
+    if ('nextTick' in AbstractLevel.prototype) throw createOldVersionError('abstract-level', '2');
+    // With an empty prefix, `clear` would delete the keys of other adapters.
+    if (typeof prefix !== 'string' || prefix === '') {
+      throw invalidArgument(
+        'the prefix must be a string that is not empty',
+        "pass a prefix such as 'users/'",
+      );
+    }
+    warnOfUnknownOptions(options);
     super({ encodings: { view: true }, has: true, seek: true, implicitSnapshots: false }, options);
-    this.#bucket = toBucket(source);
+    this.#bucket = new StoreBucket(source, options.bucket);
     this.#prefix = prefix;
   }
 
@@ -33,7 +51,7 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
 
   _getMany(keys: Bytes[]) {
     const encoded = keys.map((key) => this.#encodeKey(key));
-    return getAll(this.#bucket, encoded);
+    return this.#bucket.getMany(encoded);
   }
 
   _has(key: Bytes) {
@@ -65,7 +83,7 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
     if (range.limit === 0) return;
     const isUnlimited = range.limit < 0;
     if (isUnlimited) {
-      await this.#bucket.clear({ ...this.#toKeyRange(range), all: this.#prefix === '' });
+      await this.#bucket.clear(this.#toKeyRange(range));
       return;
     }
     for await (const [key] of this.#rows({ ...range, values: false })) await this._del(key);
@@ -87,10 +105,11 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
       else keyRange.from = key;
     }
     const options = { ...keyRange, reverse, limit: limit < 0 ? undefined : limit };
+    const bucket = await this.#bucket.open();
     if (values === false) {
-      for await (const key of this.#bucket.keys(options)) yield [this.#decodeKey(key), undefined];
+      for await (const key of bucket.keys(options)) yield [this.#decodeKey(key), undefined];
     } else {
-      for await (const { key, value } of this.#bucket.entries(options)) yield [this.#decodeKey(key), value];
+      for await (const { key, value } of bucket.entries(options)) yield [this.#decodeKey(key), value];
     }
   }
 
@@ -117,6 +136,17 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
 
   #decodeKey(key: string): Bytes {
     return Buffer.from(key.slice(this.#prefix.length), 'latin1');
+  }
+}
+
+const warn = createWarner('RumeurLevel');
+
+/** Does not throw, because abstract-level lets an application pass options of its own to its hooks. */
+function warnOfUnknownOptions(options: object): void {
+  try {
+    checkOptionNames(options, ['bucket', 'keyEncoding', 'valueEncoding']);
+  } catch (thrown) {
+    warn(toRumeurError(thrown));
   }
 }
 

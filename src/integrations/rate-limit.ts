@@ -9,10 +9,18 @@
  *
  * @packageDocumentation
  */
-import { checkString } from '../contract/key-value-validation.js';
+import { checkOptionNames, checkString } from '../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../contract/limits.js';
-import { type BucketSource, checkInteger, toBucket } from './arguments.js';
-import { LocalCounters, parseCounterOptions, type RateLimitStoreOptions } from './stores/local-counters.js';
+import { type BucketSource, checkInteger } from './arguments.js';
+import {
+  COUNTER_OPTION_NAMES,
+  type CounterSettings,
+  getDefaultPrefix,
+  LocalCounters,
+  parseCounterOptions,
+  type RateLimitStoreOptions,
+} from './stores/local-counters.js';
+import { StoreBucket } from './stores/store-bucket.js';
 import type { RateLimitUsage } from './stores/window-counters.js';
 
 export type { RateLimitStoreOptions, RateLimitUsage };
@@ -34,25 +42,30 @@ export interface RateLimitResult extends RateLimitUsage {
 }
 
 /**
- * A store for express-rate-limit 7 and 8. Its methods fail with the errors of `incr`.
+ * A store for express-rate-limit. Its methods fail with the errors of `incr`.
  *
  * ```ts
  * app.use(rateLimit({ limit: 100, windowMs: 60_000, store: new RumeurRateLimitStore(db.bucket('limits')) }));
  * ```
  */
 export class RumeurRateLimitStore {
-  /** The prefix of all keys. */
-  readonly prefix: string;
-  readonly #counters: LocalCounters;
+  readonly #bucket: StoreBucket<number>;
+  readonly #settings: CounterSettings;
+  #counters: LocalCounters;
   #windowMs = 60_000;
   /** 0 if the limit is unknown. */
   #limit = 0;
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: RateLimitStoreOptions = {}) {
-    const settings = parseCounterOptions(options);
-    this.#counters = new LocalCounters(toBucket(source), settings);
-    this.prefix = settings.prefix;
+    this.#settings = parseCounterOptions(options);
+    this.#bucket = new StoreBucket(source, options.bucket);
+    this.#counters = this.#createCounters();
+  }
+
+  /** The prefix of all keys. Its default depends on the arguments of `init`. */
+  get prefix(): string {
+    return this.#counters.prefix;
   }
 
   /**
@@ -63,6 +76,7 @@ export class RumeurRateLimitStore {
   init({ windowMs, limit }: { readonly windowMs: number; readonly limit?: unknown }): void {
     this.#limit = typeof limit === 'number' ? limit : 0;
     this.#windowMs = checkInteger('windowMs', Math.ceil(windowMs), 1, MAX_TTL_MS);
+    this.#counters = this.#createCounters();
   }
 
   /** Returns the current window of a key, or `undefined` if there is none. Includes the counts that this store holds. */
@@ -89,6 +103,10 @@ export class RumeurRateLimitStore {
   resetAll(): Promise<void> {
     return this.#counters.resetAll();
   }
+
+  #createCounters(): LocalCounters {
+    return new LocalCounters(this.#bucket, this.#settings, getDefaultPrefix(this.#limit, this.#windowMs));
+  }
 }
 
 /**
@@ -105,11 +123,10 @@ export class RateLimiter {
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: RateLimiterOptions) {
-    // The copy turns missing options into an empty object, so that the error names what is missing.
-    const { limit, windowMs, ...storeOptions } = { ...options };
-    const settings = parseCounterOptions(storeOptions, 'limit', 'windowMs');
+    checkOptionNames(options, ['limit', 'windowMs', ...COUNTER_OPTION_NAMES]);
+    const { limit, windowMs, ...storeOptions } = options;
     this.#limit = checkInteger('limit', limit, 0);
-    this.#store = new RumeurRateLimitStore(source, settings);
+    this.#store = new RumeurRateLimitStore(source, storeOptions);
     this.#store.init({ windowMs, limit });
   }
 

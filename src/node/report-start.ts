@@ -33,11 +33,11 @@ export async function reportStart(
   if (hasReplacedSeeds(config, initial)) logger.warn({ event: 'seeds-replaced' }, SEEDS_WARNING);
   if (await hasLostSecurity(config)) logger.warn({ event: 'security-off' }, SECURITY_WARNING);
 
-  const hasFixedAddress = isAttached || config.port !== 0;
-  if (!hasFixedAddress || !isDefaultDirectory(config.dataDir)) return;
+  if (!isDefaultDirectory(config.dataDir)) return;
   const address = isAttached ? ATTACHED : `${config.host}:${config.port}`;
   await recordStart(config.dataDir, address);
-  if (provenance !== 'new') return;
+  const hasFixedAddress = isAttached || config.port !== 0;
+  if (provenance !== 'new' || !hasFixedAddress) return;
   const former = await findFormerDirectory(config.dataDir, address);
   if (former === undefined) return;
   logger.warn(

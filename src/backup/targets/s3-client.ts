@@ -1,7 +1,7 @@
 /** Loads and configures the AWS SDK, which finds the credentials, signs the requests and retries them. */
 import { Readable } from 'node:stream';
 import type { S3, S3ClientConfig } from '@aws-sdk/client-s3';
-import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
+import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
 
@@ -15,11 +15,13 @@ const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
  * Sends no request. The client keeps no idle connection, so the caller need not close it.
  *
  * @param timeoutMs how long one attempt waits for its connection, and then for bytes to move
- * @throws RumeurError `CONFIG_INVALID` for a missing driver or an invalid endpoint
+ * @throws RumeurError `CONFIG_INVALID` for a missing or old driver, or an invalid endpoint
  */
 export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3> {
   const sdk = await import('@aws-sdk/client-s3').catch(rejectMissingDriver('@aws-sdk/client-s3'));
   const defaults = new sdk.S3({}).config;
+  // Older versions lack some of the settings below.
+  if (!('requestChecksumCalculation' in defaults)) throw createOldVersionError('@aws-sdk/client-s3', '3.729');
   const endpoint = readEndpoint();
   const client = new sdk.S3({
     ...readStaticCredentials(),

@@ -1,4 +1,4 @@
-import { checkKeyPart, checkString, rejectUnknownOptions } from '../../contract/key-value-validation.js';
+import { checkKeyPart, checkString, checkOptionNames } from '../../contract/key-value-validation.js';
 import type { CacheRule } from '../../contract/types/cache.js';
 import { invalidArgument } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
@@ -31,8 +31,8 @@ export function parseCacheRules(input: unknown = []): ParsedCacheRule[] {
 
 function parseRule(rule: unknown): ParsedCacheRule {
   if (!isRecord(rule)) throw invalidArgument('each item of the option "cache" must be an object', EXAMPLE);
-  const { prefix, bucket = DEFAULT_BUCKET, maxBytes, ...unknown } = rule as Partial<CacheRule>;
-  rejectUnknownOptions(unknown, 'prefix, bucket, maxBytes');
+  const { prefix, bucket = DEFAULT_BUCKET, maxBytes } = rule as Partial<CacheRule>;
+  checkOptionNames(rule, ['prefix', 'bucket', 'maxBytes']);
   checkKeyPart(prefix, 'the prefix of a cache');
   checkString(bucket, 'the bucket of a cache');
   return { bucket, prefix, maxBytes: parseMaxBytes(maxBytes) };

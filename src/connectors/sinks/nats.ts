@@ -6,7 +6,7 @@ import { whenAborted } from '../../contract/abort.js';
 import { isByteArray } from '../../model/base/stored-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../../contract/connectors/sink.js';
-import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
+import { rejectMissingDriver } from '../../contract/loading/optional-packages.js';
 import { dialAbortably } from './dial-abortably.js';
 import type { NatsSinkOptions } from '../../contract/connectors/sink-options.js';
 import { explainTlsError, readTlsOptions } from './target-tls.js';

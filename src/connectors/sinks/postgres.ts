@@ -15,7 +15,7 @@ import type {
   SinkRecord,
   SinkSession,
 } from '../../contract/connectors/sink.js';
-import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
+import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
 import { toKeyText } from '../records.js';
 import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
 import { createPostgresTimedQuery, type PostgresQuery } from './postgres-timed-query.js';
@@ -65,6 +65,8 @@ export class PostgresSink implements Sink {
   }: SinkSession): Promise<string | undefined> {
     const { url = '', urlFile, table } = this.#options;
     const { default: pg } = await import('pg').catch(rejectMissingDriver('pg'));
+    // Version 7 never connects on a current Node.js. This export marks the oldest tested version.
+    if (!('escapeIdentifier' in pg)) throw createOldVersionError('pg', '8.11');
     const configuredUrl = urlFile === undefined ? url : await readSecret(urlFile);
     const connectionString = await addTlsFiles(configuredUrl, this.#options);
     signal.throwIfAborted();

@@ -16,7 +16,7 @@ import type {
   SinkRecord,
   SinkSession,
 } from '../../contract/connectors/sink.js';
-import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
+import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
 import type { RedisSinkOptions } from '../../contract/connectors/sink-options.js';
 import { explainTlsError, readTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';
@@ -198,7 +198,9 @@ export class RedisSink implements Sink {
   }
 
   async #connect(sinkSession: SinkSession): Promise<void> {
-    const { createClient, RESP_TYPES } = await import('redis').catch(rejectMissingDriver('redis'));
+    const redis = await import('redis').catch(rejectMissingDriver('redis'));
+    if (!('RESP_TYPES' in redis)) throw createOldVersionError('redis', '5.1');
+    const { createClient, RESP_TYPES } = redis;
     const url = await readTargetUrl(this.#options, sinkSession, ['redis:', 'rediss:']);
     const tls = await readTlsOptions(url, this.#options);
     sinkSession.signal.throwIfAborted();

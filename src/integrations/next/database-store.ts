@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import { gunzip, gzip } from 'node:zlib';
 import type { Bucket, Database } from '../../contract/database.js';
-import { checkString, rejectUnknownOptions } from '../../contract/key-value-validation.js';
+import { checkOptionNames, checkString } from '../../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
@@ -53,13 +53,13 @@ export class DatabaseStore<T> implements CacheStore<T> {
   #isRetryScheduled = false;
 
   constructor(source: NextCacheSource, options: NextCacheOptions) {
+    checkOptionNames(options, ['bucket', 'prefix', 'ttlMs', 'timeoutMs', 'onError']);
     const {
       bucket = DEFAULT_BUCKET,
       prefix = 'next:',
       ttlMs = DEFAULT_TTL_MS,
       timeoutMs = DEFAULT_TIMEOUT_MS,
       onError = logError,
-      ...unknown
     } = options;
     if (typeof source !== 'function') {
       throw invalidArgument(
@@ -70,7 +70,6 @@ export class DatabaseStore<T> implements CacheStore<T> {
     if (typeof onError !== 'function') {
       throw invalidArgument('"onError" must be a function');
     }
-    rejectUnknownOptions(unknown, 'bucket, prefix, ttlMs, timeoutMs, onError');
     checkString(bucket, '"bucket"');
     checkString(prefix, '"prefix"');
     this.#source = source;

@@ -1,5 +1,6 @@
 import type { Bucket, Database } from '../../contract/database.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
+import { isDatabase } from '../arguments.js';
 import type { NextCacheSource } from './cache-store.js';
 import { pollUntil } from '../../contract/poll-until.js';
 
@@ -7,8 +8,7 @@ const POLL_MS = 100;
 
 export async function openDatabase(source: NextCacheSource): Promise<Database> {
   const db = await source();
-  const isDatabase = 'bucket' in Object(db);
-  if (!isDatabase) {
+  if (!isDatabase(db)) {
     throw invalidArgument(
       'the function must return a Rumeur database',
       'to select a bucket, use the option "bucket"',

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitAtMost } from '../../contract/abort.js';
 import type { AsyncStream, Bucket, Database } from '../../contract/database.js';
+import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { ExpiringMap } from './expiring-map.js';
 import { GroupRequest, type OnResponse } from './group-request.js';
@@ -62,7 +63,7 @@ export interface GroupListener {
 export class AdapterGroup {
   readonly id = randomBytes(SERVER_ID_BYTES).toString('base64url');
   readonly otherServers = new Set<string>();
-  readonly #db: Database;
+  readonly #db: MaybePromise<Database>;
   readonly #options: GroupOptions;
   readonly #listener: GroupListener;
   readonly #key: string;
@@ -87,13 +88,25 @@ export class AdapterGroup {
   #isClosing = false;
   #isStopped = false;
 
-  constructor(db: Database, options: GroupOptions, listener: GroupListener) {
+  constructor(db: MaybePromise<Database>, options: GroupOptions, listener: GroupListener) {
     this.#db = db;
     this.#options = options;
     this.#listener = listener;
     this.#key = `${options.name}/${this.id}`;
-    void this.#retry(() => this.#subscribe());
-    void this.#retry(() => this.#watchServers());
+    void this.#start();
+  }
+
+  async #start(): Promise<void> {
+    try {
+      await andThen(this.#db, (db) => {
+        void this.#retry(() => this.#subscribe(db));
+        void this.#retry(() => this.#watchServers(db));
+      });
+    } catch (thrown) {
+      // The database has failed to open, and no retry can change that.
+      this.report(thrown);
+      this.#stop();
+    }
   }
 
   /**
@@ -158,13 +171,13 @@ export class AdapterGroup {
   }
 
   /** Uses a new session, so that membership never waits for earlier writes that a restarted peer has lost. */
-  #openBucket(): Bucket {
-    return this.#db.session().bucket(this.#options.bucket);
+  #openBucket(db: Database): Bucket {
+    return db.session().bucket(this.#options.bucket);
   }
 
   async #deleteKey(): Promise<void> {
     try {
-      await this.#openBucket().delete(this.#key);
+      await andThen(this.#db, (db) => this.#openBucket(db).delete(this.#key));
     } catch (thrown) {
       // A database releases its ephemeral keys when it closes.
       if (toRumeurError(thrown).code !== 'CLOSED') this.report(thrown);
@@ -232,7 +245,7 @@ export class AdapterGroup {
     if (this.#isStopped) return;
     this.#silentTicks ??= 0;
     try {
-      await this.#db.publish(this.#options.name, { from: this.id, ...frame });
+      await andThen(this.#db, (db) => db.publish(this.#options.name, { from: this.id, ...frame }));
       this.#outage = undefined;
       this.#silentTicks = undefined;
     } catch (thrown) {
@@ -242,8 +255,8 @@ export class AdapterGroup {
     }
   }
 
-  async #subscribe(): Promise<void> {
-    const stream = this.#db.subscribe<Partial<Envelope> | null>(this.#options.name, {
+  async #subscribe(db: Database): Promise<void> {
+    const stream = db.subscribe<Partial<Envelope> | null>(this.#options.name, {
       onStatus: (status) => {
         if (status === 'gap') this.#reportLoss();
       },
@@ -282,7 +295,8 @@ export class AdapterGroup {
   #announce(): void {
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
-    void this.#retry(() => this.#openBucket().set(this.#key, process.pid, { ephemeral: true }));
+    const writeKey = (db: Database) => this.#openBucket(db).set(this.#key, process.pid, { ephemeral: true });
+    void this.#retry(async () => andThen(this.#db, writeKey));
   }
 
   /** A line is the recipient, a space and the message. Other servers skip the line without decoding it. */
@@ -314,12 +328,12 @@ export class AdapterGroup {
     if (message.type === 'goodbye') this.#remove(from);
   }
 
-  #watchServers(): Promise<void> {
+  #watchServers(db: Database): Promise<void> {
     const prefix = `${this.#options.name}/`;
     // A restarted feed does not report the keys that were deleted while it was down.
     const unconfirmed = new Set(this.otherServers);
     if (this.#isAnnounced) unconfirmed.add(this.id);
-    const feed = this.#openBucket().changes({ prefix, since: 'start' });
+    const feed = this.#openBucket(db).changes({ prefix, since: 'start' });
     return this.#read(feed, (item) => {
       if (item.upToDate) {
         for (const gone of unconfirmed) this.#onKeyDeleted(gone);

@@ -5,13 +5,16 @@
  */
 import type { Namespace, Server } from 'socket.io';
 import type { Adapter } from 'socket.io-adapter';
+import { checkOptionNames } from '../../contract/key-value-validation.js';
 import type { Database } from '../../contract/database.js';
 import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 import { type Host, RumeurAdapter } from './adapter.js';
 import { Recovery } from './recovery.js';
 import { type GroupOptions, AdapterGroup } from './adapter-group.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
-import { rejectUnknownOptions } from '../../contract/key-value-validation.js';
+import { createOldVersionError } from '../../contract/loading/optional-packages.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import { isDatabase, resolveSource } from '../arguments.js';
 import { createWarner } from '../create-warner.js';
 
 /** The options of `createAdapter`. */
@@ -47,24 +50,23 @@ export interface NamespaceAdapter extends Adapter {
  * ```ts
  * io.adapter(createAdapter(await Peer.open({ port: 3001, peers: ['app2:3001'] })));
  * ```
- * @param db an embedded peer or a remote client
+ * @param db an embedded peer or a remote client, or its promise. If the promise rejects, `onError` receives the
+ *   error, and the server reaches only its own clients.
  * @throws `ARGUMENT_INVALID`
  */
 export function createAdapter(
-  db: Database,
+  db: Database | PromiseLike<Database>,
   options: AdapterOptions = {},
 ): (nsp: Namespace) => NamespaceAdapter {
   const settings = parseOptions(options);
-  if (typeof (db as Partial<Database> | undefined)?.subscribe !== 'function') {
-    throw invalidArgument(
-      'the first argument must be a database',
-      'pass the awaited result of Peer.open or connect',
-    );
-  }
+  const database = resolveSource(db, parseDatabase);
+  // Each server reports the failure, but Socket.IO may create its first adapter later.
+  Promise.resolve(database).catch(() => undefined);
   const hosts = new WeakMap<Server, AdapterHost>();
   // Socket.IO calls this function with `new`, so it cannot be an arrow function.
   return function (nsp) {
-    const host = hosts.get(nsp.server) ?? new AdapterHost(db, settings, nsp.server);
+    if (!('_opts' in nsp.server)) throw createOldVersionError('socket.io', '4.6');
+    const host = hosts.get(nsp.server) ?? new AdapterHost(database, settings, nsp.server);
     hosts.set(nsp.server, host);
     return host.add(nsp);
   };
@@ -76,7 +78,7 @@ class AdapterHost implements Host {
   readonly recovery: Recovery | undefined;
   readonly #adapters = new Map<string | undefined, RumeurAdapter>();
 
-  constructor(db: Database, options: GroupOptions, server: Server) {
+  constructor(db: MaybePromise<Database>, options: GroupOptions, server: Server) {
     this.group = new AdapterGroup(db, options, {
       onMessage: (message, from, text) => {
         this.recovery?.onMessage(message, from, text);
@@ -111,15 +113,22 @@ class AdapterHost implements Host {
   }
 }
 
+function parseDatabase(source: unknown): Database {
+  if (isDatabase(source)) return source;
+  throw invalidArgument(
+    'the first argument must be a database',
+    'pass the result of openShared, Peer.open or connect',
+  );
+}
+
 function parseOptions(options: AdapterOptions): GroupOptions {
+  checkOptionNames(options, ['name', 'bucket', 'timeoutMs', 'onError']);
   const {
     name = 'socket.io',
     bucket = 'default',
     timeoutMs = 5000,
     onError = createWarner('Socket.IO adapter'),
-    ...rest
   } = options;
-  rejectUnknownOptions(rest, 'name, bucket, timeoutMs, onError');
   if (!/^[\w.:-]{1,200}$/.test(name)) {
     throw invalidArgument('option "name" is invalid', 'use 1 to 200 letters, digits, ".", ":", "_" or "-"');
   }

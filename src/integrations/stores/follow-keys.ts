@@ -1,10 +1,10 @@
 /**
- * Reports which keys of a bucket change, to a listener that has no way to handle an error. A live view does not fit,
- * because it would keep every value of the bucket in memory.
+ * Reports which keys of a store change, to a listener that has no way to handle an error. A live view does not fit,
+ * because it would keep every value in memory.
  */
-import type { Bucket } from '../../contract/database.js';
 import { type FeedFollower, followFeed } from '../../contract/follow-feed.js';
 import type { FeedItem } from '../../contract/types/options.js';
+import type { ItemStore } from './item-store.js';
 
 type Listener = (event: 'update' | 'remove', key: string) => void;
 
@@ -12,17 +12,18 @@ type Listener = (event: 'update' | 'remove', key: string) => void;
  * Resolves once the feed has started, with a function that stops it. After a failure, it logs the error,
  * starts another feed, and reports every key, because any of them may have changed.
  */
-export function followKeys(bucket: Bucket<unknown>, listener: Listener): Promise<() => void> {
+export async function followKeys(items: ItemStore, listener: Listener): Promise<() => void> {
+  const bucket = await items.bucket.open();
   const controller = new AbortController();
   const { signal } = controller;
   const stop = (): void => controller.abort();
-  /** The keys that exist. A peer that has lost its data cannot report which keys are gone. */
-  let keys: Set<string> | undefined;
+  /** The keys that exist, by their stored form. A peer that has lost its data cannot report which keys are gone. */
+  let keys: Map<string, string> | undefined;
   let mustList = true;
 
   const notify: Listener = (event, key) => {
-    if (event === 'remove') keys?.delete(key);
-    else keys?.add(key);
+    if (event === 'remove') keys?.delete(items.toStoredKey(key));
+    else keys?.set(items.toStoredKey(key), key);
     try {
       if (!signal.aborted) listener(event, key);
     } catch (error) {
@@ -31,25 +32,29 @@ export function followKeys(bucket: Bucket<unknown>, listener: Listener): Promise
   };
 
   async function listKeys(): Promise<void> {
-    const current = new Set(await bucket.keys({ signal }).toArray());
+    const listed = await items.listKeys('');
+    const current = new Map(listed.map((key) => [items.toStoredKey(key), key]));
     mustList = false;
     if (!keys) {
       keys = current;
       return;
     }
-    for (const key of keys) {
-      if (!current.has(key)) notify('remove', key);
+    for (const [storedKey, key] of keys) {
+      if (!current.has(storedKey)) notify('remove', key);
     }
-    for (const key of current) notify('update', key);
+    for (const key of listed) notify('update', key);
   }
 
   return new Promise((resolve, reject) => {
     const follower: FeedFollower<FeedItem<unknown>> = {
-      open: (options) => bucket.changes(options),
+      open: (options) => bucket.changes({ ...options, ...items.toRange('') }),
       async onPage({ changes }) {
         if (mustList) await listKeys();
         resolve(stop);
-        for (const { key, deleted } of changes) notify(deleted ? 'remove' : 'update', key);
+        for (const change of changes) {
+          const key = items.toItem(change.key, change.value)?.key ?? keys?.get(change.key);
+          if (key !== undefined) notify(change.deleted ? 'remove' : 'update', key);
+        }
       },
       onFailure(error) {
         if (!keys) throw error;

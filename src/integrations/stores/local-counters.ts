@@ -7,17 +7,17 @@
  * reset or a refund in another process unblocks a key at once.
  */
 import QuickLRU from 'quick-lru';
-import type { Bucket } from '../../contract/database.js';
-import { checkString, rejectUnknownOptions } from '../../contract/key-value-validation.js';
+import { checkOptionNames, checkString } from '../../contract/key-value-validation.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
 import { ERROR_TABLE } from '../../model/base/error-table.js';
 import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { checkInteger } from '../arguments.js';
+import { checkInteger, type StoreOptions } from '../arguments.js';
 import { createWarner } from '../create-warner.js';
 import { encodeId } from './conversions.js';
 import { PacedQueue } from './paced-queue.js';
 import { type RateLimitUsage, WindowCounters, type WindowEnd } from './window-counters.js';
 import { hasCode } from './has-code.js';
+import type { StoreBucket } from './store-bucket.js';
 
 const DEFAULT_SYNC_INTERVAL_MS = 1000;
 /** A process may hold one count for every 20 of the limit, which is 5%. */
@@ -30,8 +30,8 @@ const MAX_BACKGROUND_WRITES = 5000;
 const POLICY_INTERVAL_MS = 60_000;
 
 /** The options of a rate limit store. */
-export interface RateLimitStoreOptions {
-  /** The prefix of all keys. Give each limit its own prefix. Default `rate-limit:`. */
+export interface RateLimitStoreOptions extends StoreOptions {
+  /** The prefix of all keys. Stores with the same prefix share their counts. Default `rate-limit:<limit>/<window>:`. */
   readonly prefix?: string | undefined;
   /**
    * In a `counter` bucket, a process holds up to 5% of a key's limit in memory, and writes those counts within
@@ -43,7 +43,7 @@ export interface RateLimitStoreOptions {
 }
 
 export interface CounterSettings {
-  readonly prefix: string;
+  readonly prefix: string | undefined;
   readonly syncIntervalMs: number;
   readonly onError: (error: RumeurError) => void;
 }
@@ -63,28 +63,26 @@ interface LocalWindow {
   mustWrite: boolean;
 }
 
-/**
- * @param otherNames the options that the caller has removed, for the hint
- * @throws `ARGUMENT_INVALID`
- */
-export function parseCounterOptions(
-  options: RateLimitStoreOptions,
-  ...otherNames: string[]
-): CounterSettings {
-  const {
-    prefix = 'rate-limit:',
-    syncIntervalMs = DEFAULT_SYNC_INTERVAL_MS,
-    onError = createWarner('Rate limit'),
-    ...unknown
-  } = { ...options };
-  rejectUnknownOptions(unknown, [...otherNames, 'prefix', 'syncIntervalMs', 'onError'].join(', '));
-  checkString(prefix, '"prefix"');
+export const COUNTER_OPTION_NAMES: readonly string[] = ['bucket', 'prefix', 'syncIntervalMs', 'onError'];
+
+/** Keeps the counts of different limits apart. A setting that is a function appears as 0. */
+export function getDefaultPrefix(limit: unknown, windowMs: unknown): string {
+  const numbers = [limit, windowMs].map((setting) => (typeof setting === 'number' ? setting : 0));
+  return `rate-limit:${numbers.join('/')}:`;
+}
+
+/** @throws `ARGUMENT_INVALID` */
+export function parseCounterOptions(options: RateLimitStoreOptions): CounterSettings {
+  checkOptionNames(options, COUNTER_OPTION_NAMES);
+  const { prefix, syncIntervalMs = DEFAULT_SYNC_INTERVAL_MS, onError = createWarner('Rate limit') } = options;
+  if (prefix !== undefined) checkString(prefix, '"prefix"');
   checkInteger('syncIntervalMs', syncIntervalMs, 0, MAX_TIMER_MS);
   if (typeof onError !== 'function') throw invalidArgument('"onError" must be a function');
   return { prefix, syncIntervalMs, onError };
 }
 
 export class LocalCounters {
+  readonly prefix: string;
   readonly #counters: WindowCounters;
   readonly #settings: CounterSettings;
   readonly #recent = new QuickLRU<string, LocalWindow>({ maxSize: MAX_RECENT_WINDOWS });
@@ -94,7 +92,8 @@ export class LocalCounters {
   #isCounterBucket: boolean | undefined;
   #policyReadAt = -Infinity;
 
-  constructor(bucket: Bucket<number>, settings: CounterSettings) {
+  constructor(bucket: StoreBucket<number>, settings: CounterSettings, defaultPrefix: string) {
+    this.prefix = settings.prefix ?? defaultPrefix;
     this.#counters = new WindowCounters(bucket);
     this.#settings = settings;
     this.#queue = new PacedQueue(settings.syncIntervalMs, (window) => void this.#writeHeld(window));
@@ -155,7 +154,7 @@ export class LocalCounters {
   resetAll(): Promise<void> {
     this.#queue.clear();
     this.#recent.clear();
-    return this.#counters.resetAll(this.#settings.prefix);
+    return this.#counters.resetAll(this.prefix);
   }
 
   #countsLocally(limit: number): boolean {
@@ -241,7 +240,7 @@ export class LocalCounters {
 
   /** A `keyGenerator` in plain JavaScript may return a numeric user id, or `undefined` for a missing header. */
   #toKey(id: unknown): string {
-    return this.#settings.prefix + encodeId(String(id));
+    return this.prefix + encodeId(String(id));
   }
 }
 

@@ -13,15 +13,15 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import QuickLRU from 'quick-lru';
-import type { Bucket } from '../../contract/database.js';
+import { checkOptionNames } from '../../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { KeyChange, KeyValue, ReadOptions } from '../../contract/types/options.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { checkInteger } from '../arguments.js';
+import { type BucketSource, checkInteger, type StoreOptions } from '../arguments.js';
 import { encodeId, toTtl } from './conversions.js';
 import { hasCode } from './has-code.js';
-import { rejectUnknownOptions } from '../../contract/key-value-validation.js';
+import { StoreBucket } from './store-bucket.js';
 
 const DEFAULT_TTL_MS = 86_400_000;
 const DEFAULT_WAIT_MS = 500;
@@ -37,7 +37,7 @@ const DEFAULT_TOUCH_SHARE = 0.01;
 const MAX_DEFAULT_TOUCH_MS = 60_000;
 
 /** The options that all session stores have. */
-export interface SessionStoreOptions extends Pick<ReadOptions, 'consistency'> {
+export interface SessionStoreOptions extends StoreOptions, Pick<ReadOptions, 'consistency'> {
   /** The prefix of all keys. Default `session:`. */
   readonly prefix?: string | undefined;
   /** The TTL of a session whose cookie has no expiry date, in milliseconds. Default: one day. */
@@ -80,7 +80,7 @@ interface LoadedSession {
 /** The methods that return a boolean return false if their write finds that the session has ended. */
 export class WebSessionRecords {
   readonly prefixes: SessionKeys;
-  readonly #bucket: Bucket<unknown>;
+  readonly bucket: StoreBucket;
   readonly #defaultTtlMs: number;
   readonly #waitMs: number;
   readonly #touchAfterMs: number | undefined;
@@ -91,18 +91,17 @@ export class WebSessionRecords {
   readonly #loaded = new QuickLRU<string, LoadedSession>({ maxSize: MAX_LOADED_SESSIONS });
 
   /** @throws `ARGUMENT_INVALID` */
-  constructor(bucket: Bucket<unknown>, options: SessionStoreOptions) {
+  constructor(source: BucketSource, options: SessionStoreOptions) {
+    checkOptionNames(options, ['bucket', 'prefix', 'ttlMs', 'waitMs', 'touchAfterMs', 'consistency']);
     const {
       prefix = 'session:',
       ttlMs = DEFAULT_TTL_MS,
       waitMs = DEFAULT_WAIT_MS,
       touchAfterMs,
       consistency,
-      ...unknown
     } = options;
-    rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, touchAfterMs, consistency');
     this.prefixes = { active: `${prefix}active:`, data: `${prefix}data:` };
-    this.#bucket = bucket;
+    this.bucket = new StoreBucket(source, options.bucket);
     this.#defaultTtlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
     this.#waitMs = checkInteger('waitMs', waitMs, 0, MAX_WAIT_MS);
     if (touchAfterMs !== undefined) checkInteger('touchAfterMs', touchAfterMs, 0, MAX_TTL_MS);
@@ -117,20 +116,21 @@ export class WebSessionRecords {
   }
 
   read(key: string): Promise<KeyValue<unknown> | undefined> {
-    return this.#bucket.entry(key, this.#readOptions);
+    return this.bucket.entry(key, this.#readOptions);
   }
 
   /** Cheaper than `read`, because it omits the deadline. */
   readValue(key: string): Promise<unknown> {
-    return this.#bucket.get(key, this.#readOptions);
+    return this.bucket.get(key, this.#readOptions);
   }
 
   getLoaded(activeKey: string): LoadedSession | undefined {
     return this.#loaded.get(activeKey);
   }
 
-  scan(prefix: string): AsyncIterable<KeyValue<unknown>> {
-    return this.#bucket.entries({ prefix, ...this.#readOptions });
+  async *scan(prefix: string): AsyncIterable<KeyValue<unknown>> {
+    const bucket = await this.bucket.open();
+    yield* bucket.entries({ prefix, ...this.#readOptions });
   }
 
   /** Returns the TTL that the cookie asks for, or 0 if its date is past or invalid. */
@@ -171,7 +171,7 @@ export class WebSessionRecords {
 
   async create(keys: SessionKeys, activeValue: unknown, session: WebSession, ttlMs: number): Promise<void> {
     this.#loaded.delete(keys.active);
-    await this.#bucket.batch([
+    await this.bucket.batch([
       { key: keys.active, value: activeValue, ttlMs },
       { key: keys.data, value: toRecord(session), ttlMs },
     ]);
@@ -201,7 +201,7 @@ export class WebSessionRecords {
   async end(id: string, keys: SessionKeys): Promise<void> {
     this.#rememberMissing(id);
     this.#loaded.delete(keys.active);
-    await this.#bucket.batch([
+    await this.bucket.batch([
       { key: keys.active, deleted: true },
       { key: keys.data, deleted: true },
     ]);
@@ -215,7 +215,7 @@ export class WebSessionRecords {
 
   async #writeUnlessEnded(changes: KeyChange[]): Promise<boolean> {
     try {
-      await this.#bucket.batch(changes);
+      await this.bucket.batch(changes);
       return true;
     } catch (error) {
       if (hasCode(error, 'PRECONDITION_FAILED')) return false;
@@ -237,7 +237,7 @@ export class WebSessionRecords {
   }
 
   async #touch(key: string, ttlMs: number): Promise<boolean> {
-    const { found } = await this.#bucket.touch(key, { ttlMs });
+    const { found } = await this.bucket.touch(key, { ttlMs });
     return found;
   }
 

@@ -1,18 +1,11 @@
 /** The stored fixed-window counters behind all rate limits. The first request of a key starts its window. */
-import type { Bucket } from '../../contract/database.js';
 import { needsVoters } from '../../contract/retry.js';
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { isBucketName } from '../../model/base/ids.js';
 import { explainNewBucket } from '../../model/placement/bucket-hints.js';
 import { getPolicy } from '../../model/policies/get-policy.js';
 import { hasCode } from './has-code.js';
-
-const HINTS = new Map<ErrorCode, string>([
-  [
-    'UNSUPPORTED_BY_POLICY',
-    `${explainNewBucket('limits', 'counter')}. Then pass db.bucket('limits'). For an exact limit, use a leader bucket`,
-  ],
-  ['NOT_LEADER', 'do not set "forward": false for the bucket, and keep a majority of its voters running'],
-]);
+import type { StoreBucket } from './store-bucket.js';
 
 /** When a window ends, if the write starts one. */
 export type WindowEnd = { readonly ttlMs: number } | { readonly expiresAt: number };
@@ -26,9 +19,9 @@ export interface RateLimitUsage {
 }
 
 export class WindowCounters {
-  readonly #bucket: Bucket<number>;
+  readonly #bucket: StoreBucket<number>;
 
-  constructor(bucket: Bucket<number>) {
+  constructor(bucket: StoreBucket<number>) {
     this.#bucket = bucket;
   }
 
@@ -41,7 +34,9 @@ export class WindowCounters {
     // In a `counter` bucket, refunds at several peers can add up to a negative count.
     // `min` raises the new count to at least the cost of this request.
     const options = { min: cost, ...end };
-    const { value, expiresAt } = await this.#bucket.incr(key, cost, options).catch(rethrowWithHint);
+    const { value, expiresAt } = await this.#bucket
+      .incr(key, cost, options)
+      .catch((cause: unknown) => this.#rethrowWithHint(cause));
     return toUsage(value, expiresAt);
   }
 
@@ -70,8 +65,18 @@ export class WindowCounters {
 
   /** @param key a counter that exists, so that the policy is `counter` or `leader` */
   async isCounterBucket(key: string): Promise<boolean> {
-    const { policy } = await this.#bucket.explain(key);
+    const bucket = await this.#bucket.open();
+    const { policy } = await bucket.explain(key);
     return !getPolicy(policy).usesConsensus;
+  }
+
+  /** Replaces the hint of an error that results from the bucket's config. */
+  async #rethrowWithHint(cause: unknown): Promise<never> {
+    const { name } = await this.#bucket.open();
+    const hint = findHint(cause, name);
+    if (hint === undefined) throw cause;
+    const { code, message, details } = cause as RumeurError;
+    throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
   }
 }
 
@@ -80,14 +85,17 @@ function toUsage(count: number, expiresAt = Date.now()): RateLimitUsage {
   return { totalHits: Math.max(0, count), resetTime: new Date(expiresAt) };
 }
 
-/** Replaces the hint of an error that results from the bucket's config. */
-function rethrowWithHint(cause: unknown): never {
-  for (const [code, hint] of HINTS) {
-    if (!hasCode(cause, code)) continue;
-    const { message, details } = cause as RumeurError;
-    // This error already has the right hint.
-    if (needsVoters(cause as RumeurError)) throw cause;
-    throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
+function findHint(error: unknown, bucket: string): string | undefined {
+  const alternative = 'For an exact limit, use a leader bucket';
+  if (hasCode(error, 'BUCKET_UNKNOWN') && isBucketName(bucket)) {
+    return `${explainNewBucket(bucket, 'counter')}. ${alternative}`;
   }
-  throw cause;
+  if (hasCode(error, 'UNSUPPORTED_BY_POLICY')) {
+    return `${explainNewBucket('limits', 'counter')}. Then pass the option { bucket: 'limits' }. ${alternative}`;
+  }
+  // The error for missing voters already has the right hint.
+  if (hasCode(error, 'NOT_LEADER') && !needsVoters(error as RumeurError)) {
+    return 'do not set "forward": false for the bucket, and keep a majority of its voters running';
+  }
+  return undefined;
 }

@@ -10,18 +10,18 @@ import { CallGuard } from '../../client/call-guard.js';
 import { Lifetime } from '../../client/lifetime.js';
 import { checkOptions } from '../../client/connect-options.js';
 import type { Config, ConfigInput } from '../../config/config.js';
-import type { Database } from '../../contract/database.js';
 import type { Invoker } from '../../contract/invoker.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { VERSION } from '../../model/base/package-version.js';
 import { createDatabase } from '../../client/create-database.js';
-import type { OpenSharedOptions } from '../../contract/types/open-shared-options.js';
+import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/open-shared-options.js';
 import { openSharedClient, type SharedClient, type SharedClientOptions } from './shared-client.js';
 import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from './shared-config.js';
 import { SharedDirectory } from './shared-directory.js';
-import { rejectUnknownOptions } from '../../contract/key-value-validation.js';
+import { checkOptionNames } from '../../contract/key-value-validation.js';
 import { parseCacheRules } from '../../client/cache/cache-rules.js';
+import { waitUntilSynced } from './wait-until-synced.js';
 
 /** Two versions of the package share a peer as two processes do. */
 const CLIENTS = Symbol.for(`rumeur.sharedClients@${VERSION}`);
@@ -39,10 +39,10 @@ interface ClientEntry {
 
 /** Implements `openShared`. @param clients the open clients of this process */
 export async function openHandle(
-  input: string | ConfigInput,
+  input: string | Partial<ConfigInput>,
   options: OpenSharedOptions,
   clients = getProcessClients(),
-): Promise<Database> {
+): Promise<SharedDatabase> {
   const { onWarning, ...settings } = parseOptions(options);
   const config = await loadSharedConfig(input);
   const directoryId = await new SharedDirectory(config.dataDir).ensure();
@@ -65,7 +65,8 @@ export async function openHandle(
     const { invoker, session } = await entry.client;
     const lifetime = new Lifetime(entry.lifetime, session);
     const handleInvoker = createHandleInvoker(invoker, release);
-    return createDatabase(new CallGuard(handleInvoker, lifetime));
+    const db = createDatabase(new CallGuard(handleInvoker, lifetime));
+    return { ...db, whenSynced: (waitOptions) => waitUntilSynced(db, waitOptions) };
   } catch (error) {
     await release();
     return rethrowAsOwn(error);
@@ -79,15 +80,9 @@ function getProcessClients(): Map<string, ClientEntry> {
   return clients;
 }
 
-function parseOptions({
-  timeoutMs,
-  canOwn = true,
-  failFast = false,
-  cache,
-  onWarning = console.warn,
-  ...unknown
-}: OpenSharedOptions) {
-  rejectUnknownOptions(unknown, 'timeoutMs, canOwn, failFast, cache, onWarning');
+function parseOptions(options: OpenSharedOptions) {
+  checkOptionNames(options, ['timeoutMs', 'canOwn', 'failFast', 'cache', 'onWarning']);
+  const { timeoutMs, canOwn = true, failFast = false, cache, onWarning = console.warn } = options;
   if (typeof canOwn !== 'boolean') {
     throw invalidArgument('option "canOwn" must be true or false');
   }

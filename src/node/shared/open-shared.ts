@@ -1,7 +1,6 @@
 import { traceCalls } from '../../client/call-tracing.js';
 import type { ConfigInput } from '../../config/config.js';
-import type { Database } from '../../contract/database.js';
-import type { OpenSharedOptions } from '../../contract/types/open-shared-options.js';
+import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/open-shared-options.js';
 
 /**
  * Opens one peer for all processes of a host that use the same data directory, such as the workers of PM2 or
@@ -18,14 +17,15 @@ import type { OpenSharedOptions } from '../../contract/types/open-shared-options
  * Further calls in one process share the connection of the first, until each result has been closed. See
  * docs/guides/embed.md.
  *
- * @param config as for `Peer.open`, but without `server` and with storage on disk
+ * @param config as for `Peer.open`, but without `server` and with storage on disk. `port` is optional,
+ *   unless the config has `peers`, `host` or `advertise`.
  * @throws the errors of `Peer.open`; `CONFIG_INVALID` naming the fields that differ from the owner's config;
  *   `PEER_UNREACHABLE` if no owner responds for `timeoutMs`; `ARGUMENT_INVALID`
  */
 export async function openShared(
-  config: string | ConfigInput,
+  config: string | Partial<ConfigInput> = {},
   options: OpenSharedOptions = {},
-): Promise<Database> {
+): Promise<SharedDatabase> {
   const { openHandle } = await import('./open-handle.js');
   return traceCalls(await openHandle(config, options));
 }

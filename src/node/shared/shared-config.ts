@@ -4,25 +4,36 @@ import { type Config, type ConfigInput, parseConfig } from '../../config/config.
 import { loadConfig } from '../../config/load-config.js';
 import { isSink } from '../../contract/connectors/definition.js';
 import { RumeurError } from '../../model/base/errors.js';
+import { isRecord } from '../../model/base/is-json.js';
 import { hashText } from '../../model/idempotency-record-keys.js';
 
 /** A hash of each field of a config, by its dotted path. The values themselves may be secret. */
 export type ConfigDigest = Readonly<Record<string, string>>;
 
 /** @throws RumeurError `CONFIG_INVALID` */
-export async function loadSharedConfig(input: string | ConfigInput): Promise<Config> {
+export async function loadSharedConfig(input: string | Partial<ConfigInput>): Promise<Config> {
   const source = typeof input === 'string' ? input : 'the config';
   if ('server' in (Object(input) as object)) {
     const text = 'not allowed with openShared, because only one of the processes runs the peer';
     throw configError(source, [{ path: ['server'], text, hint: 'give the peer a "port" of its own' }]);
   }
-  const config = await loadConfig(input);
+  const config = await loadConfig(input, undefined, undefined, addSharedDefaults);
   if (config.storage === 'memory') {
     const text = 'openShared needs "disk", because each takeover would lose the data in memory';
     const hint = 'set "dataDir", and omit "storage". For faster writes, set "durability" to "buffered"';
     throw configError(source, [{ path: ['storage'], text, hint }]);
   }
   return config;
+}
+
+/** The processes of one host find their peer through its data directory. Only other peers need a fixed port. */
+function addSharedDefaults(input: unknown): unknown {
+  if (!isRecord(input)) return input;
+  const { port, storage = 'disk', peers = [], host, advertise } = input;
+  const hasNoPeers = Array.isArray(peers) && peers.length === 0;
+  const isAlone = hasNoPeers && host === undefined && advertise === undefined;
+  if (port === undefined && isAlone) return { ...input, storage, port: 0 };
+  return { ...input, storage };
 }
 
 /** Omits the default values, so that a release with new defaults can replace the processes one by one. */

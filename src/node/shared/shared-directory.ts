@@ -34,7 +34,8 @@ export class SharedDirectory {
 
   constructor(dataDir: string) {
     this.#path = join(dataDir, 'shared');
-    this.#ownerFile = join(this.#path, 'owner.json');
+    // The name has no extension, because nodemon restarts an application when a JSON file changes.
+    this.#ownerFile = join(this.#path, 'owner');
   }
 
   /** Creates the folder if it is missing. Returns an id that is the same for every path that leads to it. */

@@ -130,7 +130,11 @@ export class BucketNames {
     const more = names.length > MAX_NAMES_IN_HINT ? ', ...' : '';
     const listed = names.slice(0, MAX_NAMES_IN_HINT).join(', ');
     const shownName = userName.slice(0, MAX_QUOTED_LENGTH);
-    const creation = isBucketName(userName) ? `. To add this one, ${explainNewBucket(userName, 'lww')}` : '';
+    const policies =
+      'The policy is permanent: choose counter for counters, set for sets, or leader for locks';
+    const creation = isBucketName(userName)
+      ? `. To add this one, ${explainNewBucket(userName, 'lww')}. ${policies}`
+      : '';
     return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${shownName}'`, {
       hint: `the buckets are: ${listed}${more}${creation}`,
       ...(isDeleted && { details: { reason: 'deleted' } }),

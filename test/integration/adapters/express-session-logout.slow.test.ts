@@ -204,7 +204,7 @@ describe.each([
 
   test('rejects bad arguments and a wrong policy by name', async () => {
     const invalid = expect.objectContaining({ code: 'ARGUMENT_INVALID' });
-    expect(() => new RumeurStore(Promise.resolve(dbA) as never)).toThrow(invalid);
+    expect(() => new RumeurStore({} as never)).toThrow(invalid);
     for (const options of [
       { ttl: 1 },
       { ttlMs: 0 },

@@ -103,7 +103,7 @@ describe.each([
       });
     }
     await limiter.refund(when);
-    expect(await bucket.get(`rate-limit:${when}`)).toBeUndefined();
+    expect(await bucket.get(`rate-limit:2/${HOUR_MS}:${when}`)).toBeUndefined();
   });
 
   test('counts long and odd keys separately', async () => {

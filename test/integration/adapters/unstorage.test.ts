@@ -37,7 +37,7 @@ describe.each([
     expect(read.map(({ value }) => value)).toEqual(['été', 0, false, [1, { a: null }], new Date(0).toJSON()]);
     const bytes = Uint8Array.from({ length: 256 }, (_, i) => i);
     await storage.setItemRaw('bytes', bytes);
-    expect(await storage.getItemRaw('bytes')).toEqual(bytes);
+    expect(await storage.getItemRaw('bytes')).toEqual(Buffer.from(bytes));
   });
 
   test('a missing or removed value is null', async () => {
@@ -72,23 +72,29 @@ describe.each([
     expect(await storage.getItem('lasting')).toBe(1);
   });
 
-  test("a watch reports another peer's writes until it is stopped", async () => {
-    const events: unknown[] = [];
-    const unwatch = await storage.watch((event, key) => events.push([event, key]));
-    const otherPeer = await fixture.openWith({ peers: [peer.url] });
-    try {
-      await otherPeer.set('a:b', 1);
-      await eventually('the update is reported', () => events.length === 1);
-      await otherPeer.delete('a:b');
-      await eventually('the delete is reported', () => events.length === 2);
-    } finally {
-      await otherPeer.close();
-    }
-    await unwatch();
-    await storage.setItem('c', 1);
-    expect(events).toEqual([
-      ['update', 'a:b'],
-      ['remove', 'a:b'],
-    ]);
-  });
+  test.each([1, 1100])(
+    "a watch reports another peer's writes to a key of length %d until it is stopped",
+    async (length) => {
+      const written = 'k'.repeat(length);
+      const events: unknown[] = [];
+      const unwatch = await storage.watch((event, key) => events.push([event, key]));
+      const otherPeer = await fixture.openWith({ peers: [peer.url] });
+      try {
+        const otherStorage = createStorage({ driver: rumeurDriver(otherPeer) });
+        await otherPeer.set('of the application', 1);
+        await otherStorage.setItem(written, 1);
+        await eventually('the update is reported', () => events.length === 1);
+        await otherStorage.removeItem(written);
+        await eventually('the delete is reported', () => events.length === 2);
+      } finally {
+        await otherPeer.close();
+      }
+      await unwatch();
+      await storage.setItem('c', 1);
+      expect(events).toEqual([
+        ['update', written],
+        ['remove', written],
+      ]);
+    },
+  );
 });

@@ -149,7 +149,7 @@ test('the feed of a cache replays nothing, because no quota would count its read
 });
 
 test('Keyv, unstorage and Next.js get hits', async () => {
-  const cache = ['keyv:', 'file:', 'next:entry/'].map((prefix) => ({ prefix }));
+  const cache = ['keyv:', 'unstorage:', 'next:entry/'].map((prefix) => ({ prefix }));
   const db = fixture.track(await connect(peer.url, { cache }));
   const keyv = new Keyv({ store: new RumeurKeyvStore(db) });
   const storage = createStorage({ driver: rumeurDriver(db) });

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, statSync, symlinkSync } from 'node:fs';
+import { cpSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -95,7 +95,6 @@ describe('the config', () => {
   });
 
   test.each([
-    ['storage', { port: 0 }],
     ['storage', { port: 1, storage: 'memory' }],
     ['server', { server: createServer() }],
   ])('is refused if its %s cannot move to another process', async (field, config) => {
@@ -137,7 +136,7 @@ describe('access', () => {
     await first.close();
     expect(await second.get('a')).toBe(1);
     await expect(connect(`127.0.0.1:${port}`)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    const groupAndOtherPermissions = statSync(join(host.dataDir, 'shared/owner.json')).mode & 0o077;
+    const groupAndOtherPermissions = statSync(join(host.dataDir, 'shared/owner')).mode & 0o077;
     expect(groupAndOtherPermissions).toBe(0);
     for (const transport of ['websocket', 'polling']) {
       const intruder = io(`http://127.0.0.1:${readOwner(host.dataDir).port}`, {
@@ -255,4 +254,46 @@ describe('a process with canOwn: false', () => {
     await eventually('the worker reads again', async () => (await worker.get('a')) === 1);
     await worker.close();
   });
+});
+
+describe('without a port', () => {
+  test('one host keeps its data and its locks across a restart', async () => {
+    const path = join(host.dataDir, 'rumeur.json');
+    const buckets = { locks: { policy: 'leader', voters: 1 } };
+    writeFileSync(path, JSON.stringify({ buckets, log: { level: 'silent' } }));
+    for (const expected of [1, 2]) {
+      await using db = await openShared(path);
+      await db.whenSynced();
+      const { value } = await db.locks.request('job', () => db.bucket('locks').incr('runs'));
+      expect(value).toBe(expected);
+    }
+  });
+
+  test.each([{ peers: ['web2:3005'] }, { host: '0.0.0.0' }])('%j is refused', async (fields) => {
+    const opening = openShared({ ...fields, dataDir: host.dataDir });
+    await expect(opening).rejects.toMatchObject(errorWith('CONFIG_INVALID', 'port'));
+  });
+});
+
+test('whenSynced waits for the data of the other hosts, also across a takeover', async () => {
+  const [port = 0] = await findFreePorts(1);
+  const seed = await fixture.open('seed', { port });
+  await seed.set('city', 'Lyon');
+  await seed.close();
+  host.configure({ peers: [port] });
+  const owner = await host.startWorker();
+  const db = await host.open({ failFast: true });
+  await expect(db.whenSynced({ timeoutMs: 1000 })).rejects.toMatchObject(
+    errorWith('TIMEOUT', 'not caught up'),
+  );
+  await expect(db.whenSynced({ signal: AbortSignal.timeout(10) })).rejects.toMatchObject({
+    name: 'TimeoutError',
+  });
+  await expect(db.whenSynced({ timeout: 1 } as never)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+  const city = db.whenSynced().then(() => db.get('city'));
+  await stopWorker(owner, 'SIGKILL');
+  await fixture.open('seed', { port });
+  expect(await city).toBe('Lyon');
+  await db.close();
+  await expect(db.whenSynced()).rejects.toMatchObject({ code: 'CLOSED' });
 });

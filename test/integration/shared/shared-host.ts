@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PeerProcess } from '../../../cli/demo/peer-process.js';
-import type { ConfigInput, Database, OpenSharedOptions, Peer } from '../../../src/index.js';
+import type { ConfigInput, Database, OpenSharedOptions, Peer, SharedDatabase } from '../../../src/index.js';
 import { openHandle } from '../../../src/node/shared/open-handle.js';
 import type { OwnerRecord } from '../../../src/node/shared/shared-directory.js';
 import { ROOT } from '../../tools/markdown.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
 export function readOwner(dataDir: string): OwnerRecord {
-  const text = readFileSync(join(dataDir, 'shared', 'owner.json'), 'utf8');
+  const text = readFileSync(join(dataDir, 'shared', 'owner'), 'utf8');
   return (JSON.parse(text) as { owner: OwnerRecord }).owner;
 }
 
@@ -36,7 +36,7 @@ export class SharedHost {
   }
 
   /** Opens the peer as a further process would, but inside the test's process. */
-  async open(options: OpenSharedOptions = {}): Promise<Database> {
+  async open(options: OpenSharedOptions = {}): Promise<SharedDatabase> {
     const db = await openHandle(this.config, options, new Map());
     this.#databases.push(db);
     return db;

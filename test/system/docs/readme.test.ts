@@ -31,6 +31,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/kubernetes.md js': 'test/system/kubernetes/cluster.long.test.ts',
   'docs/guides/embed.md javascript': 'test/system/stacks/pm2.long.test.ts',
   'docs/guides/embed.md bash': 'test/system/stacks/pm2.long.test.ts',
+  'docs/guides/without-redis.md cjs': 'test/system/stacks/watchers.long.test.ts',
   'docs/guides/nextjs.md js': 'test/system/stacks/next-app.ts',
   'docs/guides/security.md javascript': 'test/system/stacks/react.long.test.ts',
   'docs/guides/security.md jsx': 'test/system/stacks/react.long.test.ts',

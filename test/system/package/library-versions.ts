@@ -7,14 +7,14 @@
 export const OLDEST: Readonly<Record<string, string>> = {
   '@aws-sdk/client-s3': '3.729.0',
   '@fastify/rate-limit': '10.2.0',
-  '@fastify/session': '11.2.0',
+  '@fastify/session': '11.2.2',
   '@nats-io/jetstream': '3.0.0',
   'abstract-level': '2.0.0',
   'express-rate-limit': '7.0.0',
   'express-session': '1.17.0',
   keyv: '5.6.0',
   pg: '8.11.0',
-  redis: '5.0.0',
+  redis: '5.1.0',
   'socket.io': '4.6.0',
   unstorage: '1.10.0',
 };
@@ -35,7 +35,7 @@ export const NEWEST: Readonly<Record<string, string>> = {
 };
 
 export const REFUSED: Readonly<Record<string, string>> = {
-  '@aws-sdk/client-s3': '3.500.0',
+  '@aws-sdk/client-s3': '3.501.0',
   '@fastify/rate-limit': '9.1.0',
   '@fastify/session': '10.9.0',
   'abstract-level': '1.0.4',

@@ -15,7 +15,7 @@ import type * as Library from '../../../src/index.js';
 import type * as Adapter from '../../../src/integrations/socket-io/create-adapter.js';
 import type * as Tls from '../../../src/tls.js';
 import type { AppEvent, AppSettings, UserEvents } from './app-protocol.js';
-import { READY_TIMEOUT_MS, waitUntilReady } from './wait-until-ready.js';
+import { READY_TIMEOUT_MS } from './wait-until-ready.js';
 
 const PAUSE_MS = 250;
 
@@ -51,7 +51,7 @@ async function openDatabase(): Promise<Library.Database> {
     return peer;
   }
   const shared = await openShared(database.configFile);
-  await waitUntilReady(database.port);
+  await shared.whenSynced({ timeoutMs: READY_TIMEOUT_MS });
   return shared;
 }
 

@@ -1,7 +1,7 @@
 /** What the test and the processes of its application exchange. */
 
 export type DatabaseSettings =
-  | { readonly kind: 'embedded' | 'shared'; readonly configFile: string; readonly port: number }
+  | { readonly kind: 'embedded' | 'shared'; readonly configFile: string }
   | {
       readonly kind: 'direct';
       readonly endpoints: string[];

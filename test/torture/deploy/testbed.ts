@@ -196,9 +196,9 @@ export class Testbed {
     }
   }
 
-  #chooseDatabase({ configFile, port }: Host, appIndex: number): DatabaseSettings {
+  #chooseDatabase({ configFile }: Host, appIndex: number): DatabaseSettings {
     const { kind } = SETUPS[this.#options.setup];
-    if (kind !== 'clients') return { kind, configFile, port };
+    if (kind !== 'clients') return { kind, configFile };
     const { token, fingerprint } = this.#credentials;
     if (appIndex === 0) return { kind: 'proxied', url: this.peerProxy.url, token, ca: this.ca };
     const endpoints = this.hosts.map((host) => `https://127.0.0.1:${host.port}`);

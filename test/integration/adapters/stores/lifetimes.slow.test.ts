@@ -70,7 +70,7 @@ describe('concurrent refunds leave no credit', () => {
       const limiters = peers.map((db) => new RateLimiter(db, LIMIT));
       for (const limiter of limiters) await limiter.consume('ada');
       await Promise.all(limiters.map((limiter) => limiter.refund('ada', 5)));
-      expect(await peers[0].get('rate-limit:ada', { consistency: 'linearizable' })).toBe(0);
+      expect(await peers[0].get(`rate-limit:5/${HOUR_MS}:ada`, { consistency: 'linearizable' })).toBe(0);
     } finally {
       await Promise.all(peers.map((db) => db.close()));
     }

@@ -15,7 +15,5 @@ vitest.afterAll(async () => {
 for (const [name, db] of Object.entries({ embedded: peer, remote: client })) {
   const createStore = () => new RumeurKeyvStore(db);
   vitest.describe(name, () => keyvTestSuite(vitest, Keyv, createStore));
-  // Keyv 5 supports iteration only for a fixed list of dialects, so the store pretends to be Redis.
-  const createRedisLikeStore = () => Object.assign(createStore(), { opts: { dialect: 'redis' } });
-  vitest.describe(`${name} iterator`, () => keyvIteratorTests(vitest, Keyv, createRedisLikeStore));
+  vitest.describe(`${name} iterator`, () => keyvIteratorTests(vitest, Keyv, createStore));
 }

@@ -70,7 +70,7 @@ export class SharingProcesses {
   }
 
   #readOwnerPid(): number {
-    const text = readFileSync(join(String(this.#config.dataDir), 'shared/owner.json'), 'utf8');
+    const text = readFileSync(join(String(this.#config.dataDir), 'shared/owner'), 'utf8');
     // A new owner overwrites the file in place, so the text may not be valid JSON.
     return Number(/"pid":(\d+)/.exec(text)?.[1]);
   }

@@ -1,0 +1,70 @@
+/** Runs the installed package with several versions of each library, against real servers. */
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { join } from 'node:path';
+import { ROOT } from '../../tools/markdown.js';
+import { NatsServer } from '../../tools/nats-server.js';
+import { Postgres } from '../../tools/postgres.js';
+import { RedisServer } from '../../tools/redis-server.js';
+import { Seaweed } from '../../tools/seaweed.js';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
+import { RUN_TIMEOUT_MS, runIn } from '../stacks/installed-project.js';
+import { NEWEST, OLDEST, REFUSED } from './library-versions.js';
+
+jest.setTimeout(RUN_TIMEOUT_MS);
+
+const redis = new RedisServer();
+const postgres = new Postgres();
+const nats = new NatsServer();
+const seaweed = new Seaweed();
+const servers = [redis, postgres, nats, seaweed];
+beforeAll(() => Promise.all(servers.map((server) => server.start())));
+afterAll(() => Promise.all(servers.map((server) => server.stop())));
+
+/** Installs a project for the current `describe` block. Returns a function that runs the probe of a library. */
+function useProject(
+  versions: typeof OLDEST,
+  companions: readonly string[],
+): (library: string) => Promise<string> {
+  let project: UserProject;
+  beforeAll(async () => {
+    const libraries = Object.entries(versions).map(([name, version]) => `${name}@${version}`);
+    project = await createUserProject(
+      [...libraries, ...companions],
+      join(ROOT, 'test/system/package/probes'),
+    );
+  }, INSTALL_TIMEOUT_MS);
+  afterAll(() => project.remove());
+  return (library) => {
+    const urls = { REDIS_URL: redis.url, POSTGRES_URL: postgres.url, NATS_URL: nats.url };
+    return runIn(project.directory, [process.execPath, 'main.mjs', library], {
+      ...urls,
+      ...seaweed.variables(),
+    });
+  };
+}
+
+describe.each([
+  ['oldest', OLDEST, ['express@4', '@keyv/redis@5.1.6', '@nats-io/transport-node@3.0.0']],
+  ['newest', NEWEST, ['express@5', '@keyv/redis@6.2.0', '@nats-io/transport-node@3.5.0']],
+])('the %s supported version', (_name, versions, companions) => {
+  const probe = useProject(versions, [...companions, 'fastify@5', '@fastify/cookie@11.0.2', 'ioredis@5']);
+
+  test.each(Object.keys(versions))('of %s works', async (library) => {
+    expect(await probe(library)).toBe('works\n');
+  });
+});
+
+describe('an unsupported project', () => {
+  const probe = useProject(REFUSED, ['fastify@4', '@fastify/cookie@9']);
+
+  test.each(Object.keys(REFUSED))('an old %s is refused by name', async (library) => {
+    const minimum = OLDEST[library]?.replace(/(\.0)?\.\d+$/, '');
+    await expect(probe(library)).rejects.toThrow(
+      new RegExp(`${library}\\W+ is too old: Rumeur needs ${minimum} or`),
+    );
+  });
+
+  test('a missing library is named', async () => {
+    await expect(probe('express-session')).rejects.toThrow("Cannot find package 'express-session'");
+  });
+});
