@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import TinyQueue from 'tinyqueue';
 import { compareUtf8 } from '../../src/model/base/compare-utf8.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { isUndeletable } from '../../src/storage/optional-file-features.js';
 
 const MAX_RUN_BYTES = 16 * 2 ** 20;
 /** The estimated heap bytes of a key, apart from its characters. */
@@ -50,7 +51,11 @@ export class KeySorter {
     if (this.#file === undefined) {
       const path = join(tmpdir(), `rumeur-keys-${randomUUID()}`);
       this.#file = openSync(path, 'ax+', PRIVATE_FILE_MODE);
-      unlinkSync(path);
+      try {
+        unlinkSync(path);
+      } catch (error) {
+        if (!isUndeletable(error)) throw error;
+      }
     }
     const start: number = this.#fileBytes;
     const sizes: number[] = [];

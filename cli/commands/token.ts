@@ -13,6 +13,7 @@ import {
 import { printDiagnostic, printResult } from '../output.js';
 import { formatTable } from '../format/table.js';
 import { formatExpiry } from '../format/security.js';
+import { ignoreUndeletable } from '../../src/storage/optional-file-features.js';
 
 const OWNER_ONLY_MODE = 0o600;
 
@@ -99,7 +100,7 @@ async function writeTokenFile(path: string, issue: () => Promise<NewToken>): Pro
     await file.writeFile(token);
     return info;
   } catch (error) {
-    await rm(path);
+    await rm(path).catch(ignoreUndeletable);
     throw error;
   } finally {
     await file.close();

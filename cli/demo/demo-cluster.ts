@@ -6,6 +6,7 @@ import { printDiagnostic } from '../output.js';
 import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
 import { pollUntil } from '../../src/contract/poll-until.js';
 import { DemoProcess, type ProcessOptions } from './demo-process.js';
+import { isUndeletable } from '../../src/storage/optional-file-features.js';
 
 const POLL_MS = 50;
 
@@ -83,7 +84,12 @@ export class DemoCluster {
         return;
       }
       this.#kill('SIGKILL');
-      rmSync(this.#temporaryFolder, { recursive: true, force: true, maxRetries: 5 });
+      try {
+        rmSync(this.#temporaryFolder, { recursive: true, force: true, maxRetries: 5 });
+      } catch (error) {
+        if (!isUndeletable(error)) throw error;
+        printDiagnostic(`cannot delete the temporary folder ${this.#temporaryFolder}`);
+      }
     });
     try {
       await Promise.race([ended, scenario()]);

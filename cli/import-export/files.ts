@@ -5,6 +5,7 @@ import { extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { fileError } from '../../src/backup/targets/atomic-file.js';
 import { RumeurError } from '../../src/model/base/errors.js';
+import { ignoreUndeletable } from '../../src/storage/optional-file-features.js';
 
 export const FORMATS = ['ndjson', 'json', 'csv', 'tsv'] as const;
 export type FileFormat = (typeof FORMATS)[number];
@@ -89,7 +90,7 @@ export async function spoolToFile(
 ): Promise<{ file: string; remove: () => Promise<void> }> {
   const folder = await mkdtemp(join(tmpdir(), 'rumeur-import-'));
   const file = join(folder, 'spool');
-  const remove = (): Promise<void> => rm(folder, { recursive: true, force: true });
+  const remove = (): Promise<void> => rm(folder, { recursive: true, force: true }).catch(ignoreUndeletable);
   try {
     await pipeline(source, createWriteStream(file));
   } catch (cause) {

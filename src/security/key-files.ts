@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { link, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { getErrorCode } from '../storage/disk-errors.js';
-import { flushDirectory, isUnsupported } from '../storage/optional-file-features.js';
+import { flushDirectory, ignoreUndeletable, isUnsupported } from '../storage/optional-file-features.js';
 
 /** The files that a secure peer keeps beside its store. Only the peer's user can read them. */
 export const getKeyFilePaths = (dataDir: string) => ({
@@ -52,7 +52,7 @@ export async function writeAtomically(
     await writeFile(tempPath, text, PRIVATE_FILE);
     await publish(tempPath, path);
   } finally {
-    await rm(tempPath, { force: true });
+    await rm(tempPath, { force: true }).catch(ignoreUndeletable);
   }
   await flushDirectory(dirname(path));
 }
@@ -78,7 +78,7 @@ async function publishWithoutLink(tempPath: string, path: string): Promise<void>
   await mkdir(offer);
   await rename(tempPath, join(offer, randomUUID()));
   await rename(offer, claim).catch(ignoreLostRace);
-  await rm(offer, { recursive: true, force: true });
+  await rm(offer, { recursive: true, force: true }).catch(ignoreUndeletable);
   const claimed = await readdir(claim).catch(ignoreLostRace);
   const candidate = claimed?.[0];
   if (candidate !== undefined) {
@@ -86,7 +86,7 @@ async function publishWithoutLink(tempPath: string, path: string): Promise<void>
     const published = await readIfExists(path);
     if (published === undefined) await rename(join(claim, candidate), path).catch(ignoreLostRace);
   }
-  await rm(claim, { recursive: true, force: true }).catch(ignoreLostRace);
+  await rm(claim, { recursive: true, force: true }).catch(ignoreLostRace).catch(ignoreUndeletable);
 }
 
 function ignoreLostRace(error: unknown): undefined {

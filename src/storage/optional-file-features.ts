@@ -30,6 +30,17 @@ export function ignoreUnsupported(thrown: unknown): undefined {
   throw thrown;
 }
 
+/** Windows refuses to delete a file that another program, such as a virus scanner, has open. */
+const UNDELETABLE_CODES: ReadonlySet<string> = new Set(['EBUSY', 'EPERM', 'EACCES', 'ENOTEMPTY']);
+
+/** Whether the system refused to delete a file or its folder, although the disk works. */
+export const isUndeletable = (thrown: unknown): boolean => UNDELETABLE_CODES.has(getErrorCode(thrown));
+
+/** The `catch` handler for deleting a file that nothing reads again. It rethrows every other failure. */
+export function ignoreUndeletable(thrown: unknown): void {
+  if (!isUndeletable(thrown)) throw thrown;
+}
+
 /**
  * Makes the content of a file durable, if the file system implements that call. A refusal such as `EACCES`
  * is an error, because that is how a network share reports buffered writes that its server has rejected.

@@ -43,6 +43,7 @@ export async function discardPartialRestore(directory: string): Promise<void> {
     const names = await readdir(directory);
     // Another process may have finished the restore before this one got the lock.
     if (!names.includes(MARKER)) return;
+    // Every deletion must succeed. Without the marker, a remaining segment would pass for a complete log.
     for (const name of names) {
       if (parseSegmentNumber(name) !== undefined) await rm(join(directory, name));
     }

@@ -3,7 +3,12 @@ import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:f
 import { basename, dirname, join } from 'node:path';
 import { RumeurError } from '../../model/base/errors.js';
 import { isDiskFullError } from '../../storage/disk-errors.js';
-import { flushDirectory, flushFile, ignoreUnsupported } from '../../storage/optional-file-features.js';
+import {
+  flushDirectory,
+  flushFile,
+  ignoreUndeletable,
+  ignoreUnsupported,
+} from '../../storage/optional-file-features.js';
 
 /** Matches `.<final name>.<random suffix>.tmp`. */
 const TEMPORARY_NAME = /^\.(.+)\.[0-9a-f]{8}\.tmp$/;
@@ -80,7 +85,7 @@ export class AtomicFile {
   async discard(): Promise<void> {
     // Do not wait for a write that a full pipe blocks. The caller reports the error that led here.
     this.#handle.close().catch(() => undefined);
-    if (this.#path !== undefined) await rm(this.#temporary, { force: true });
+    if (this.#path !== undefined) await rm(this.#temporary, { force: true }).catch(ignoreUndeletable);
   }
 }
 

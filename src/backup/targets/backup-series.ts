@@ -81,6 +81,11 @@ export class BackupSeries {
     const deletable = inSeries.filter((backup) => backup.name !== added && !isFromFuture(backup, now));
     const newestFirst = deletable.toReversed();
     const keptBesidesAdded = keep - 1;
-    for (const { name } of newestFirst.slice(keptBesidesAdded)) await this.#target.remove(name);
+    const failures: unknown[] = [];
+    for (const { name } of newestFirst.slice(keptBesidesAdded)) {
+      // One undeletable backup must not keep the others.
+      await this.#target.remove(name).catch((error: unknown) => failures.push(error));
+    }
+    if (failures.length > 0) throw failures[0];
   }
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Checkup } from '../../contract/schemas/diagnostics.js';
 import { toRumeurError } from '../../model/base/errors.js';
-import { ignoreUnsupported } from '../../storage/optional-file-features.js';
+import { ignoreUndeletable, ignoreUnsupported } from '../../storage/optional-file-features.js';
 import { MAX_FLUSH_MS } from '../../contract/limits.js';
 import { startDiskTimer } from '../../storage/flush-times.js';
 
@@ -46,7 +46,7 @@ async function measureFlush(directory: string): Promise<number> {
   const file = await open(path, 'wx');
   try {
     // Remove the name first, so that a crash during a slow flush leaves no file.
-    await rm(path);
+    await rm(path).catch(ignoreUndeletable);
     const deadline = performance.now() + MAX_REPEAT_MS;
     let fastestMs = Infinity;
     for (;;) {

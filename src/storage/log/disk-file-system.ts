@@ -9,6 +9,7 @@ import {
   openSync,
   readdirSync,
   readSync,
+  truncateSync,
   unlinkSync,
   writev,
 } from 'node:fs';
@@ -16,7 +17,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { getErrorCode, ShortWriteError } from '../disk-errors.js';
-import { isUnsupported } from '../optional-file-features.js';
+import { isUndeletable, isUnsupported } from '../optional-file-features.js';
 import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
 import { FlushTimes, startDiskTimer } from '../flush-times.js';
 
@@ -59,6 +60,8 @@ export class DiskFileSystem implements FileSystem {
   readonly flushTimes = new FlushTimes();
   /** Removed files. They stay open and readable until the next `remove` call. */
   #removed: readonly string[] = [];
+  /** Removed files that the system refused to delete. */
+  readonly #leftovers = new Set<string>();
   #whenIdle: (() => void) | undefined;
   #isClosed = false;
 
@@ -221,9 +224,42 @@ export class DiskFileSystem implements FileSystem {
   }
 
   remove(names: readonly string[]): void {
-    for (const name of this.#removed) this.#close(name);
+    this.#closeRemoved();
     this.#removed = names;
-    for (const name of names) unlinkSync(join(this.#directory, name));
+    for (const name of names) this.#unlink(name);
+  }
+
+  #unlink(name: string): void {
+    this.#leftovers.delete(name);
+    try {
+      unlinkSync(join(this.#directory, name));
+    } catch (error) {
+      // Windows can list a deleted file until it is closed, so the log may remove it twice.
+      if (getErrorCode(error) === 'ENOENT') return;
+      if (!isUndeletable(error)) throw error;
+      this.#leftovers.add(name);
+    }
+  }
+
+  #closeRemoved(): void {
+    for (const name of this.#removed) {
+      this.#close(name);
+      if (this.#leftovers.has(name)) this.#discardLeftover(name);
+    }
+    this.#removed = [];
+  }
+
+  /**
+   * Deletes the file, or else empties it. Replay ignores an obsolete segment, but a salvage could read its
+   * deleted keys if the newest checkpoint became corrupt.
+   */
+  #discardLeftover(name: string): void {
+    try {
+      this.#unlink(name);
+      if (this.#leftovers.has(name)) truncateSync(join(this.#directory, name));
+    } catch {
+      // The file stays listed, so the log removes it again after its next checkpoint.
+    }
   }
 
   #close(name: string): void {
@@ -261,6 +297,7 @@ export class DiskFileSystem implements FileSystem {
     // A salvage would count the zeros as an unreadable range.
     this.#tryTrim();
     this.#isClosed = true;
+    this.#closeRemoved();
     for (const name of [...this.#open.keys()]) this.#close(name);
   }
 
@@ -269,6 +306,8 @@ export class DiskFileSystem implements FileSystem {
     if (fd !== undefined) return fd;
     // A caller may still read an old entry after `close`. Do not reopen the file, as nothing would close it.
     if (this.#isClosed) throw new FileRemovedError(name);
+    // An emptied file would look corrupt.
+    if (this.#leftovers.has(name)) throw new FileRemovedError(name);
     try {
       fd = openSync(join(this.#directory, name), READ_FLAGS);
     } catch (error) {

@@ -53,7 +53,10 @@ export interface FileSystem {
   trim?(): void;
   flush(name: string, done: IoCallback): void;
   flushDirectory(done: IoCallback): void;
-  /** Removes files. The removed files stay readable until the next `remove` call. */
+  /**
+   * Removes files. The removed files stay readable until the next `remove` call. A file that the system
+   * cannot delete yet stays listed, and the caller should remove it again later.
+   */
   remove(names: readonly string[]): void;
   /** When the current operation started, in milliseconds on the monotonic clock. */
   readonly busySince?: number | undefined;
