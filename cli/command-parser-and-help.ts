@@ -5,6 +5,8 @@ import { listCommands, COMMAND_GROUPS, COMMANDS, STANDALONE, type CommandName } 
 import type { GlobalOptions } from './cli-session.js';
 import { PROGRAM_NAME } from './program-name.js';
 import type { OptionsOf } from '../src/contract/operations/operation-map.js';
+import { isUrl } from '../src/model/base/address-checks.js';
+import { checkPath } from '../src/config/check-path.js';
 
 export const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   [
@@ -198,6 +200,7 @@ export function parseCommand(
   }
   const options = command.opts<Record<string, unknown>>();
   rejectEmptyOptions(name, command);
+  checkPaths(name, command);
   // Commander returns a variadic argument as a nested list.
   const args = (command.processedArgs as (string | undefined | string[])[]).flat();
   return { args, options, globals: parseGlobalOptions(options) };
@@ -216,6 +219,24 @@ function rejectEmptyOptions(name: CommandName, command: Command): void {
   throw new RumeurError('ARGUMENT_INVALID', `${name}: --${empty.name()} must not be empty`, {
     hint: 'check for an unset shell variable, or omit the option',
   });
+}
+
+/** The placeholders that stand for a path in the usage of a command. */
+const PATH_PLACEHOLDER = /<(file|folder|path)>/;
+/** The placeholders that stand for the path or the URL of a backup. */
+const LOCATION_PLACEHOLDER = /<(location|source)>/;
+
+function checkPaths(name: CommandName, command: Command): void {
+  const check = (syntax: string, value: unknown): void => {
+    if (typeof value !== 'string') return;
+    const isLocalBackup = LOCATION_PLACEHOLDER.test(syntax) && !isUrl(value);
+    const isPath = isLocalBackup || PATH_PLACEHOLDER.test(syntax);
+    if (isPath) checkPath(value, `${name}: ${syntax}`, 'ARGUMENT_INVALID');
+  };
+  for (const option of command.options) check(option.flags, command.getOptionValue(option.attributeName()));
+  for (const [index, argument] of command.registeredArguments.entries()) {
+    check(`<${argument.name()}>`, command.processedArgs[index]);
+  }
 }
 
 /** Commands whose arguments are never keys, values or ids. */

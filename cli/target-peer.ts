@@ -7,6 +7,7 @@ import type { Config } from '../src/config/config.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { ValueLimits } from '../src/contract/key-value-validation.js';
 import { isSecure } from '../src/config/security-mode.js';
+import { checkPath } from '../src/config/check-path.js';
 
 /** The peer that a command talks to. */
 export interface TargetPeer {
@@ -40,6 +41,7 @@ function findPackageRoot(): string {
  * @throws RumeurError `CONFIG_INVALID`, listing the paths that were tried
  */
 export function findConfig(name: string, cwd: string = process.cwd(), root: string = PACKAGE_ROOT): string {
+  checkPath(name, 'the path of the config', 'CONFIG_INVALID');
   const tried = listCandidatePaths(name, cwd, root);
   const found = tried.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
   if (found !== undefined) return found;

@@ -1,10 +1,11 @@
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, resolve, sep } from 'node:path';
 import type { ConnectorDefinition } from '../contract/connectors/definition.js';
-import { isUrl } from '../model/base/addresses.js';
+import { isUrl } from '../model/base/address-checks.js';
 import { RumeurError } from '../model/base/errors.js';
 import { parseConfig, type Config, type ConfigInput } from './config.js';
 import { EnvironmentOverrides, type EnvironmentVariables } from './environment.js';
+import { checkPath } from './check-path.js';
 
 /** No real config is this large. The limit avoids loading a data file that was passed by mistake. */
 const MAX_FILE_BYTES = 1_048_576;
@@ -37,7 +38,7 @@ export async function loadConfig(
       hint: 'to use a peer that is already running, call connect(url) from rumeur/client',
     });
   }
-  const path = resolve(cwd, from);
+  const path = resolvePath(cwd, from, 'the path of the config');
   const input = await parseJson(await readText(path), from);
   const environment = new EnvironmentOverrides(variables, { isOnlySource: false });
   const config = parseConfig(addDefaults(input), from, toPeerName(path), environment);
@@ -92,13 +93,20 @@ export async function loadConnectors(file: string): Promise<Config['connectors']
   return config.connectors && resolveConnectors(config.connectors, dirname(path));
 }
 
+function resolvePath(base: string, path: string, subject: string): string {
+  checkPath(path, subject, 'CONFIG_INVALID');
+  return resolve(base, path);
+}
+
 /** Resolves the fields of a section that hold a path: `transform`, `module` and those that end in `File`. */
 function resolveFiles<T extends object>(section: T, base: string): T {
   // A section without paths is not copied, because it may be the instance of a sink.
   let resolved = section;
   for (const [name, value] of Object.entries(section)) {
     const isPath = name === 'transform' || name === 'module' || name.endsWith('File');
-    if (isPath && typeof value === 'string') resolved = { ...resolved, [name]: resolve(base, value) };
+    if (isPath && typeof value === 'string') {
+      resolved = { ...resolved, [name]: resolvePath(base, value, name) };
+    }
   }
   return resolved;
 }
@@ -122,8 +130,8 @@ async function resolvePaths(config: Config, base: string): Promise<Config> {
   const hasBackupDirectory = backup !== undefined && !backup.to.startsWith('s3://');
   return {
     ...config,
-    dataDir: resolve(base, config.dataDir),
-    ...(hasBackupDirectory && { backup: { ...backup, to: resolve(base, backup.to) } }),
+    dataDir: resolvePath(base, config.dataDir, 'dataDir'),
+    ...(hasBackupDirectory && { backup: { ...backup, to: resolvePath(base, backup.to, 'backup.to') } }),
     ...(connectors && { connectors: await resolveConnectors(connectors, base) }),
     cluster: resolveFiles(config.cluster, base),
     ...(security.jwt && { security: { ...security, jwt: resolveFiles(security.jwt, base) } }),

@@ -18,6 +18,11 @@ const PERMISSION_BITS = 0o777;
 /** Returns the final name of the file that a temporary file was created for, or `undefined` for other files. */
 export const parseTemporaryName = (name: string): string | undefined => TEMPORARY_NAME.exec(name)?.[1];
 
+export function endsWithSeparator(path: string): boolean {
+  if (path.endsWith('/')) return true;
+  return process.platform === 'win32' && path.endsWith('\\');
+}
+
 /**
  * An output file that is written under a temporary name and renamed when it is complete. If the path is a
  * symbolic link, the link's target is replaced. Pipes and devices are written directly.
@@ -43,6 +48,12 @@ export class AtomicFile {
    * @throws RumeurError `ARGUMENT_INVALID` if the directory is not writable
    */
   static async create(name: string, newMode = 0o666): Promise<AtomicFile> {
+    // Windows would ignore the separator, and create a file.
+    if (endsWithSeparator(name)) {
+      throw new RumeurError('ARGUMENT_INVALID', `cannot write ${name}: is a directory`, {
+        hint: 'add the name of a file',
+      });
+    }
     try {
       const { path, mode: existingMode } = await resolveOutputPath(name);
       if (path === undefined) {

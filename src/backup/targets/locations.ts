@@ -1,6 +1,6 @@
 /**
  * Resolves the location of a backup: a file, a directory, or `s3://bucket/prefix`. A path is a directory if
- * it exists as one or ends with a slash. An S3 URL is a prefix unless it ends with `.backup`.
+ * it exists as one or ends with a separator. An S3 URL is a prefix unless it ends with `.backup`.
  *
  * Pass only locations from the command line or the config of this process. A location from a request would
  * let a remote caller read and write the files of a peer.
@@ -18,6 +18,8 @@ import {
 } from './backup-name.js';
 import { DirectoryTarget } from './directory-target.js';
 import type { StoredFile, Target } from './target.js';
+import { endsWithSeparator } from './atomic-file.js';
+import { isUrl } from '../../model/base/address-checks.js';
 
 export interface Destination {
   /**
@@ -54,9 +56,7 @@ export async function openTarget(location: string, signal?: AbortSignal): Promis
     const { S3Target } = await import('./s3-target.js');
     return S3Target.open(location, { signal });
   }
-  // A single letter before the colon is a Windows drive.
-  const hasUrlScheme = /^\w{2,}:\/\//.test(location);
-  if (!hasUrlScheme) return new DirectoryTarget(location);
+  if (!isUrl(location)) return new DirectoryTarget(location);
   throw invalidArgument(
     'a backup location must be a path or s3://bucket/prefix',
     'for other storage with an S3 interface, pass its URL in AWS_ENDPOINT_URL',
@@ -118,11 +118,12 @@ export async function listTarget(target: Target): Promise<ListedBackup[]> {
 const isS3 = (location: string): boolean => location.startsWith('s3://');
 
 async function isDirectory(location: string): Promise<boolean> {
-  if (isS3(location)) {
-    const isBucketRoot = dirname(location) === 's3:';
+  if (isUrl(location)) {
+    const [, bucketAndKey = ''] = location.split('://');
+    const isBucketRoot = !bucketAndKey.includes('/');
     return isBucketRoot || !location.endsWith(BACKUP_EXTENSION);
   }
-  if (location.endsWith('/')) return true;
+  if (endsWithSeparator(location)) return true;
   const info = await stat(location).catch(() => undefined);
   return info?.isDirectory() ?? false;
 }

@@ -68,3 +68,6 @@ export function findUrlProblem(input: string): string | undefined {
     return thrown.hint === undefined ? thrown.message : `${thrown.message} (${thrown.hint})`;
   }
 }
+
+/** Whether a location is a URL instead of a path. A single letter before the colon is a Windows drive. */
+export const isUrl = (location: string): boolean => /^[\w+.-]{2,}:\/\//.test(location);

@@ -74,9 +74,6 @@ export function parsePeerUrl(input: string | number): string {
   return `${scheme ?? 'http'}://${hostname}:${port}`;
 }
 
-/** A scheme has at least two letters, so a drive letter is none. */
-export const isUrl = (text: string): boolean => /^[a-z][a-z0-9+.-]+:\/\//i.test(text);
-
 /** Hides the text between the scheme and the last `@` of an address, which need not be a valid URL. */
 export const hideCredentials = (address: string): string =>
   address.replace(/^([\w+.-]+:\/\/)?.*@/s, '$1***@');
