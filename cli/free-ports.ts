@@ -3,6 +3,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { toRumeurError } from '../src/model/base/errors.js';
 import { listenError } from '../src/net/http/listen-error.js';
 import { MAX_PORT } from '../src/model/base/addresses.js';
+import { getErrorCode } from '../src/storage/disk-errors.js';
 
 /**
  * Keeps the OS from choosing a port for another process before its peer listens. The server closes this
@@ -44,7 +45,10 @@ export async function findNextFreePort(first: number, host: string): Promise<num
       await findFreePorts(1, port, host);
       return port;
     } catch (error) {
-      if (toRumeurError(error).code !== 'IN_USE' || port === MAX_PORT) throw error;
+      const { code, cause } = toRumeurError(error);
+      const isReserved = getErrorCode(cause) === 'EACCES';
+      const isTaken = code === 'IN_USE' || isReserved;
+      if (!isTaken || port === MAX_PORT) throw error;
     }
   }
 }

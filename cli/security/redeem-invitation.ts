@@ -23,11 +23,11 @@ import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
 import { DEFAULT_CONFIG_FILE } from '../find-default-config.js';
 import { withKeyring } from './with-keyring.js';
 import { isSecure } from '../../src/config/security-mode.js';
+import { FIRST_UNPRIVILEGED_PORT } from '../../src/net/http/listen-error.js';
 
 const IPV4_WILDCARD = '0.0.0.0';
 const IPV6_WILDCARD = '::';
 const DEFAULT_PORT = 3001;
-const FIRST_UNPRIVILEGED_PORT = 1024;
 
 export interface Redemption {
   readonly joined: JoinResult;

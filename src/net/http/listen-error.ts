@@ -1,5 +1,9 @@
 import { RumeurError } from '../../model/base/errors.js';
 
+export const FIRST_UNPRIVILEGED_PORT = 1024;
+const RESERVED_PORT_HINT =
+  'the system reserves this port, as Windows does for Hyper-V, WSL and Docker: choose another port in the config, or pass --port 0 to the demo';
+
 /** Converts a `listen` error to a `RumeurError` with a hint. */
 export function listenError(error: Error, host: string, port: number): RumeurError {
   const code = 'code' in error ? error.code : undefined;
@@ -11,7 +15,7 @@ export function listenError(error: Error, host: string, port: number): RumeurErr
       });
     case 'EACCES':
       return new RumeurError('CONFIG_INVALID', `no permission to listen on port ${port} of ${host}`, {
-        hint: 'choose a port from 1024 to 65535',
+        hint: port < FIRST_UNPRIVILEGED_PORT ? 'choose a port from 1024 to 65535' : RESERVED_PORT_HINT,
         cause: error,
       });
     case 'ENOTFOUND':
