@@ -1,12 +1,12 @@
 import { isWildcardHost } from '../../src/model/base/address-checks.js';
 import type { Config } from '../../src/config/config.js';
 import { createLogger, writeLogEvent } from '../../src/runtime/logger.js';
-import { listOwnAddresses } from '../../src/security/ensure-own-certificate.js';
+import { findOwnAddress } from '../../src/security/find-own-address.js';
 import { buildLocalUrl } from '../target-peer.js';
 
-function findReachableHost(host: string): string {
+async function findReachableHost(host: string): Promise<string> {
   if (!isWildcardHost(host)) return host;
-  return listOwnAddresses()[0] ?? host;
+  return (await findOwnAddress()) ?? host;
 }
 
 /**
@@ -18,7 +18,7 @@ export async function logStartupBanner(
   port: number,
   self: string,
 ): Promise<void> {
-  const listed = advertise ?? buildLocalUrl(findReachableHost(host), port);
+  const listed = advertise ?? buildLocalUrl(await findReachableHost(host), port);
   const url = listed.replace(/^http:/, 'https:');
   const warning =
     security.mode === 'permissive' ? '; while security.mode is "permissive", neither is required' : '';

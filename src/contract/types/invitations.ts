@@ -9,7 +9,7 @@ export interface InviteOptions {
   readonly ttlMs?: number | undefined;
   /**
    * The URL at which the new peer can reach this peer. Defaults to the `advertise` setting, then to the
-   * `host` setting, then to the first address of this machine.
+   * `host` setting, then to the address of this machine on its default route.
    */
   readonly url?: string | undefined;
   /**

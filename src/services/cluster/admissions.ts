@@ -3,7 +3,7 @@ import { parsePeerUrl } from '../../model/base/addresses.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import { join } from '../../security/join.js';
 import type { Keyring } from '../../security/keyring.js';
-import { listOwnAddresses } from '../../security/ensure-own-certificate.js';
+import { findOwnAddress } from '../../security/find-own-address.js';
 import { formatInvitation } from '../../protocol/invitation.js';
 import type { InviteResult } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { InviteOptions, JoinResult } from '../../contract/types/invitations.js';
@@ -25,7 +25,11 @@ export class Admissions {
     this.#ownAddress = ownAddress;
   }
 
-  invite({ ttlMs = DEFAULT_INVITATION_TTL_MS, url: requestedUrl, labels = {} }: InviteOptions): InviteResult {
+  async invite({
+    ttlMs = DEFAULT_INVITATION_TTL_MS,
+    url: requestedUrl,
+    labels = {},
+  }: InviteOptions): Promise<InviteResult> {
     this.#keyring.checkPermanent();
     if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_INVITATION_TTL_MS) {
       throw invalidArgument(
@@ -33,16 +37,16 @@ export class Admissions {
         'to let peers join unattended at any time, use cluster.secretFile',
       );
     }
-    const url = parsePeerUrl(requestedUrl ?? this.#getDefaultUrl());
+    const url = parsePeerUrl(requestedUrl ?? (await this.#findDefaultUrl()));
     const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs, labels);
     const invitation = formatInvitation({ url, key: this.#keyring.trustStore.self, secret });
     return { invitation, expiresAt };
   }
 
-  #getDefaultUrl(): string {
+  async #findDefaultUrl(): Promise<string> {
     const { advertisedUrl } = this.#ownAddress;
     if (advertisedUrl !== null) return advertisedUrl;
-    const [host] = listOwnAddresses();
+    const host = await findOwnAddress();
     return this.#ownAddress.buildUrl(host);
   }
 

@@ -115,7 +115,7 @@ export class ClusterService {
   }
 
   /** @throws `INVALID_STATE`, `ARGUMENT_INVALID` */
-  invite(options: InviteOptions): InviteResult {
+  invite(options: InviteOptions): Promise<InviteResult> {
     return requireSecurity(this.#dependencies.admissions).invite(options);
   }
 

@@ -164,7 +164,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     resource: 'trust',
     http: { method: 'POST', path: '/invitations' },
     uses: ['cluster'],
-    handler: ({ services }, _args, options) => ({ value: services.cluster.invite(options) }),
+    handler: async ({ services }, _args, options) => ({ value: await services.cluster.invite(options) }),
   }),
   defineOperation({
     name: 'join',
