@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { constants } from 'node:os';
@@ -92,7 +92,13 @@ function startProgram(
   // Do not detach an interactive program, because a detached process runs in a new session and loses the
   // terminal.
   const detached = process.platform !== 'win32' && !isatty(0);
-  const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...variables }, detached });
+  let child: ChildProcess;
+  try {
+    child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...variables }, detached });
+  } catch (cause) {
+    // Node.js throws some errors, such as that for a batch file, and emits the others.
+    throw cannotRunError(program, cause);
+  }
   const forward = (signal: NodeJS.Signals): void => {
     // A negative pid signals the whole process group.
     if (detached && child.pid !== undefined) sendSignal(-child.pid, signal);
@@ -102,9 +108,16 @@ function startProgram(
   const exited = once(child, 'exit').then(
     ([code, signal]) => (code as number | null) ?? getSignalExitCode(signal as NodeJS.Signals),
     (cause: unknown) => {
-      const message = `cannot run ${program}: ${(cause as Error).message}`;
-      throw new RumeurError('ARGUMENT_INVALID', message, { cause });
+      throw cannotRunError(program, cause);
     },
   );
   return { pid: child.pid, exited };
+}
+
+function cannotRunError(program: string, cause: unknown): RumeurError {
+  const message = `cannot run ${program}: ${(cause as Error).message}`;
+  if (process.platform !== 'win32') return new RumeurError('ARGUMENT_INVALID', message, { cause });
+  const hint =
+    'put cmd /c before a batch file such as npm, or a shell command such as echo. If the lock is lost, the programs that cmd started keep running';
+  return new RumeurError('ARGUMENT_INVALID', message, { cause, hint });
 }
