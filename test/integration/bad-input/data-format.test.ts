@@ -35,7 +35,9 @@ test.each(['off', 'required'] as const)(
       code: 'CONFIG_INVALID',
       message: expect.stringContaining('has format 1'),
     });
-    expect(readdirSync(dataDir)).toEqual([SEGMENT]);
+    // On macOS, the directory lock is a file that stays.
+    const names = readdirSync(dataDir).filter((name) => process.platform !== 'darwin' || name !== 'lock');
+    expect(names).toEqual([SEGMENT]);
     expect(readFileSync(join(dataDir, SEGMENT))).toEqual(segment);
   },
 );

@@ -265,7 +265,7 @@ describe('without a peer', () => {
     [['config1', 'strat'], 2, /did you mean start\?/],
     [['config1'], 2, /missing command after the config/],
     [['get', 'k'], 2, /missing config before the command "get".*node cli\.js config1 get/],
-    [['nowhere', 'get', 'k'], 2, /no config "nowhere"; looked for .*configs\/nowhere\.json/],
+    [['nowhere', 'get', 'k'], 2, /no config "nowhere"; looked for .*configs[/\\]nowhere\.json/],
     [['config1', 'get'], 2, /missing required argument 'key'/],
     [['config1', 'get', 'a', 'b'], 2, /too many arguments/],
     [['config1', 'set', 'phrase', 'hello', 'big', 'world'], 2, /quote a key or value/],

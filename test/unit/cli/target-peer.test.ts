@@ -47,7 +47,7 @@ describe('findConfig', () => {
     expect(() => findConfig('b', folder, root)).toThrow(
       expect.objectContaining({
         code: 'CONFIG_INVALID',
-        message: `no config "b"; looked for b, b.json, configs/b, configs/b.json, ${join(root, 'configs', 'b')}, ${join(root, 'configs', 'b.json')}`,
+        message: `no config "b"; looked for b, b.json, ${join('configs', 'b')}, ${join('configs', 'b.json')}, ${join(root, 'configs', 'b')}, ${join(root, 'configs', 'b.json')}`,
       }),
     );
     expect(() => findConfig('./b.json', folder, root)).toThrow(/looked for b\.json$/);

@@ -16,6 +16,10 @@ import { createBackupName, parseBackupName } from '../../../../src/backup/target
 import { listBackups, openDestination, openSource } from '../../../../src/backup/targets/locations.js';
 import { streamBytes } from '../../../tools/backup.js';
 
+const testWithFileModes = process.platform === 'win32' ? test.skip : test;
+/** Windows does not let an ordinary user create a symbolic link. */
+const testWithSymlinks = process.platform === 'win32' ? test.skip : test;
+
 let folder: string;
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'rumeur-targets-'));
@@ -27,18 +31,23 @@ const readPermissions = (path: string): number => statSync(path).mode & 0o777;
 const addBackup = (cluster: string, createdAt: number): void =>
   writeFileSync(join(folder, createBackupName({ cluster, createdAt })), `${cluster} ${createdAt}`);
 
-test('a backup in a new directory is private, listed, and readable twice', async () => {
+test('a backup in a new directory is listed, and readable twice', async () => {
   const directory = join(folder, 'a/b/');
   const destination = await openDestination(directory, 'shop');
   const location = await destination.write(streamBytes('data'));
-  expect(readPermissions(location)).toBe(0o600);
   expect(await listBackups(directory)).toMatchObject([{ location, cluster: 'shop', size: 4 }]);
   const source = await openSource(location);
   expect(await text(source.read())).toBe('data');
   expect(await text(source.read())).toBe('data');
 });
 
-test('a backup that replaces a readable file is private', async () => {
+testWithFileModes('a backup in a new directory is private', async () => {
+  const destination = await openDestination(join(folder, 'a/b/'));
+  const location = await destination.write(streamBytes('data'));
+  expect(readPermissions(location)).toBe(0o600);
+});
+
+testWithFileModes('a backup that replaces a readable file is private', async () => {
   const file = join(folder, 'nightly');
   writeFileSync(file, 'old', { mode: 0o644 });
   const destination = await openDestination(file);
@@ -102,7 +111,7 @@ test('a backup with an earlier date that was stored last causes a warning', asyn
   expect((await openSource(folder)).warning).toContain(`${earlier} was stored after it`);
 });
 
-test('an unreadable backup does not make an older one the newest', async () => {
+testWithSymlinks('an unreadable backup does not make an older one the newest', async () => {
   addBackup('shop', 1000);
   const loop = join(folder, createBackupName({ cluster: 'shop', createdAt: 2000 }));
   symlinkSync(loop, loop);

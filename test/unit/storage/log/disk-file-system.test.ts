@@ -39,9 +39,11 @@ test('removed files stay readable until the next removal', async () => {
     await append(name, `in ${name}`);
   }
   fs.remove(['1.log']);
-  expect(fs.list()).toEqual(['2.log']);
+  // Windows can list a deleted file until it is closed.
+  if (process.platform !== 'win32') expect(fs.list()).toEqual(['2.log']);
   expect(fs.read('1.log', 3, 5).toString()).toBe('1.log');
   fs.remove(['2.log']);
+  expect(fs.list()).not.toContain('1.log');
   expect(() => fs.read('1.log', 3, 5)).toThrow(FileRemovedError);
   expect(fs.read('2.log', 0, 100).toString()).toBe('in 2.log');
 });
@@ -126,6 +128,8 @@ test('isStillLinked is false for a file that was removed, moved or replaced', as
   rmSync(join(directory, '1.log'));
   renameSync(join(directory, '2.log'), join(directory, 'moved'));
   writeFileSync(join(directory, 'other'), 'restored');
+  // Windows cannot rename over an open file.
+  renameSync(join(directory, '3.log'), join(directory, 'replaced'));
   renameSync(join(directory, 'other'), join(directory, '3.log'));
   for (const name of ['1.log', '2.log', '3.log']) expect(await fs.isStillLinked(name)).toBe(false);
 });
