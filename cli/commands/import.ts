@@ -99,7 +99,8 @@ export const command: CommandModule = {
     }
     const rowOptions = parseRowOptions(context, format);
     const size = path === STDIO ? undefined : await getFileSize(path);
-    const { head, chunks } = await peek(readChunks(path), HEADER_PEEK_BYTES);
+    const source = readChunks(path);
+    const { head, chunks } = await peek(source, HEADER_PEEK_BYTES);
     if (head.length === 0) {
       throw new RumeurError('VALUE_INVALID', `${path === STDIO ? 'stdin' : path} is empty`, {
         hint: 'check the command that produced the input; even an export of an empty database contains a header',
@@ -119,6 +120,8 @@ export const command: CommandModule = {
     // copied to a temporary file first.
     const isPipe = size === undefined;
     const spool = isPipe ? await spoolToFile(chunks) : undefined;
+    // Close the input, because each pass opens the file itself.
+    await source.return(undefined);
     try {
       const file = spool?.file ?? path;
       const job = await Import.open(context, { ...input, file, size: await getFileSize(file) });
