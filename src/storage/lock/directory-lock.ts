@@ -1,4 +1,5 @@
 import process from 'node:process';
+import { realpathSync } from 'node:fs';
 import { constants, type FileHandle, open, readFile, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { createHash } from 'node:crypto';
@@ -115,9 +116,20 @@ async function acquireSocketLock(directory: string): Promise<() => Promise<void>
 
 /** Locks a directory on Windows by creating a named pipe. Only one process can own the pipe. */
 async function acquirePipeLock(directory: string): Promise<() => Promise<void>> {
-  const path = (await realpath(directory)).toLowerCase();
+  const path = (await findRealPath(directory)).toLowerCase();
   const pathHash = createHash('sha256').update(path).digest('hex');
   return await acquireKernelName(`\\\\.\\pipe\\rumeur-${pathHash}`, directory);
+}
+
+/** The native call also resolves short names and mapped drives, but some drivers lack it, such as RAM disks. */
+async function findRealPath(directory: string): Promise<string> {
+  try {
+    return await realpath(directory);
+  } catch (error) {
+    if (!['EISDIR', 'UNKNOWN'].includes(getErrorCode(error))) throw error;
+    // Node.js implements this form without the native call.
+    return realpathSync(directory);
+  }
 }
 
 /**
