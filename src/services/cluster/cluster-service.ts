@@ -80,6 +80,7 @@ export class ClusterService {
     const canonical = parseAddedPeer(url);
     if (isSameAddress(canonical, this.#dependencies.address.url)) throw createSelfError(url);
     await this.#engine.request({ kind: 'addPeer', url: canonical });
+    await this.#engine.whenFlushed();
   }
 
   /** Waits for the first attempt to link to an address that `addPeer` has just added. */
@@ -128,6 +129,7 @@ export class ClusterService {
     await this.#engine.whenApplied();
     const joined = await requireSecurity(this.#dependencies.admissions).join(invitation);
     await this.#engine.request({ kind: 'addPeer', url: joined.url });
+    await this.#engine.whenFlushed();
     return joined;
   }
 
@@ -142,6 +144,7 @@ export class ClusterService {
     const target = this.#resolveOther(peer);
     if (evict) return this.removal.evict(target, peer);
     await this.#engine.request({ kind: 'removePeer', target });
+    await this.#engine.whenFlushed();
     return null;
   }
 

@@ -1,0 +1,21 @@
+/** On Windows, SIGTERM ends a process at once, so a peer cannot rely on the flush of a clean shutdown. */
+import { expect, test } from '@jest/globals';
+import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.js';
+import { Replay } from '../../../src/storage/log/replay.js';
+import { runCooperatively } from '../../../src/storage/run-cooperatively.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+test('addPeer and removePeer return only when their change is in the log', async () => {
+  await using fixture = new PeerFixture();
+  const peer = await fixture.openWith({ dataDir: fixture.folder });
+  const disk = fixture.track(new DiskFileSystem(fixture.folder));
+  const readAddresses = async (): Promise<readonly object[]> => {
+    const { state } = await runCooperatively(new Replay(disk).run());
+    return state.addresses;
+  };
+  const url = 'http://127.0.0.1:1';
+  await peer.addPeer(url);
+  expect(await readAddresses()).toMatchObject([{ url }]);
+  await peer.removePeer(url);
+  expect(await readAddresses()).toMatchObject([{ url, removed: true }]);
+});
