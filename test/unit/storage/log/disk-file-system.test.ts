@@ -16,6 +16,8 @@ import { DiskFileSystem } from '../../../../src/storage/log/disk-file-system.js'
 import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
 
 const onLinux = process.platform === 'linux' ? test : test.skip;
+/** Windows can keep the name of a deleted file until the file is closed. */
+const testWithImmediateUnlink = process.platform === 'win32' ? test.skip : test;
 
 let directory: string;
 let fs: DiskFileSystem;
@@ -122,16 +124,22 @@ test('close waits for the operation in progress', async () => {
   expect(() => fs.read('1.log', 0, 1)).toThrow(FileRemovedError);
 });
 
-test('isStillLinked is false for a file that was removed, moved or replaced', async () => {
-  for (const name of ['1.log', '2.log', '3.log']) fs.create(name);
+testWithImmediateUnlink('isStillLinked is false for a file that was removed', async () => {
+  fs.create('1.log');
   expect(await fs.isStillLinked('1.log')).toBe(true);
   rmSync(join(directory, '1.log'));
+  expect(await fs.isStillLinked('1.log')).toBe(false);
+});
+
+test('isStillLinked is false for a file that was moved or replaced', async () => {
+  for (const name of ['2.log', '3.log']) fs.create(name);
+  expect(await fs.isStillLinked('2.log')).toBe(true);
   renameSync(join(directory, '2.log'), join(directory, 'moved'));
   writeFileSync(join(directory, 'other'), 'restored');
   // Windows cannot rename over an open file.
   renameSync(join(directory, '3.log'), join(directory, 'replaced'));
   renameSync(join(directory, 'other'), join(directory, '3.log'));
-  for (const name of ['1.log', '2.log', '3.log']) expect(await fs.isStillLinked(name)).toBe(false);
+  for (const name of ['2.log', '3.log']) expect(await fs.isStillLinked(name)).toBe(false);
 });
 
 onLinux('an unreadable block is returned as zeros', async () => {
