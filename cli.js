@@ -1,14 +1,44 @@
 #!/usr/bin/env node
 // Launcher. The commands are in cli/, and the build bundles them into dist/bin/.
+// Node.js 12 must reach the version check, so this file uses no newer syntax, such as top-level `await`.
 import { existsSync } from 'node:fs';
+
+const [major, minor] = process.versions.node.split('.').map(Number);
+const isSupported = (major === 20 && minor >= 19) || (major === 22 && minor >= 12) || major > 22;
+if (!isSupported) {
+  console.error(
+    `Rumeur needs Node.js 20.19+ or 22.12+, but this is ${process.version}: install a newer one from https://nodejs.org.`,
+  );
+  process.exit(1);
+}
 
 const exists = (path) => existsSync(new URL(path, import.meta.url));
 
-// Only a clone has the setup script. Comparing the build with the sources would slow down every command.
-const isClone = exists('scripts/setup.mjs');
-if (isClone && !['node_modules', 'dist/bin/main.js', 'dist/console'].every(exists)) {
-  const { installAndBuild } = await import('./scripts/setup.mjs');
-  installAndBuild();
+async function prepareClone() {
+  const { BUNDLES, isCurrent } = await import('./scripts/build-stamps.mjs');
+  if (!['node_modules', 'dist/bin/main.js', BUNDLES.stamp].every(exists)) {
+    const { installAndBundle } = await import('./scripts/setup.mjs');
+    installAndBundle();
+    return;
+  }
+  // A look at every source would add a tenth to a short command. Most sources affect only peers.
+  const startsPeer = process.argv.includes('start') || process.argv.includes('demo');
+  if (!isCurrent(BUNDLES, startsPeer ? BUNDLES.folders : ['cli', 'src/client'])) {
+    // Only warn, because a build deletes files that running peers may still load.
+    console.error(
+      'The build is stale, because the sources have changed. To update it, run `npm run bundle`.',
+    );
+  }
 }
-const { main } = await import('./dist/bin/main.js');
-await main(process.argv.slice(2));
+
+async function launch() {
+  // Only a clone has the setup script.
+  if (exists('scripts/setup.mjs')) await prepareClone();
+  const { main } = await import('./dist/bin/main.js');
+  // A command that never finishes must not report success when the event loop becomes empty.
+  process.exitCode = 1;
+  await main(process.argv.slice(2));
+  process.exitCode = 0;
+}
+
+launch();

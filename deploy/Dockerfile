@@ -1,5 +1,5 @@
 # From the root of the repository: docker build --file deploy/Dockerfile --tag rumeur .
-# The base image needs Node.js 20.19 or later, npm and a POSIX shell.
+# The base image needs Node.js 20.19+ or 22.12+, npm and a POSIX shell.
 ARG BASE_IMAGE=node:24-slim
 
 FROM $BASE_IMAGE AS build

@@ -2,7 +2,7 @@
 // The entry points come from "exports" in package.json: ./dist/types/x.d.ts is the export of src/x.ts.
 // To add one, copy an entry of "exports" and its line in "typesVersions". Use only named exports.
 // If it needs Node.js, keep its "edge-light" condition, and add its exports to edge-runtime.mjs.
-import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -68,7 +68,7 @@ export async function bundleModules(external) {
   const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
   for (const file of readdirSync(LIB)) {
     if (current.has(file)) removeDocComments(join(LIB, file));
-    else if (!file.endsWith('.cjs')) rmSync(join(LIB, file));
+    else if (file.endsWith('.js')) rmSync(join(LIB, file));
   }
   return metafile;
 }
@@ -128,7 +128,10 @@ export function copyPublicTypes() {
   const modules = new Set(ENTRIES.map(({ source }) => join(source)));
   for (const module of modules) {
     const file = join(ROOT, 'dist/src', `${module}.d.ts`);
-    cpSync(file, join(ROOT, 'dist/types', `${module}.d.ts`));
+    const copy = join(ROOT, 'dist/types', `${module}.d.ts`);
+    // On Windows, `cpSync` of early Node.js 24 fails in a path with an accent (nodejs/node#61878).
+    mkdirSync(dirname(copy), { recursive: true });
+    copyFileSync(file, copy);
     for (const [, path] of readFileSync(file, 'utf8').matchAll(
       /(?:from |import\(?\s*)['"](\.[^'"]*)\.js['"]/g,
     )) {

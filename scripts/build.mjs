@@ -1,10 +1,13 @@
 // Builds dist/ from the sources. It does nothing in an installed package, which has dist/ but no sources.
+// With --bundles, it builds only what users run, and leaves out the types, the tests and the benchmarks.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { BUNDLES, FULL_BUILD, removeStamp, writeStamp } from './build-stamps.mjs';
 import { mergeChunks, PEER_RULE } from './merge-chunks.mjs';
+import { installAllPackages, installBasicPackages } from './setup.mjs';
 import { BUNDLED_LIST, writeNotices } from './supply-chain/bundled.mjs';
 import { addWebpackGuard } from './webpack-guard.mjs';
 
@@ -87,11 +90,13 @@ function compileAll() {
   );
 }
 
-if (existsSync(`${ROOT}tsconfig.build.json`)) {
+async function buildBundles() {
+  console.error('Building the command line, the library and the console. This takes a few seconds.');
   // An interrupted build must not count as complete.
-  rmSync(`${ROOT}dist/.built`, { force: true });
+  removeStamp(FULL_BUILD);
+  removeStamp(BUNDLES);
   const cliPackages = await bundleCommands();
-  const { bundleCommonJs, bundleModules, copyPublicTypes } = await import('./build-package.mjs');
+  const { bundleCommonJs, bundleModules } = await import('./build-package.mjs');
   const libraries = [
     await bundleCommonJs(EXTERNAL_PACKAGES.filter((name) => !ESM_ONLY_PACKAGES.includes(name))),
     await bundleModules(EXTERNAL_PACKAGES),
@@ -103,11 +108,31 @@ if (existsSync(`${ROOT}tsconfig.build.json`)) {
     `${ROOT}${BUNDLED_LIST}`,
     JSON.stringify([...cliPackages, ...libraryPackages, ...consolePackages]),
   );
+  writeStamp(BUNDLES);
+}
+
+async function buildTypesAndTests() {
+  console.error('Compiling the types, the tests and the benchmarks. This can take half a minute.');
   process.exitCode = compileAll();
   copyFileSync(`${ROOT}${COMMONJS_CLIENT}`, `${ROOT}dist/${COMMONJS_CLIENT}`);
-  if (process.exitCode === 0) {
-    copyPublicTypes();
-    // setup.mjs compares the time of this file with the times of the sources.
-    writeFileSync(`${ROOT}dist/.built`, '');
-  }
+  if (process.exitCode !== 0) return;
+  const { copyPublicTypes } = await import('./build-package.mjs');
+  copyPublicTypes();
+  writeStamp(FULL_BUILD);
+}
+
+/** Accepts the install of any package manager, also in a parent folder. */
+function isInstalled(name) {
+  const folders = createRequire(import.meta.url).resolve.paths(name);
+  return folders.some((folder) => existsSync(`${folder}/${name}`));
+}
+
+if (process.argv.includes('--bundles')) {
+  if (!isInstalled('esbuild')) installBasicPackages();
+  await buildBundles();
+} else if (existsSync(`${ROOT}tsconfig.build.json`)) {
+  // `npm pack` runs the build in a fresh clone, and `npm start` does not install the compiler.
+  if (!isInstalled('typescript-7')) installAllPackages();
+  await buildBundles();
+  await buildTypesAndTests();
 }

@@ -1,5 +1,6 @@
 // npm run chat and npm run todo: installs and builds if needed, then starts the named example.
-import { installAndBuild } from './setup.mjs';
+import { installAndBundle } from './setup.mjs';
 
-installAndBuild();
+// The examples use Express, which is a development dependency.
+installAndBundle({ needsAllPackages: true });
 await import(`../examples/${process.argv[2]}/start.mjs`);

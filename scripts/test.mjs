@@ -2,7 +2,7 @@
 // Usage: `node scripts/test.mjs <group> [--no-system] [Jest arguments]`
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { installAndBuild } from './setup.mjs';
+import './check-node.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [name, ...words] = process.argv.slice(2);
@@ -28,11 +28,17 @@ It leaves out most integration tests, the long simulations, and every test that 
 function run(...argv) {
   const env = { ...process.env, NODE_ENV: 'test', RUMEUR_TEST: group };
   const { status } = spawnSync(process.execPath, argv, { cwd: root, stdio: 'inherit', env });
-  if (status !== 0) process.exit(status ?? 1);
+  if (status !== 0) process.exit(status || 1);
 }
 
-if (group === 'core' && args.length === 0) console.error(`${CORE_ANNOUNCEMENT}\n`);
-installAndBuild();
-run(...JEST, ...args);
-// The complete run before a release ends with the torture tests.
-if (group === 'long' && args.length === 0) run('scripts/run.mjs', 'torture');
+async function runTests() {
+  // With a static import, an old Node.js would report a syntax error before the version check.
+  const { installAndBuild } = await import('./setup.mjs');
+  if (group === 'core' && args.length === 0) console.error(`${CORE_ANNOUNCEMENT}\n`);
+  installAndBuild();
+  run(...JEST, ...args);
+  // The complete run before a release ends with the torture tests.
+  if (group === 'long' && args.length === 0) run('scripts/run.mjs', 'torture');
+}
+
+runTests();

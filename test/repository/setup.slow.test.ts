@@ -1,13 +1,23 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { execFile, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { eventually } from '../tools/eventually.js';
 import { ROOT } from '../tools/markdown.js';
 
-// Runs scripts/setup.mjs with the real npm in a small project, whose only dependency is a local folder.
+// Runs scripts/setup.mjs with the real npm in a small project, whose dependencies are local folders.
 let project: string;
 const PATIENCE = { withinMs: 25_000 };
 const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('npm_config_'));
@@ -18,15 +28,23 @@ function write(path: string, content: string | object): void {
   writeFileSync(join(project, path), typeof content === 'string' ? content : JSON.stringify(content));
 }
 
+/** Returns its entry for the lock file. The path is absolute, because the setup also installs in dist/. */
+function createPackage(name: string) {
+  write(`${name}/package.json`, { name, version: '1.0.0' });
+  write(`${name}/index.js`, '');
+  return { version: '1.0.0', resolved: `file:${join(project, name)}`, dev: true };
+}
+
 beforeEach(() => {
   project = mkdtempSync(join(tmpdir(), 'rumeur-setup-'));
-  const manifest = { name: 'project', type: 'module', devDependencies: { tool: 'file:tool' } };
-  const tool = { version: '1.0.0', resolved: 'file:tool', dev: true };
+  const esbuild = createPackage('esbuild');
+  const tool = createPackage('tool');
+  const devDependencies = { esbuild: esbuild.resolved, tool: tool.resolved };
+  const manifest = { name: 'project', type: 'module', devDependencies };
+  const packages = { '': manifest, 'node_modules/esbuild': esbuild, 'node_modules/tool': tool };
   write('package.json', manifest);
-  write('package-lock.json', { lockfileVersion: 3, packages: { '': manifest, 'node_modules/tool': tool } });
+  write('package-lock.json', { lockfileVersion: 3, packages });
   write('.npmrc', 'install-links=true\noffline=true\nupdate-notifier=false\n');
-  write('tool/package.json', { name: 'tool', version: '1.0.0' });
-  write('tool/index.js', '');
   write('src/index.ts', '');
   write('dist/.keep', '');
   write(
@@ -34,7 +52,9 @@ beforeEach(() => {
     "import 'tool'; import fs from 'node:fs'; fs.writeFileSync('dist/.built', ''); console.log('Building');",
   );
   write('scripts/main.mjs', "import { installAndBuild } from './setup.mjs'; installAndBuild();");
-  cpSync(join(ROOT, 'scripts/setup.mjs'), join(project, 'scripts/setup.mjs'));
+  for (const file of ['setup.mjs', 'build-stamps.mjs', 'check-node.mjs']) {
+    cpSync(join(ROOT, 'scripts', file), join(project, 'scripts', file));
+  }
 });
 afterEach(() => rmSync(project, { recursive: true }));
 
@@ -126,12 +146,12 @@ test('only one of two processes takes over an abandoned lock', async () => {
   expect(results.filter(({ stderr }) => stderr.includes('Building'))).toHaveLength(1);
 }, 60_000);
 
-test('cli.js installs and builds once when several commands start in a fresh clone', async () => {
+test('concurrent commands in a fresh clone install once, and leave the other tools to a full setup', async () => {
   rmSync(join(project, 'dist'), { recursive: true });
   cpSync(join(ROOT, 'cli.js'), join(project, 'cli.js'));
-  write('output/bin/main.js', "import 'tool'; export const main = (args) => console.log(...args);");
+  write('output/bin/main.js', "import 'esbuild'; export const main = (args) => console.log(...args);");
   write('output/console/main.js.gz', '');
-  write('output/.built', '');
+  write('output/.bundles-built', '');
   write(
     'scripts/build.mjs',
     "import fs from 'node:fs'; fs.cpSync('output', 'dist', { recursive: true }); console.log('Building');",
@@ -143,4 +163,17 @@ test('cli.js installs and builds once when several commands start in a fresh clo
   expect(second.stdout).toBe('config2.json start\n');
   const steps = (first.stderr + second.stderr).match(/^(Installing|Building)/gm);
   expect(steps).toEqual(['Installing', 'Building']);
+  expect(existsSync(join(project, 'node_modules/tool'))).toBe(false);
+  expect(runSetup()).toEqual(['Installing', 'Building']);
+  expect(existsSync(join(project, 'node_modules/tool'))).toBe(true);
+});
+
+test('the first start installs each development dependency that the real bundles contain', () => {
+  const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+  const { devDependencies } = JSON.parse(read('package.json')) as { devDependencies: object };
+  const bundled = JSON.parse(read('dist/.bundled.json')) as string[];
+  const needed = Object.keys(devDependencies).filter((name) => bundled.includes(`node_modules/${name}`));
+  const listed = /BUNDLING_PACKAGES = \[.*?\]/s.exec(read('scripts/setup.mjs'))?.[0];
+  expect(needed).toContain('preact');
+  for (const name of needed) expect(listed).toContain(`'${name}'`);
 });
