@@ -94,7 +94,7 @@ export class CliSession {
       'ARGUMENT_INVALID',
       'no config was given, and the environment does not define one',
       {
-        hint: `put a config before the command (${PROGRAM_NAME} config1 start), set a port (RUMEUR_PORT=3001 ${PROGRAM_NAME} start), or run this in a directory that contains ${DEFAULT_CONFIG_FILE}`,
+        hint: `put a config before the command (${PROGRAM_NAME} config1 start), set the environment variable RUMEUR_PORT, or run this in a directory that contains ${DEFAULT_CONFIG_FILE}`,
       },
     );
   }

@@ -11,7 +11,7 @@ export interface CliEndpoint {
   readonly access?: SecureAccess | undefined;
 }
 
-const CREATE_TOKEN = "rumeur <its config> token create app --grant 'read,write *:*' --out app.token";
+const CREATE_TOKEN = 'rumeur <its config> token create app --grant "read,write *:*" --out app.token';
 
 const HINTS: Hints = {
   tls: `pass --token-file (RUMEUR_TOKEN_FILE) and --fingerprint (RUMEUR_FINGERPRINT). To get them, run \`${CREATE_TOKEN}\` and \`rumeur <its config> fingerprint --cluster\` on a peer's machine. Neither is needed with the peer's own config`,

@@ -21,7 +21,7 @@ function scanValue(input: string): string {
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new RumeurError('VALUE_INVALID', `the value is not JSON: ${reason}`, {
       cause,
-      hint: 'omit --json-value, or write a string as \'"text"\' so that the shell keeps the double quotes',
+      hint: 'omit --json-value, or write a string as \'"text"\' so that bash or zsh keeps the double quotes. In any shell, set can read JSON with --file <file>',
     });
   }
 }

@@ -7,7 +7,7 @@ export const command: CommandModule = {
     options: [['--tag <tag>', 'only values that were written with this tag'], ...BULK_DELETE_OPTIONS],
     details: `Deletes the matching values at every peer, including writes that are still replicating. Prints
       how many values this peer had.`,
-    examples: ["config1 invalidate 'user:*:page'", 'config1 invalidate --tag user:7 --bucket cache'],
+    examples: ['config1 invalidate "user:*:page"', 'config1 invalidate --tag user:7 --bucket cache'],
   },
 
   run: (context) =>

@@ -43,7 +43,7 @@ export const command: CommandModule = {
       JSON if it parses without losing a digit or a duplicate member, and otherwise as a string. For example,
       42, true and {"a":1} are JSON, while Lyon, 1.10 and 21-digit numbers are strings. The same rule applies
       to a file or stdin, after removing the final line break and any UTF-8 byte order mark. With --bytes,
-      nothing is removed.`,
+      nothing is removed. cmd.exe and PowerShell 5.1 drop the quotes inside JSON, so use --file there.`,
     examples: [
       'config1 set city Lyon',
       `config1 set account '{"balance": 12.5}'`,
@@ -93,7 +93,7 @@ const isQuoted = (value: string | Uint8Array): boolean => typeof value === 'stri
  */
 const STORED_AS_TEXT =
   'stored as a string, because the value is not valid JSON or would lose digits; ' +
-  `quote JSON for the shell, as in '{"a": 1}', and use --json-value for long numbers`;
+  `quote JSON for the shell, as in '{"a": 1}' in bash or zsh, or use --file <file> in any shell. Use --json-value for long numbers`;
 
 function getValueMode({ options }: CommandContext): ValueMode {
   if (options['string'] === true && options['jsonValue'] === true) {

@@ -9,7 +9,7 @@ export const command: CommandModule = {
     details: `Prints "<topic> <message as JSON>" for each message published at any peer, until interrupted.
       Messages are not stored, so earlier ones are not shown. If the output is read too slowly, messages are
       dropped with a warning on stderr.`,
-    examples: ["config1 subscribe 'orders.*'", "config1 subscribe '*' --json"],
+    examples: ['config1 subscribe "orders.*"', 'config1 subscribe "*" --json'],
   },
 
   async run(context) {

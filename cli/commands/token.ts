@@ -24,7 +24,7 @@ export const command: CommandModule = {
       ['[name]', "the token's name; revoke also accepts its id"],
     ],
     options: [
-      ['--grant <grant>', "a permission, such as 'read,write carts:*'; may be repeated", 'repeated'],
+      ['--grant <grant>', 'a permission, such as "read,write carts:*"; may be repeated', 'repeated'],
       ['--expires <time>', 'how long the token is valid: 2h, 30d (default: until revoked)'],
       ['--out <file>', 'write the token to a new file that only you can read, instead of printing it'],
     ],
@@ -33,8 +33,8 @@ export const command: CommandModule = {
       consists of read, write or admin, a bucket, and a key or a prefix followed by *. Revoking a name revokes
       all tokens with that name and closes their sessions.`,
     examples: [
-      "config1 token create web --grant 'read,write carts:*' --grant 'read catalog:*' --expires 30d",
-      "config1 token create ada --grant 'admin *:*' --out ada.token",
+      'config1 token create web --grant "read,write carts:*" --grant "read catalog:*" --expires 30d',
+      'config1 token create ada --grant "admin *:*" --out ada.token',
       'config1 token list',
       'config1 token revoke web',
     ],
@@ -54,7 +54,7 @@ export const command: CommandModule = {
     } else {
       throw usageError(
         'token',
-        "expected token create <name> --grant 'read,write default:*', token list, or token revoke <name>",
+        'expected token create <name> --grant "read,write default:*", token list, or token revoke <name>',
       );
     }
     return undefined;

@@ -13,12 +13,16 @@ const TYPED_COMMAND = /^(?<command>stop|kill|start) +(?:node)?(?<number>\d)$/;
 const COMMANDS =
   'Type stop 1, kill 1 or start 1 here (or 2, or 3). Ctrl-C stops all nodes and removes their data.';
 
+/** In PowerShell 5.1, `curl` is an alias of another command. */
+const CURL = process.platform === 'win32' ? 'curl.exe' : 'curl';
+
 const formatInstructions = ([first, second, third]: readonly number[]): string => `
 In another terminal:
-  curl localhost:${first}/status
-  curl -X PUT localhost:${first}/key/seat -H 'Content-Type: application/json' -d '"Ada"'
-  curl localhost:${third}/key/seat
-  curl -X DELETE localhost:${second}/key/seat   # 503 at a follower
+  ${CURL} localhost:${first}/status
+  ${CURL} -X PUT localhost:${first}/key/seat -H "Content-Type: text/plain" -d Ada
+  ${CURL} localhost:${third}/key/seat
+A follower refuses a write with 503:
+  ${CURL} -X DELETE localhost:${second}/key/seat
 ${COMMANDS}
 `;
 

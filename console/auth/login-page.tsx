@@ -35,7 +35,7 @@ export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefin
         <ErrorMessage error={action.error} />
       </form>
       <p class="soft">To create a token, run this on a peer's machine:</p>
-      <code>rumeur token create console --grant 'read,write *:*'</code>
+      <code>rumeur token create console --grant "read,write *:*"</code>
     </main>
   );
 }

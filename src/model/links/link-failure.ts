@@ -115,9 +115,9 @@ const explainNotMembers = (ends: LinkEnds): LinkFailure => ({
 /** A cluster invites the newcomer, provided that the newcomer can dial it. */
 function describeInvitation(ends: LinkEnds): string {
   if (ends.hasMembers && !listensOnLoopback(ends)) {
-    return "run `rumeur <config> invite` here, then `rumeur <its config> join '<invitation>'` there";
+    return 'run `rumeur <config> invite` here, then `rumeur <its config> join "<invitation>"` there';
   }
-  return "run `rumeur <its config> invite` there, then `rumeur <config> join '<invitation>'` here";
+  return 'run `rumeur <its config> invite` there, then `rumeur <config> join "<invitation>"` here';
 }
 
 const explainOtherCluster = (message: string, { url }: LinkEnds): LinkFailure => ({
