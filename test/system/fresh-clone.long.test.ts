@@ -1,0 +1,53 @@
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { execSync } from 'node:child_process';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { readPage, ROOT } from '../tools/markdown.js';
+
+// Runs the real install and build, so it needs the npm registry. The second test continues the first.
+const UNCOPIED = /(^|\/)(node_modules|dist|\.git|\.rumeur)$/;
+const IMPORT_RUMEUR = `node --input-type=module -e "console.log(typeof (await import('rumeur')).Peer.open)"`;
+
+const folder = mkdtempSync(join(tmpdir(), 'rumeur-fresh-'));
+const clone = join(folder, 'rumeur');
+const project = join(folder, 'project');
+
+const run = (cwd: string, command: string): string =>
+  execSync(command, { cwd, encoding: 'utf8', stdio: 'pipe' });
+const readLockFile = (root: string): string => readFileSync(join(root, 'package-lock.json'), 'utf8');
+
+jest.setTimeout(600_000);
+beforeAll(() =>
+  cpSync(ROOT, clone, { recursive: true, filter: (path) => !UNCOPIED.test(relative(ROOT, path)) }),
+);
+afterAll(() => rmSync(folder, { recursive: true }));
+
+test('npm start installs and builds only what users run', () => {
+  expect(run(clone, 'npm start -- --help')).toContain('--scenario');
+  expect(run(clone, IMPORT_RUMEUR)).toBe('function\n');
+  expect(existsSync(join(clone, 'node_modules/jest'))).toBe(false);
+  expect(existsSync(join(clone, 'dist/test'))).toBe(false);
+});
+
+test('the install command of the guide adds the rest, and keeps the packages that running peers use', () => {
+  const [command = 'false'] = /(?<=`)npm pack .*?(?=`)/.exec(readPage('docs/guides/embed.md').text) ?? [];
+  const usedFile = join(clone, 'node_modules/fastify/package.json');
+  const { ctimeMs } = statSync(usedFile);
+  mkdirSync(project);
+  writeFileSync(join(project, 'package.json'), '{}');
+  run(project, command);
+  expect(run(project, IMPORT_RUMEUR)).toBe('function\n');
+  expect(existsSync(join(project, 'node_modules/rumeur/dist/types/index.d.ts'))).toBe(true);
+  expect(statSync(usedFile).ctimeMs).toBe(ctimeMs);
+  expect(readLockFile(clone)).toBe(readLockFile(ROOT));
+});
