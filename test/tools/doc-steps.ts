@@ -9,23 +9,26 @@ export interface DocStep {
   /** One command line, or a whole program. */
   readonly text: string;
   /**
-   * The expected output, taken from code comments or from a text block directly below the code. It is
-   * `undefined` if the page shows no output.
+   * The expected output, taken from code comments or from a text block or a sentence directly below the
+   * code. It is `undefined` if the page shows no output.
    */
   readonly prints: string | undefined;
 }
 
 /** A shell or JavaScript block. The groups are its language, its code, and any text block directly below. */
 const CODE_BLOCK = /^```(sh|js)\n(.*?)^```$(?:\n\n```text\n(.*?)\n```$)?/;
+/** A shorter form of the text block, such as "This prints `OK` and `42`." Each code span is one line. */
+const OUTPUT_SENTENCE = /(?:\n\nThis prints ((?:`[^`]*`|[^.`])*))?/;
 /** The group is the optional name of a peer. */
 const INTERRUPT = /<!-- Ctrl-C(?: (\w+))? -->/;
-const STEPS = new RegExp(`${CODE_BLOCK.source}|${INTERRUPT.source}`, 'gms');
+const STEPS = new RegExp(`${CODE_BLOCK.source}${OUTPUT_SENTENCE.source}|${INTERRUPT.source}`, 'gms');
+const COMMENT = / +# /;
 const REGEXP_SYNTAX = /[\\^$.*+?()[\]{}|]/g;
 
 /** Returns the runnable instructions of a page, in order. */
 export function parseSteps(page: string): DocStep[] {
   return [...page.matchAll(STEPS)].flatMap((block): DocStep[] => {
-    const [, language, code, below, peer = ''] = block;
+    const [, language, code, textBlock, sentence, peer = ''] = block;
     const line = countLines(page.slice(0, block.index));
     if (code === undefined) {
       return [{ kind: 'interrupt', line, text: `Ctrl-C ${peer}`.trim(), prints: undefined }];
@@ -35,11 +38,24 @@ export function parseSteps(page: string): DocStep[] {
     }
     // Split the block into commands. A trailing backslash continues a command on the next line.
     const commands = [...code.matchAll(/(?:\\\n|.)+/g)];
+    const spans = sentence?.match(/`[^`]*`/g)?.map((span) => span.slice(1, -1));
+    const uncommented = commands.filter(([text]) => !COMMENT.test(text));
+    const outputs = splitOutput(textBlock ?? spans?.join('\n'), uncommented.length);
     return commands.map((command) => {
-      const [text = '', prints = below] = command[0].split(/ +# /);
+      const [text = '', comment] = command[0].split(COMMENT);
+      const prints = comment ?? outputs[uncommented.indexOf(command)];
       return { kind: 'command', line: line + countLines(code.slice(0, command.index)), text, prints };
     });
   });
+}
+
+/** A single command prints the whole output. Several commands print one line each. */
+function splitOutput(output: string | undefined, commandCount: number): string[] {
+  if (output === undefined) return [];
+  if (commandCount === 1) return [output];
+  const lines = output.split('\n');
+  if (lines.length === commandCount) return lines;
+  throw new Error(`expected one line of output for each of ${commandCount} commands, but got:\n${output}`);
 }
 
 /**

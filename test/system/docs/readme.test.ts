@@ -49,7 +49,7 @@ const LONG_RUNNING: readonly (readonly [command: RegExp, ready: string])[] = [
   [/^npm start( -- \d+)?$/, '3 peers are running…'],
   [/^npm start -- /, 'all 3 peers are connected…'],
   [/^npm run chat$/, 'The chat is running…'],
-  [/node cli\.js (\S+ )?start( --restore-from \S+)?$/, 'ready …'],
+  [/node (--env-file \S+ )?cli\.js (\S+ )?start( --restore-from \S+)?$/, 'ready …'],
 ];
 
 const CHAT_PORTS = [3041, 3042, 3043, 3051, 3052, 3053];
@@ -244,7 +244,8 @@ describe.each(PAGES)('$path', (page) => {
       if (language === 'js' && runsPrograms) return true;
       if (language === 'text') {
         const followsCommands = blocks[index - 1]?.language === 'sh';
-        return followsCommands && steps.some(({ prints }) => prints === text);
+        const outputs = steps.map(({ prints }) => prints).join('\n');
+        return followsCommands && `\n${outputs}\n`.includes(`\n${text}\n`);
       }
       // Config examples are checked by test/repository/docs.test.ts instead.
       if (language === 'json') return text.includes('"port"');

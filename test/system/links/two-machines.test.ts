@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { getHost, NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
 import { Clipboard, matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.js';
 import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { readPage } from '../../tools/markdown.js';
+import { readPage, ROOT } from '../../tools/markdown.js';
 import { CLI, type CliResult } from '../../tools/test-peer.js';
 import { requireProgram } from '../../tools/programs.js';
 import { Terminal } from '../../tools/terminal.js';
@@ -80,6 +80,8 @@ async function expectCause(cause: string, exitCode: number): Promise<string> {
   const added = await here.cli(`addPeer ${THAT_URL}`);
   expect(added).toEqual({ code: exitCode, stdout: '', stderr: expect.stringContaining(`(${cause})`) });
   const fix = /fix: (.*)/.exec(added.stderr)?.[1] ?? '';
+  // cmd.exe would pass single quotes on to the command.
+  expect(fix).not.toContain("'<invitation>'");
   for (const { stdout } of await Promise.all([here.cli('getPeers'), here.cli('doctor')])) {
     expect(stdout.replace(/\s+/g, ' ')).toContain(`(${cause}) fix: ${fix}`);
   }
@@ -133,6 +135,8 @@ describeAsRoot('two machines (root only)', () => {
   });
 
   test('the steps of the README link them', async () => {
+    // A peer keeps its data beside its config, so the original would write into the checkout.
+    copyFileSync(join(ROOT, 'configs/host1.json'), join(folder, 'one/host1.json'));
     const section = /^## Use two machines$(.*?)^## /ms.exec(readPage('README.md').text)?.[1] ?? '';
     const parts = section.split('On the second');
     for (const [index, host] of [here, there].entries()) {
