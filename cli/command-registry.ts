@@ -97,14 +97,14 @@ export const COMMANDS = {
     aliases: [],
     summary: 'checks the peer and its cluster, and prints a fix for each problem',
     shortSummary: 'finds problems, and prints a fix for each',
-    load: () => import('./commands/doctor.js'),
+    load: loadTabular('doctor'),
   },
   du: {
     group: 'diagnostics',
     aliases: [],
     summary: 'sums keys and bytes by bucket and prefix, and lists the largest keys',
     shortSummary: 'shows which prefixes and keys use the space',
-    load: () => import('./commands/du.js'),
+    load: loadTabular('du'),
   },
   clients: {
     group: 'diagnostics',
@@ -181,7 +181,7 @@ export const COMMANDS = {
     aliases: [],
     summary: 'shows, controls and runs the connectors that replicate into other stores',
     shortSummary: 'controls replication into other stores',
-    load: () => import('./commands/connector.js'),
+    load: loadTabular('connector'),
   },
   invite: {
     group: 'cluster',
@@ -274,7 +274,7 @@ export const COMMANDS = {
     group: 'diagnostics',
     aliases: [],
     shortSummary: 'injects a fault into a demo cluster',
-    load: () => import('./commands/fault.js'),
+    load: loadTabular('fault'),
   },
   simulate: {
     group: 'diagnostics',

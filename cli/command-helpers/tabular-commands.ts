@@ -2,6 +2,10 @@
 export { command as bucket } from '../commands/bucket.js';
 export { command as buckets } from '../commands/buckets.js';
 export { command as clients } from '../commands/clients.js';
+export { command as connector } from '../commands/connector.js';
+export { command as doctor } from '../commands/doctor.js';
+export { command as du } from '../commands/du.js';
+export { command as fault } from '../commands/fault.js';
 export { command as getPeers } from '../commands/get-peers.js';
 export { command as locks } from '../commands/locks.js';
 export { command as status } from '../commands/status.js';

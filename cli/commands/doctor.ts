@@ -18,8 +18,7 @@ export const command: CommandModule = {
   },
 
   async run({ cliSession }) {
-    const { gatherFacts } = await import('../doctor/gather-facts.js');
-    const { diagnose } = await import('../doctor/diagnose.js');
+    const { diagnose, gatherFacts } = await import('../doctor/on-demand.js');
     const notice = setTimeout(() => printDiagnostic('waiting for the peers and their disks...'), 1_000);
     const facts = await gatherFacts(cliSession).finally(() => clearTimeout(notice));
     const findings = diagnose(facts);
