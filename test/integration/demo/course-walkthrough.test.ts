@@ -1,7 +1,10 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
+
+// Each test starts up to twenty processes, which is slow on Windows.
+jest.setTimeout(120_000);
 
 /**
  * Rumeur originated in a course. These tests follow its walk-through, using the commands that students type.
