@@ -21,7 +21,7 @@ async function prepareClone() {
     installAndBundle();
     return;
   }
-  // A look at every source would add a tenth to a short command. Most sources affect only peers.
+  // Checking every source file would slow a short command by 10%. Most sources affect only peers.
   const startsPeer = process.argv.includes('start') || process.argv.includes('demo');
   if (!isCurrent(BUNDLES, startsPeer ? BUNDLES.folders : ['cli', 'src/client'])) {
     // Only warn, because a build deletes files that running peers may still load.

@@ -113,7 +113,7 @@ export function installAllPackages() {
 }
 
 /**
- * Installs a fifth of the packages. npm cannot select among development dependencies, so it runs in another
+ * Installs only the packages that the bundles need. npm cannot select among development dependencies, so it runs in another
  * folder, with the same lock file and a shorter package.json.
  */
 export function installBasicPackages() {

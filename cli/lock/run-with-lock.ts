@@ -97,7 +97,7 @@ function startProgram(
     child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...variables }, detached });
   } catch (cause) {
     // Node.js throws some errors, such as that for a batch file, and emits the others.
-    throw cannotRunError(program, cause);
+    throw createSpawnError(program, cause);
   }
   const forward = (signal: NodeJS.Signals): void => {
     // A negative pid signals the whole process group.
@@ -108,13 +108,13 @@ function startProgram(
   const exited = once(child, 'exit').then(
     ([code, signal]) => (code as number | null) ?? getSignalExitCode(signal as NodeJS.Signals),
     (cause: unknown) => {
-      throw cannotRunError(program, cause);
+      throw createSpawnError(program, cause);
     },
   );
   return { pid: child.pid, exited };
 }
 
-function cannotRunError(program: string, cause: unknown): RumeurError {
+function createSpawnError(program: string, cause: unknown): RumeurError {
   const message = `cannot run ${program}: ${(cause as Error).message}`;
   if (process.platform !== 'win32') return new RumeurError('ARGUMENT_INVALID', message, { cause });
   const hint =

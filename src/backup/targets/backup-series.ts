@@ -83,7 +83,7 @@ export class BackupSeries {
     const keptBesidesAdded = keep - 1;
     const failures: unknown[] = [];
     for (const { name } of newestFirst.slice(keptBesidesAdded)) {
-      // One undeletable backup must not keep the others.
+      // One undeletable backup must not prevent deleting the others.
       await this.#target.remove(name).catch((error: unknown) => failures.push(error));
     }
     if (failures.length > 0) throw failures[0];

@@ -21,12 +21,14 @@ export async function waitUntilSynced(
   let reason = 'its owner has not responded';
   do {
     const leftMs = Math.min(deadline - performance.now(), MAX_TIMER_MS);
-    const reply = await waitAtMost(db.buckets({ signal }).catch(returnOutage), Math.max(leftMs, POLL_MS));
+    const reply = await waitAtMost(
+      db.buckets({ signal }).catch(rethrowUnlessOutage),
+      Math.max(leftMs, POLL_MS),
+    );
     if (reply === undefined) break;
-    if (reply instanceof RumeurError) reason = reply.message;
-    else if (Object.values(reply).some(({ notReady }) => notReady))
-      reason = 'it has not caught up with its peers';
-    else return;
+    const isOutage = reply instanceof RumeurError;
+    if (!isOutage && Object.values(reply).every(({ notReady }) => !notReady)) return;
+    reason = isOutage ? reply.message : 'it has not caught up with its peers';
     await sleep(POLL_MS);
   } while (performance.now() < deadline);
   throw new RumeurError('TIMEOUT', `the shared peer did not become ready in time: ${reason}`, {
@@ -35,7 +37,7 @@ export async function waitUntilSynced(
 }
 
 /** Returns an error that a takeover can cure, and throws any other. */
-function returnOutage(error: unknown): RumeurError {
+function rethrowUnlessOutage(error: unknown): RumeurError {
   if (error instanceof RumeurError && OUTAGE_CODES.has(error.code)) return error;
   throw error;
 }
