@@ -73,7 +73,7 @@ export function parseInteger(command: string, name: string, text: unknown, min: 
 export const COMMIT_FLAGS = [
   [
     '--acks <peers>',
-    'wait until this many peers have stored the write: a number, majority, all, or zones:2 for peers in two zones',
+    'wait until this many peers have stored the write: a number, majority, all, or zones:2 for peers in two zones. With visible, wait until the other peers can read it',
   ],
   ['--idempotency-key <key>', 'a retry with the same key within ten minutes returns the original result'],
 ] as const;

@@ -34,6 +34,7 @@ const PROGRAMS = {
       'a cluster with security on, compared with security off',
     ],
     sessions: ['dist/bench/scenarios/web-sessions.js', 'session reads, compared with connect-redis'],
+    visible: ['dist/bench/scenarios/visible.js', 'visible writes among 3, 10 and 20 peers'],
     'rate-limit': [
       'dist/bench/scenarios/rate-limit.js',
       'requests that an attacker gets through a rate limit',

@@ -10,7 +10,7 @@ import type { Reply } from '../contract/operation.js';
 import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
 import { getAbortSignal, unlessAborted } from '../contract/abort.js';
 import { createAsyncStream } from './async-stream.js';
-import type { AbortOption, StreamOptions, StreamStatus } from '../contract/types/options.js';
+import type { AbortOption, BucketDefaults, StreamOptions, StreamStatus } from '../contract/types/options.js';
 import type {
   ArgsOf,
   ItemOf,
@@ -25,6 +25,7 @@ import type {
 import { OPERATION_TABLE } from '../contract/operations/operation-table.js';
 import type { Lifetime } from './lifetime.js';
 import { isRecord } from '../model/base/is-json.js';
+import { selectDefaults } from './bucket-defaults.js';
 
 /**
  * Wire protocol options that library users must not set, either because they change the shape of a result, or
@@ -52,10 +53,12 @@ export type CallOptions<N extends OperationName> = (OptionsOf<N> & AbortOption) 
 export class CallGuard {
   readonly invoker: Invoker;
   readonly lifetime: Lifetime;
+  readonly defaults: BucketDefaults | undefined;
   readonly #scope: { readonly bucket: string } | undefined;
 
   /** @param bucket the bucket to use for every call. Callers must then omit the `bucket` option. */
-  constructor(invoker: Invoker, lifetime: Lifetime, bucket?: string) {
+  constructor(invoker: Invoker, lifetime: Lifetime, bucket?: string, defaults?: BucketDefaults) {
+    this.defaults = defaults;
     this.invoker = invoker;
     this.lifetime = lifetime;
     this.#scope = bucket === undefined ? undefined : { bucket };
@@ -131,7 +134,9 @@ export class CallGuard {
     options: unknown,
     signal?: AbortSignal,
   ): MaybePromise<Reply> {
-    const reply = this.invoker.call(name, args, options, signal && { signal });
+    const defaults = this.defaults && selectDefaults(name, this.defaults);
+    const allOptions = defaults && isRecord(options) ? { ...defaults, ...options } : options;
+    const reply = this.invoker.call(name, args, allOptions, signal && { signal });
     if (!(reply instanceof Promise) || OPERATION_TABLE[name].isBlocking) return reply;
     // `close` does not wait for a call that its caller has aborted.
     this.lifetime.track(signal ? unlessAborted(signal, () => reply) : reply);

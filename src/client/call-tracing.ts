@@ -41,6 +41,7 @@ const OPTIONS_POSITION: Readonly<Record<string, number>> = {
   setMany: 1,
   batch: 1,
   delete: 1,
+  take: 1,
   touch: 1,
   clear: 0,
   invalidate: 0,

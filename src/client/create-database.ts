@@ -11,6 +11,7 @@ import {
 } from '../contract/key-value-validation.js';
 import { toToken } from '../model/base/session-token.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
+import { parseDefaults } from './bucket-defaults.js';
 import { checkSchema } from './bucket-schema.js';
 import { CallGuard } from './call-guard.js';
 import { Lifetime } from './lifetime.js';
@@ -18,7 +19,7 @@ import { createKeyValueStore } from './key-value-store.js';
 import { createLocks } from './locks/locks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
-import type { StreamOptions, Message } from '../contract/types/options.js';
+import type { BucketDefaults, StreamOptions, Message } from '../contract/types/options.js';
 
 const toNothing = (): undefined => undefined;
 
@@ -40,13 +41,14 @@ export function createDatabase(guard: CallGuard): Database {
       const { runTransaction } = await import('./transactions/run-transaction.js');
       return runTransaction(guard, callback, options);
     },
-    bucket<T>(name: string, options: { readonly schema?: StandardSchema } = {}): Bucket<T> {
+    bucket<T>(name: string, options: BucketDefaults & { readonly schema?: StandardSchema } = {}): Bucket<T> {
       checkString(name, 'the name of a bucket');
-      checkOptionNames(options, ['schema']);
+      checkOptionNames(options, ['schema', 'acks', 'consistency']);
       const { schema } = options;
       if (schema !== undefined) checkSchema(schema);
-      const bucketGuard = new CallGuard(invoker, lifetime, name);
-      return { name, ...createKeyValueStore(bucketGuard, schema) } as Bucket<T>;
+      const defaults = parseDefaults(options);
+      const bucketGuard = new CallGuard(invoker, lifetime, name, defaults);
+      return { name, defaults, ...createKeyValueStore(bucketGuard, schema) } as Bucket<T>;
     },
     buckets: (options) => guard.call('buckets', [], options),
     publish: (topic, message) =>

@@ -79,7 +79,7 @@ function createJoinLoad(guard: CallGuard, encode: Encode): JoinLoad {
     LOADS.set(lifetime, loads);
 
     // The load must continue if the session that started it is closed.
-    const shared = new CallGuard(guard.invoker, lifetime);
+    const shared = new CallGuard(guard.invoker, lifetime, undefined, guard.defaults);
     const isCurrent = (): boolean => loads.get(id) === load;
     const forget = (): void => {
       if (isCurrent()) loads.delete(id);

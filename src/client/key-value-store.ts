@@ -35,6 +35,7 @@ import type {
 import { isRecord } from '../model/base/is-json.js';
 import type { ViewOptions } from '../contract/types/view.js';
 import { View } from './live-view.js';
+import { createTake } from './take.js';
 
 /**
  * A row of a reply or a stream. `value` is the stored text. It is absent if the row describes a delete or a
@@ -129,9 +130,10 @@ export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): Ke
     return guard.stream('watch', [], options, toChange);
   }
 
+  const store = { ...createKeyReader(guard, schema), ...createWriter(guard, schema) };
   return {
-    ...createKeyReader(guard, schema),
-    ...createWriter(guard, schema),
+    ...store,
+    take: createTake(guard, store),
     siblings<T>(key: string, options?: BucketOption) {
       const toSiblings = ({ value, context }: SiblingsReplyOf<'entry', 'stored'>) => {
         const rows = value.values.map((row) => decodeRow<T, typeof row>(schema, row, key));
@@ -155,7 +157,10 @@ export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): Ke
 
 type Pair = readonly [key: string, value: unknown];
 
-type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'watch' | 'changes' | 'view'>;
+type Writer = Omit<
+  KeyValueStore,
+  keyof KeyReader | 'take' | 'siblings' | 'explain' | 'watch' | 'changes' | 'view'
+>;
 
 function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Writer {
   const toStoredText = schema?.['~stored'] ?? encodeValue;

@@ -1,29 +1,18 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public interfaces that `Peer` (embedded) and `connect` (remote) both implement. */
-import type { Leadership, QuorumRecoveryResult } from '../model/consensus/leadership.js';
+import type { Admin } from './admin.js';
 import type { InvalidateFilter } from './wildcard-pattern.js';
-import type { InviteOptions, JoinResult } from './types/invitations.js';
-import type { InviteResult, LastCopyWarning, NewToken, TokenInfo } from './schemas/lock-and-admin-replies.js';
-import type {
-  BucketComparison,
-  BucketInfo,
-  LinkOutcome,
-  PeerInfo,
-  Status,
-  SyncCheck,
-} from './schemas/status.js';
-import type { BucketDetails, BucketIdentity } from './schemas/buckets.js';
-import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from './types/buckets.js';
-import type { VerifyOptions } from './types/verify-options.js';
-import type { ClusterStatus, RecentMetrics, Trace } from './schemas/diagnostics.js';
-import type { LeaderOption, Locks } from './types/locks.js';
+import type { BucketInfo } from './schemas/status.js';
+import type { Locks } from './types/locks.js';
 import type {
   AbortOption,
   AfterJson,
   AsValue,
   BeforeJson,
+  BucketDefaults,
   BucketOption,
   BulkDeleteOptions,
+  ClearOptions,
   CommitOptions,
   FeedItem,
   EntryOptions,
@@ -41,8 +30,6 @@ import type {
   MutationResult,
   PeerChange,
   ReadOptions,
-  RetainOptions,
-  RetainResult,
   ScanOptions,
   SetOptions,
   SetResult,
@@ -51,10 +38,11 @@ import type {
   WriteOptions,
 } from './types/options.js';
 import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.js';
-import type { TokenOptions } from './types/tokens.js';
 import type { AtomicOperation, Transaction, TransactionOptions } from './types/transaction-builders.js';
 import type { CacheStats } from './types/cache.js';
 import type { LiveView, ViewOptions } from './types/view.js';
+
+export type { Admin };
 
 /** The messages of the topics that match a pattern. */
 export interface Subscription<T> extends AsyncStream<Message<T>> {
@@ -165,6 +153,15 @@ export interface KeyValueStore extends KeyReader {
    */
   delete(key: string, options?: Omit<WriteOptions, 'ttlMs' | 'tags'>): Promise<MutationResult>;
   /**
+   * Returns the value of a key and deletes it, like `GETDEL` in Redis. Among concurrent callers at all peers, at
+   * most one gets the value, and the others get `undefined`. The bucket must have the policy `leader`.
+   *
+   * The call is a read followed by a delete, so await it before you use the key again.
+   * @throws `UNSUPPORTED_BY_POLICY`; `OUTCOME_UNKNOWN` if the value may be deleted although no caller got it;
+   *   `PRECONDITION_FAILED` if the key has changed during each of 100 attempts; the errors of `get` and `delete`
+   */
+  take<T = Json>(key: string, options?: BucketOption): Promise<AfterJson<T> | undefined>;
+  /**
    * Renews the TTL of a value, or removes the TTL if `ttlMs` is omitted. `found` reports whether the key had
    * a value. The renewal applies only to the version that this peer currently stores. A concurrent write,
    * delete or invalidation at another peer overrides the renewal.
@@ -178,7 +175,7 @@ export interface KeyValueStore extends KeyReader {
    * `invalidate`, and shares its rate limit.
    * @throws `ARGUMENT_INVALID` if the range is missing or empty and `all` is not set; the errors of `delete`
    */
-  clear(range: KeyRange & BulkDeleteOptions): Promise<number>;
+  clear(range: KeyRange & ClearOptions): Promise<number>;
   /**
    * Deletes all values that match a tag, a prefix or a pattern (`*` matches any characters). The bucket must
    * have the `lww` or `leader` policy. The call deletes the versions that this peer currently stores, and
@@ -277,6 +274,8 @@ export type WithoutBucket<O extends BucketOption = BucketOption> = Omit<O, 'buck
  */
 export interface Bucket<T = Json, Input = BeforeJson<T>> {
   readonly name: string;
+  /** The defaults that were passed to {@link Database.bucket}. */
+  readonly defaults: BucketDefaults;
   /** See {@link KeyReader.get}. */
   get(key: string, options?: WithoutBucket<ReadOptions>): Promise<T | undefined>;
   /** See {@link KeyReader.entry}. */
@@ -311,10 +310,12 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
   ): Promise<MutationResult[]>;
   /** See {@link KeyValueStore.delete}. */
   delete(key: string, options?: WithoutBucket<Omit<WriteOptions, 'ttlMs' | 'tags'>>): Promise<MutationResult>;
+  /** See {@link KeyValueStore.take}. */
+  take(key: string, options?: AbortOption): Promise<T | undefined>;
   /** See {@link KeyValueStore.touch}. */
   touch(key: string, options?: AbortOption & Pick<WriteOptions, 'ttlMs'>): Promise<MutationResult>;
   /** See {@link KeyValueStore.clear}. */
-  clear(range: WithoutBucket<KeyRange> & BulkDeleteOptions): Promise<number>;
+  clear(range: WithoutBucket<KeyRange> & ClearOptions): Promise<number>;
   /** See {@link KeyValueStore.invalidate}. */
   invalidate(filter: AbortOption & InvalidateFilter & BulkDeleteOptions): Promise<number>;
   /** See {@link KeyValueStore.siblings}. */
@@ -343,142 +344,6 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
   changes(options?: WithoutBucket<FeedOptions>): AsyncStream<FeedItem<T>>;
   /** See {@link KeyValueStore.view}. */
   view(options?: WithoutBucket<ViewOptions>): LiveView<T>;
-}
-
-/**
- * The methods for buckets, membership, tokens, voters and diagnostics. In their descriptions, "the peer"
- * means the embedded peer, or the peer that the client is connected to. The methods for invitations and
- * tokens fail with `INVALID_STATE` if security is off at that peer.
- */
-export interface Admin {
-  /** Returns the state of the peer, and the replication lag between the peer and each of its neighbours. */
-  status(options?: AbortOption): Promise<Status>;
-  /**
-   * Creates a bucket in the whole cluster, and resolves when it is usable through the peer. Other peers learn
-   * of it by gossip. If two peers create one name concurrently, the name fails with `BUCKET_CONFLICT` until
-   * you delete one of the definitions. Check the `warnings` of the result.
-   * @param name 1 to 64 characters from `a-z 0-9 _ -`
-   * @throws `EXISTS`, `ARGUMENT_INVALID`; `TIMEOUT` if the bucket was created but is not usable yet
-   */
-  createBucket(name: string, options?: AbortOption & CreateBucketOptions): Promise<BucketDetails>;
-  /**
-   * Returns the definition and the holders of a bucket. If the name has several definitions, returns the
-   * oldest, and lists the others in `conflicts`.
-   * @throws `BUCKET_UNKNOWN`
-   */
-  showBucket(name: string, options?: AbortOption): Promise<BucketDetails>;
-  /**
-   * Changes the placement of a bucket. The data then moves in the background: see `showBucket`.
-   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`, `ARGUMENT_INVALID`; `INVALID_STATE` for a change of the
-   *   policy or of the number of shards
-   */
-  updateBucket(name: string, options: AbortOption & UpdateBucketOptions): Promise<BucketDetails>;
-  /**
-   * Deletes a bucket and its data at every peer, permanently. A peer that is offline deletes its copy when it
-   * returns.
-   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `INVALID_STATE` for a bucket that only config files declare,
-   *   and for a leader bucket that has no leader or has unfinished transactions; `OUTCOME_UNKNOWN`
-   */
-  deleteBucket(name: string, options?: AbortOption & DeleteBucketOptions): Promise<BucketIdentity>;
-  /**
-   * Makes the holders of a bucket keep the deletes and expiries that follow the cursor `since`, across
-   * restarts. Read the feed from the cursor that this call returns. That feed delivers only writes that are
-   * on the peer's disk, and reports the expiries that the consumer has missed. Call this method regularly
-   * with the last processed cursor, to move the hold forward. See docs/guides/changes.md.
-   * @param consumer a name of 1 to 128 characters. Each consumer has one hold for each bucket.
-   * @throws the errors of `changes`; `LIMIT_REACHED` if the bucket has 64 other consumers
-   */
-  retainChanges(consumer: string, options?: RetainOptions): Promise<RetainResult>;
-  /** Lists the other known peers, whether or not they are currently connected, sorted by URL. */
-  getPeers(options?: AbortOption): Promise<PeerInfo[]>;
-  /**
-   * Connects to another peer, and reconnects to it after a restart. With `wait`, it waits at most 6 s for the
-   * first attempt and returns its outcome. The peer keeps trying after a failure.
-   * @param url a URL or `host:port`
-   */
-  addPeer(
-    url: string,
-    options?: AbortOption & { readonly wait?: boolean | undefined },
-  ): Promise<LinkOutcome | undefined>;
-  /**
-   * Disconnects a remote peer and refuses its connections until you call `addPeer`. With `evict`, the peer is
-   * also evicted from the cluster: all peers refuse it, and tombstone garbage collection no
-   * longer waits for it.
-   * @param peer the URL, name or id of the peer to remove
-   * @returns a warning if the evicted peer had the last complete copy of a bucket or shard, or if its key
-   *   joined before this peer and could undo the eviction. Without a warning, it returns `null`.
-   * @throws `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` if you try to evict a voter that is still
-   *   connected
-   */
-  removePeer(
-    peer: string,
-    options?: AbortOption & { readonly evict?: boolean | undefined },
-  ): Promise<LastCopyWarning | null>;
-  /** Creates an invitation that admits one peer to a secure cluster. */
-  invite(options?: AbortOption & InviteOptions): Promise<InviteResult>;
-  /**
-   * Uses an invitation to join a secure cluster. If the joining peer already belongs to a cluster, the other
-   * members of that cluster join too.
-   * @throws `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
-   */
-  join(invitation: string, options?: AbortOption): Promise<JoinResult>;
-  /** Creates a client token that all members accept. Several tokens may have the same name. */
-  createToken(name: string, options: AbortOption & TokenOptions): Promise<NewToken>;
-  /** Lists the client tokens, oldest first. Expired tokens are included, and revoked tokens are omitted. */
-  tokens(options?: AbortOption): Promise<TokenInfo[]>;
-  /** Revokes all tokens with this name or id, and ends their sessions. @throws `NOT_FOUND` */
-  revokeToken(nameOrId: string, options?: AbortOption): Promise<{ count: number }>;
-  /**
-   * Returns the leader and the voters of a bucket, as far as the peer knows.
-   * @throws `UNSUPPORTED_BY_POLICY`, `BUCKET_UNKNOWN`
-   */
-  voters(options?: LeaderOption): Promise<Leadership>;
-  /**
-   * Replaces the voters of a bucket. Needs a majority of both the old and the new voters. No data is lost.
-   * @param peers their URLs, names or ids
-   * @throws the errors of `voters`, and `ARGUMENT_INVALID`, `NOT_FOUND`, `PEER_UNREACHABLE`, `NOT_LEADER`,
-   * `CATCHING_UP`, `OUTCOME_UNKNOWN`
-   */
-  setVoters(peers: Iterable<string>, options?: LeaderOption): Promise<Leadership>;
-  /**
-   * Makes the peer the only voter of a bucket. Use it when a majority of the voters is permanently lost.
-   * Acknowledged writes that were stored only on the lost voters cannot be recovered.
-   * @throws `ARGUMENT_INVALID`, `CATCHING_UP`; `INVALID_STATE` while a majority is reachable
-   */
-  recoverQuorum(
-    options: AbortOption & { readonly bucket: string; readonly acceptDataLoss: true },
-  ): Promise<QuorumRecoveryResult>;
-  /**
-   * Compares version vectors with every live peer. `status` then shows the current lag of the linked ones.
-   *
-   * With `bucket`, the holders that answer this peer's reads instead fetch the bucket's writes from all peers.
-   * `inSync` is then true if they have every write from before the call, and false if a peer is unreachable.
-   */
-  checkSync(options?: AbortOption & { readonly bucket?: string | undefined }): Promise<SyncCheck>;
-  /**
-   * Compares the local data with the data of connected peers, entry by entry, and returns the differences.
-   * The call is read-only, and takes a few round trips per bucket. Without `peer`, it
-   * covers whole buckets: a holder compares each shard that this peer lacks. The result is empty if
-   * no other holder is connected.
-   * @throws `BUCKET_UNKNOWN`, `OVERLOADED`; `NOT_FOUND` for an unknown peer; `PEER_UNREACHABLE` for a peer
-   *   that is not connected
-   */
-  verify(options?: VerifyOptions & AbortOption): Promise<BucketComparison[]>;
-  /**
-   * Collects the status of all peers. The call takes one round trip to the farthest peer. If a peer does not
-   * respond, the call takes one second.
-   */
-  clusterStatus(options?: AbortOption): Promise<ClusterStatus>;
-  /**
-   * Returns when each peer received a write, from which peer, and over how many hops. Each peer remembers at
-   * least its last 5,000 writes.
-   * @param version the version that `set` returned
-   * @param options a sharded bucket requires `shard`, which `explain` returns
-   * @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED`
-   */
-  trace(version: string, options?: BucketOption & { readonly shard?: number | undefined }): Promise<Trace>;
-  /** Returns the metrics of the peer for the last ten minutes, one sample for every two seconds. */
-  recentMetrics(options?: AbortOption): Promise<RecentMetrics>;
 }
 
 /**
@@ -516,19 +381,23 @@ export interface Database extends KeyValueStore, Admin {
   transaction<T>(callback: (tx: Transaction) => T | PromiseLike<T>, options?: TransactionOptions): Promise<T>;
   /**
    * Returns a bucket whose values are typed and validated by a Standard Schema, such as a Zod or Valibot
-   * schema. If the bucket does not exist, its methods fail with `BUCKET_UNKNOWN`.
+   * schema. If the bucket does not exist, its methods fail with `BUCKET_UNKNOWN`. With or without a schema,
+   * the options `acks` and `consistency` are defaults for the calls of this handle.
    * @throws `ARGUMENT_INVALID`
    */
   bucket<S extends StandardSchema>(
     name: string,
-    options: { readonly schema: S },
+    options: BucketDefaults & { readonly schema: S },
   ): Bucket<OutputOf<S>, InputOf<S>>;
   /** Returns a bucket whose schema produces the type `T`. */
-  bucket<T>(name: string, options: { readonly schema: StandardSchema<unknown, T> }): Bucket<T, T>;
+  bucket<T>(
+    name: string,
+    options: BucketDefaults & { readonly schema: StandardSchema<unknown, T> },
+  ): Bucket<T, T>;
   /** Returns a bucket for values of the type `T`. Without a schema, nothing checks that type at run time. */
   bucket<T = Json>(
     name: string,
-    options?: { readonly schema?: StandardSchema<unknown, T> | undefined },
+    options?: BucketDefaults & { readonly schema?: StandardSchema<unknown, T> | undefined },
   ): Bucket<AfterJson<T>, BeforeJson<T>>;
   /**
    * Returns the policy and the key count of each bucket, keyed by bucket name. For a bucket of sets, the

@@ -94,11 +94,11 @@ export const OPTIONS = {
     () => boundedString(MAX_TEXT_LENGTH),
   ),
   acks: defineOption(
-    'how many peers, including this one, must have the write on disk before the reply. `zones:2` asks for holders in two zones. The call waits up to `timeoutMs` (default: 5 s). In a leader bucket, the default is a majority of the voters; `acks: 1` is faster, but the write may be lost',
+    'how many peers, including this one, must have the write on disk before the reply. `zones:2` asks for holders in two zones. The call waits up to `timeoutMs` (default: 5 s). In a leader bucket, the default is a majority of the voters; `acks: 1` is faster, but the write may be lost. `visible` instead waits up to a second until the other holders can read the write, and never fails',
     () =>
       z.union([
         z.int().min(1).max(MAX_ACKS),
-        z.enum(['majority', 'all']),
+        z.enum(['majority', 'all', 'visible']),
         z.string().regex(/^zones:[1-9]\d?$/) as unknown as z.ZodType<`zones:${number}`>,
       ]),
   ),

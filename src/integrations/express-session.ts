@@ -6,6 +6,7 @@
  */
 /* eslint @typescript-eslint/no-misused-promises: ["error", { "checksVoidReturn": { "inheritedMethods": false } }]
    -- The methods return a promise only without a callback. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type SessionData, Store } from 'express-session';
 import type { BucketSource } from './arguments.js';
 import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
@@ -28,12 +29,13 @@ type ListedSession = SessionData & { id: string };
  * ```
  *
  * The methods pass the errors of the database to their callbacks. Without a callback, they return a promise.
- * See docs/guides/without-redis.md.
+ * See docs/reference/adapters.md.
  */
 export class RumeurStore extends Store {
   readonly #records: WebSessionRecords;
   /** The id under which an object was loaded or saved. `set` creates a session for any other object. */
   readonly #storedIds = new WeakMap<object, string>();
+  readonly #saves = new WeakMap<object, Promise<unknown>>();
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: SessionStoreOptions = {}) {
@@ -50,12 +52,15 @@ export class RumeurStore extends Store {
 
   /**
    * Saves a session, or ends it if its cookie has expired. Does nothing if the session was loaded from this
-   * store and has ended since.
+   * store and has ended since. In Express, the response waits for the save.
    */
   set(id: string, session: SessionData): Promise<void>;
   set(id: string, session: SessionData, callback?: StoreCallback): void;
   set(id: string, session: SessionData, callback?: StoreCallback): unknown {
-    return respond(this.#save(id, session), callback);
+    const saved = this.#save(id, session);
+    // The caller of `set` gets the error.
+    this.#saves.set(Object(session) as object, Promise.allSettled([saved]));
+    return respond(holdResponse(session, saved), callback);
   }
 
   /** Renews the TTL of a session without changing its data, unless that would gain less than `touchAfterMs`. */
@@ -110,13 +115,12 @@ export class RumeurStore extends Store {
   }
 
   async #load(id: string): Promise<SessionData | null> {
-    const session = await this.#records.load(id, async (keys) => {
-      const [active, data] = await Promise.all([
-        this.#records.read(keys.active),
-        this.#records.read(keys.data),
-      ]);
-      return joinEntries(active, data);
-    });
+    const keys = this.#records.getKeys(id);
+    const [active, data] = await Promise.all([
+      this.#records.read(keys.active),
+      this.#records.read(keys.data),
+    ]);
+    const session = this.#records.load(keys.active, joinEntries(active, data));
     if (session) this.#storedIds.set(session, id);
     return session as SessionData | null;
   }
@@ -136,13 +140,15 @@ export class RumeurStore extends Store {
   }
 
   async #renew(id: string, session: SessionData): Promise<void> {
+    // After `session.save()` without a callback, the response waits only for this renewal.
+    await this.#saves.get(session);
     const ttlMs = this.#records.getTtl(session);
     if (ttlMs === 0) return this.#end(id);
     await this.#records.renew(this.#records.getKeys(id), ttlMs);
   }
 
   async #end(id: string): Promise<void> {
-    await this.#records.end(id, this.#records.getKeys(id));
+    await this.#records.end(this.#records.getKeys(id));
   }
 
   async #endAll(): Promise<void> {
@@ -169,6 +175,23 @@ export class RumeurStore extends Store {
     }
     return sessions;
   }
+}
+
+/**
+ * express-session sends the headers before the save has ended, and a browser follows a redirect as soon as it has
+ * them (expressjs/session#360). Corking the socket holds them back.
+ */
+function holdResponse(session: SessionData, saved: Promise<void>): Promise<void> {
+  const { req: request } = Object(session) as { req?: IncomingMessage & { res?: ServerResponse } };
+  const response = request?.res;
+  // In HTTP/2, other responses share the socket.
+  if (!response?.socket || response.writableEnded || request?.httpVersionMajor !== 1) return saved;
+  const { socket } = response;
+  socket.cork();
+  return saved.finally(() => {
+    // `end` has uncorked the socket, which may already carry the next response.
+    if (!response.writableEnded) socket.uncork();
+  });
 }
 
 function respond<T>(work: Promise<T>, callback: StoreCallback<T> | undefined): Promise<T> | undefined {

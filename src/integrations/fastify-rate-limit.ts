@@ -1,6 +1,6 @@
 /**
  * `rumeur/fastify-rate-limit`: the counters of `rumeur/rate-limit` as a store for `@fastify/rate-limit`. See
- * docs/guides/without-redis.md.
+ * docs/reference/adapters.md.
  *
  * @packageDocumentation
  */
@@ -76,8 +76,8 @@ export function createRateLimitStore(
 }
 
 /**
- * Version 9 passes the limit where `incr` expects the window, so the store would admit every request. The first
- * version that its settings identify is 10.2, which has added `exponentialBackoff`.
+ * Version 9 passes the limit where `incr` expects the window, so the store would admit every request. The store
+ * cannot distinguish 9 from 10.1, so it requires `exponentialBackoff`, which 10.2 added.
  */
 function checkPluginVersion(settings: object): void {
   const isFromPlugin = 'keyGenerator' in settings;

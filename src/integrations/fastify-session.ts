@@ -23,6 +23,9 @@ import {
 
 export type { SessionStoreOptions };
 
+/** A read that is this recent is not repeated. The network can reorder two responses by as much. */
+const RECENT_READ_MS = 50;
+
 /** The members that the plugin documents for stores and applications. */
 interface FastifySession extends WebSession {
   readonly __fastifySessionMetadata?: { readonly generation: string };
@@ -37,7 +40,7 @@ interface FastifySession extends WebSession {
  * await app.register(session, { secret, store: new RumeurSessionStore(db) });
  * ```
  *
- * The methods pass the errors of the database to their callbacks. See docs/guides/without-redis.md.
+ * The methods pass the errors of the database to their callbacks. See docs/reference/adapters.md.
  */
 export class RumeurSessionStore {
   readonly #records: WebSessionRecords;
@@ -71,7 +74,8 @@ export class RumeurSessionStore {
   }
 
   async #load(id: string): Promise<WebSession | null> {
-    const session = await this.#records.load(id, ({ active }) => this.#readData(id, active));
+    const { active } = this.#records.getKeys(id);
+    const session = this.#records.load(active, await this.#readData(id, active));
     // Fastify would regenerate an expired session, and fail the request if the keys expire meanwhile.
     if (!session || this.#records.getTtl(session) === 0) return null;
     return session;
@@ -112,20 +116,27 @@ export class RumeurSessionStore {
 
     const generation = getGeneration(id, session);
     if (generation !== expected) {
-      return this.#records.tryBatch(keys, [
+      const isWritten = await this.#records.tryBatch(keys, [
         endExpected,
         { key: keys.active, value: generation, ttlMs, ifVersion: '*' },
         { key: this.#getKeys(id, generation).data, value: toRecord(session), ttlMs },
       ]);
+      // A repeated batch fails its condition if the first attempt has succeeded.
+      return isWritten || (await this.#readGeneration(id)) === generation;
     }
     const isUnchanged = await this.#isUnchanged(keys, session);
     if (!isUnchanged) return this.#records.update(keys, session, ttlMs);
-    // The renewal may be skipped, but Fastify must still learn that the generation has ended, as with its own store.
-    if ((await this.#readGeneration(id)) !== expected) return false;
+    // Fastify would resend the cookie of an ended generation, and so replace the cookie of a later login.
+    if (!this.#wasJustRead(keys) && (await this.#readGeneration(id)) !== expected) return false;
     // A cookie with a fixed date has nothing to renew.
     if (session.cookie?.expires && !hasMaxAge(session)) return true;
     // With `rolling`, every request saves. A renewal does not overwrite the change of a concurrent request.
     return this.#records.renew(keys, ttlMs);
+  }
+
+  #wasJustRead(keys: SessionKeys): boolean {
+    const loaded = this.#records.getLoaded(keys.active);
+    return loaded?.dataKey === keys.data && performance.now() - loaded.readAt < RECENT_READ_MS;
   }
 
   async #isUnchanged(keys: SessionKeys, session: FastifySession): Promise<boolean> {
@@ -138,7 +149,7 @@ export class RumeurSessionStore {
 
   async #end(id: string): Promise<void> {
     const generation = await this.#readGeneration(id);
-    await this.#records.end(id, this.#getKeys(id, generation ?? id));
+    await this.#records.end(this.#getKeys(id, generation ?? id));
   }
 
   async #readGeneration(id: string): Promise<string | undefined> {

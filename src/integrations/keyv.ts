@@ -39,7 +39,7 @@ export class RumeurKeyvStore {
   set namespace(namespace: string | undefined) {
     if (this.#isShared && namespace !== this.#namespace) {
       this.#sharingError = invalidArgument(
-        'two namespaces of Keyv share one store, which therefore refuses to clear',
+        'cannot clear a store that two Keyv namespaces share',
         'create one RumeurKeyvStore for each namespace',
       );
       // Keyv hides the errors of `clear` by default.
@@ -49,7 +49,10 @@ export class RumeurKeyvStore {
     this.#isNamespaceAssigned = true;
   }
 
-  /** Each Keyv instance calls this method before it assigns its namespace. The store emits no events. */
+  /**
+   * The store emits no events. Each Keyv instance calls this method before it assigns its namespace, so a call
+   * after an assignment reveals a second instance.
+   */
   on(): this {
     this.#isShared = this.#isNamespaceAssigned;
     return this;

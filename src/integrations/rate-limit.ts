@@ -5,7 +5,7 @@
  * In a `leader` bucket the limit is exact. In a `counter` bucket a
  * peer counts only the requests that have reached it, so each side of a partition admits the whole limit.
  * Each process may also hold up to 5% of the limit in memory (`syncIntervalMs`).
- * See docs/guides/without-redis.md.
+ * See docs/reference/adapters.md.
  *
  * @packageDocumentation
  */

@@ -180,6 +180,8 @@ const requestedWrites = uniqueList(
   (row) => `${row.bucket} ${row.writerId}`,
 );
 
+const linkedHolder = record({ peer, name: text });
+
 /** The versions requested by a graft. Their number is limited, because the receiver reads them from disk. */
 const graftDots = checked(vectors, (buckets) => {
   for (const [, dots] of buckets) {
@@ -330,8 +332,19 @@ export const MESSAGE_TABLE = {
     record({ id: uint, partialViewPeers: uint, addresses: listOf(address, MAX_SHUFFLE_ADDRESSES) }),
   ],
   topic: [29, record({ ...transientHeader, seq, topic: key, message: content })],
-  ackRequest: [30, record({ ...transientHeader, writes: requestedWrites, timeoutMs: uint })],
-  ackResponse: [31, record({ to: session, peer, buckets: vectors })],
+  ackRequest: [
+    30,
+    withOptional(record({ ...transientHeader, writes: requestedWrites, timeoutMs: uint }), {
+      visible: flag,
+      zone: text,
+    }),
+  ],
+  ackResponse: [
+    31,
+    withOptional(record({ to: session, peer, buckets: vectors }), {
+      holders: byBucket(eachMember(linkedHolder)),
+    }),
+  ],
   seenSeqs: [
     32,
     record({ senders: uniqueList(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) }),
@@ -463,6 +476,7 @@ export type Shuffle = MessageOfType<'shuffle'>;
 export type Shuffled = MessageOfType<'shuffled'>;
 export type AckRequest = MessageOfType<'ackRequest'>;
 export type AckResponse = MessageOfType<'ackResponse'>;
+export type LinkedHolder = FieldValue<typeof linkedHolder>;
 export type VoterHello = MessageOfType<'voterHello'>;
 export type BootstrapQuery = MessageOfType<'bootstrapQuery'>;
 export type BootstrapReply = MessageOfType<'bootstrapReply'>;

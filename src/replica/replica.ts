@@ -60,6 +60,7 @@ import { TrustSweeper } from './trust/trust-sweeper.js';
 import { TrustReplication } from './trust/trust-replication.js';
 import { countBucketIntervals } from '../model/vector/version-vector.js';
 import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.js';
+import { Visibility } from './visibility/visibility.js';
 
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;
@@ -89,6 +90,7 @@ export class Replica {
   readonly deliveryStats = new DeliveryStats();
   /** The Raft group of each leader bucket. */
   readonly raftGroups: ReadonlyMap<BucketName, RaftGroup>;
+  readonly visibility: Visibility;
   readonly #overlay: Overlay;
   readonly #membership: Membership;
   readonly #components: ComponentHost;
@@ -114,6 +116,7 @@ export class Replica {
     const createStrategy = settings.broadcast ?? plumtree;
     const broadcast = createStrategy(() => isFullMesh(core));
     const transient = new TransientBroadcast(core);
+    this.visibility = new Visibility(core, transient);
     const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
       isSuspect: (peer) => this.liveness.isSuspect(peer),
       areMembersKnown: (now) => this.#membership.isSettled(now),
@@ -145,6 +148,7 @@ export class Replica {
       new PubSub(core, transient),
       new HostHeartbeats(core, transient),
       new AckCollector(core, transient),
+      this.visibility,
       new ScatterGather(core),
       new Relay(core),
       new MemoryPressure(core),

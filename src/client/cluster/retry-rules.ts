@@ -71,8 +71,9 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   if (isLong) return 'fail';
   // The delete of a set may already have made its first commit. After `BUCKET_UNAVAILABLE`, it is safe to repeat.
   if (effect === 'delete' && !isLeaderBucket && code !== 'BUCKET_UNAVAILABLE') return 'fail';
-  // The wait for `acks` follows the write.
-  if (code === 'CATCHING_UP' && route.options['acks'] !== undefined) return 'fail';
+  // The wait for a quorum follows the write. The wait for `visible` never fails.
+  const { acks } = route.options;
+  if (code === 'CATCHING_UP' && acks !== undefined && acks !== 'visible') return 'fail';
   return NOT_EXECUTED[code] ?? 'fail';
 }
 

@@ -140,7 +140,11 @@ interface OperationMap<E extends Encoding = 'json'> {
   keys: Call<[], PageOptions, string[]>;
   entries: Call<[], PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'>, EntriesRow<E>[]>;
   sizes: Call<[], Shared<'bucket' | 'prefix' | 'after' | 'limit'>, Schemas.KeySize[]>;
-  clear: Call<[], RangeOptions & Shared<'all' | 'dryRun'>, { count: number }>;
+  clear: Call<
+    [],
+    RangeOptions & Shared<'all' | 'dryRun'> & { readonly acks?: 'visible' | undefined },
+    { count: number }
+  >;
   invalidate: Call<[], Shared<'bucket' | 'tag' | 'prefix' | 'pattern' | 'all' | 'dryRun'>, { count: number }>;
 
   // Streams

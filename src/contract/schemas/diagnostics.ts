@@ -144,6 +144,8 @@ const peerSummary = z.object({
    * setting. Only an administrator sees `token`, the name of the access token.
    */
   throttled: z.array(z.object({ limit: text, token: text.exactOptional() })).exactOptional(),
+  /** The names of up to 16 holders that this peer's visible writes have not awaited in the last 10 seconds. */
+  lateHolders: z.array(text).exactOptional(),
   /** The cluster's scheduled backups; absent if the peer's config has no `backup`. */
   backup: z.object(backupStatus.shape).exactOptional(),
   buckets: z.record(bucket, bucketSummary),

@@ -132,14 +132,26 @@ export interface CommitOptions {
    * In a leader bucket the default is a majority of the voters. With `acks: 1`, the call resolves once the
    * leader has the write on disk. Such a write may be lost, and it becomes readable only when a majority has
    * it.
+   *
+   * `visible` instead waits until every in-sync holder in this zone can read the write, temporary peers included.
+   * It adds no durability, and never fails the write. A holder that takes a second is not awaited until it catches up.
    */
-  readonly acks?: number | 'majority' | 'all' | `zones:${number}` | undefined;
+  readonly acks?: number | 'majority' | 'all' | 'visible' | `zones:${number}` | undefined;
   /**
    * How long to wait for the acknowledgements that `acks` requires, in milliseconds. The default is 5,000. In
    * a leader bucket, the default is the longer of 5,000 ms and four election timeouts. An embedded peer also
    * waits this long for a leader, a holder or the writes of a session.
    */
   readonly timeoutMs?: number | undefined;
+}
+
+/** The options that a bucket handle adds to each call that can take them. An option of the call itself wins. */
+export interface BucketDefaults extends Pick<CommitOptions, 'acks'>, Pick<ReadOptions, 'consistency'> {}
+
+/** The options of `clear`, besides its range. */
+export interface ClearOptions extends BulkDeleteOptions {
+  /** Waits until the other holders have the deletes. See {@link CommitOptions.acks}. */
+  readonly acks?: 'visible' | undefined;
 }
 
 /** The options of `entry`. */
@@ -209,7 +221,7 @@ export interface ScanOptions extends KeyRange, ReadOptions {
 export interface SetResult {
   readonly version: string;
   readonly timestamp: string;
-  /** The peers that have the write on disk. Present only with `acks`. */
+  /** The peers that have the write on disk. Present only with `acks` other than `visible`. */
   readonly ackedBy?: readonly PeerRef[];
 }
 

@@ -47,13 +47,12 @@ export class ItemStore {
   async set(key: string, value: unknown, ttlMs: number | undefined): Promise<void> {
     const storedKey = this.toStoredKey(key);
     const storedValue = isHashed(storedKey) ? { key: this.#prefix + key, value } : value;
-    await this.bucket.set(storedKey, storedValue, { ttlMs });
+    await this.bucket.set(storedKey, storedValue, ttlMs);
   }
 
   /** Returns whether the key existed. */
-  async delete(key: string): Promise<boolean> {
-    const { found } = await this.bucket.delete(this.toStoredKey(key));
-    return found;
+  delete(key: string): Promise<boolean> {
+    return this.bucket.delete(this.toStoredKey(key));
   }
 
   /** Uses no batch, because the keys may be in several shards. */

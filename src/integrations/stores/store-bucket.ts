@@ -1,19 +1,25 @@
-import type { Bucket } from '../../contract/database.js';
+import type { Bucket, WithoutBucket } from '../../contract/database.js';
 import { checkString } from '../../contract/key-value-validation.js';
 import { MAX_LIST } from '../../contract/limits.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
+import type { BucketDefaults, KeyChange, KeyRange } from '../../contract/types/options.js';
 import { invalidArgument, toRumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { type BucketSource, isDatabase, resolveSource } from '../arguments.js';
 import { createWarner } from '../create-warner.js';
 import { hasCode } from './has-code.js';
+import { repeatOnce, WriteRepeater } from './write-repeater.js';
 
 /**
  * The bucket of an adapter, whose database may still be opening. Calls wait for the database, and keep their
  * order. If it fails to open, each call rejects with that error.
+ *
+ * Saves and deletes are visible writes, unless the handle has its own `acks`. After an unknown outcome, they are
+ * repeated once. An increment is not repeated, and by default does not wait for other peers.
  */
 export class StoreBucket<T = unknown> {
   readonly #bucket: MaybePromise<Bucket<T, T>>;
+  readonly #repeater = new WriteRepeater();
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, name: string | undefined) {
@@ -27,12 +33,38 @@ export class StoreBucket<T = unknown> {
   readonly get: Bucket<T, T>['get'] = (...args) => this.#call((bucket) => bucket.get(...args));
   readonly entry: Bucket<T, T>['entry'] = (...args) => this.#call((bucket) => bucket.entry(...args));
   readonly has: Bucket<T, T>['has'] = (...args) => this.#call((bucket) => bucket.has(...args));
-  readonly set: Bucket<T, T>['set'] = (...args) => this.#call((bucket) => bucket.set(...args));
-  readonly batch: Bucket<T, T>['batch'] = (...args) => this.#call((bucket) => bucket.batch(...args));
-  readonly delete: Bucket<T, T>['delete'] = (...args) => this.#call((bucket) => bucket.delete(...args));
-  readonly touch: Bucket<T, T>['touch'] = (...args) => this.#call((bucket) => bucket.touch(...args));
-  readonly clear: Bucket<T, T>['clear'] = (...args) => this.#call((bucket) => bucket.clear(...args));
   readonly incr: Bucket<T, T>['incr'] = (...args) => this.#call((bucket) => bucket.incr(...args));
+
+  async set(key: string, value: T, ttlMs?: number): Promise<void> {
+    await this.#replace([key], (bucket) => bucket.set(key, value, { ttlMs, acks: getAcks(bucket) }));
+  }
+
+  /** Returns whether the key existed. After an unknown outcome, it can return false for a key that it has deleted. */
+  async delete(key: string): Promise<boolean> {
+    const result = await this.#replace([key], (bucket) => bucket.delete(key, { acks: getAcks(bucket) }));
+    return result?.found ?? false;
+  }
+
+  /** @param supersedingKeys a later write of these keys makes this batch obsolete. Default: all keys of the batch */
+  async batch(changes: KeyChange<T>[], supersedingKeys = changes.map(({ key }) => key)): Promise<void> {
+    await this.#replace(supersedingKeys, (bucket) => bucket.batch(changes, { acks: getAcks(bucket) }));
+  }
+
+  /** Renews a TTL without waiting for other peers. Returns whether the key exists. */
+  async touch(key: string, ttlMs: number): Promise<boolean> {
+    const { found } = await this.#call((bucket) => repeatOnce(() => bucket.touch(key, { ttlMs })));
+    return found;
+  }
+
+  /** Is not repeated, because that would also delete the values that were saved meanwhile. */
+  async clear(range: WithoutBucket<KeyRange> & { readonly prefix: string }): Promise<void> {
+    const { prefix, from = '', to } = range;
+    const cleared = this.#call((bucket) => bucket.clear({ ...range, acks: 'visible' }));
+    const isInRange = (key: string): boolean =>
+      key.startsWith(prefix) && key >= from && (to === undefined || key < to);
+    this.#repeater.supersede(isInRange, cleared);
+    await cleared;
+  }
 
   /** Returns the bucket itself, for scans and feeds. */
   open(): Promise<Bucket<T, T>> {
@@ -53,10 +85,17 @@ export class StoreBucket<T = unknown> {
     return [...first, ...second];
   }
 
+  #replace<R>(keys: readonly string[], write: (bucket: Bucket<T, T>) => Promise<R>): Promise<R | undefined> {
+    return this.#repeater.run(keys, () => this.#call(write));
+  }
+
   #call<R>(action: (bucket: Bucket<T, T>) => Promise<R>): Promise<R> {
     return this.#bucket instanceof Promise ? this.#bucket.then(action) : action(this.#bucket);
   }
 }
+
+const getAcks = ({ defaults }: Pick<Bucket, 'defaults'>): BucketDefaults['acks'] =>
+  defaults.acks ?? 'visible';
 
 function selectBucket<T>(source: unknown, name: string | undefined): Bucket<T, T> {
   if (isDatabase(source)) return source.bucket<unknown>(name ?? DEFAULT_BUCKET) as Bucket<T, T>;

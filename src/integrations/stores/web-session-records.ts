@@ -11,12 +11,10 @@
  * The store remembers the deadline that it has last read. It skips a renewal that would gain less than
  * `touchAfterMs`. Every request still reads both keys, so that it sees a logout.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import QuickLRU from 'quick-lru';
 import { checkOptionNames } from '../../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { KeyChange, KeyValue, ReadOptions } from '../../contract/types/options.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type BucketSource, checkInteger, type StoreOptions } from '../arguments.js';
 import { encodeId, toTtl } from './conversions.js';
@@ -24,12 +22,6 @@ import { hasCode } from './has-code.js';
 import { StoreBucket } from './store-bucket.js';
 
 const DEFAULT_TTL_MS = 86_400_000;
-const DEFAULT_WAIT_MS = 500;
-const MAX_WAIT_MS = 60_000;
-/** The delays between the reads of an unknown session. */
-const READ_BACKOFF = { firstMs: 2, maxMs: MAX_WAIT_MS };
-/** How many missing session ids a store remembers. */
-const MAX_MISSING_IDS = 10_000;
 /** QuickLRU keeps up to twice this number. A session that it forgets during a request is renewed. */
 const MAX_LOADED_SESSIONS = 5000;
 /** The default of `touchAfterMs` is this share of the lifetime, up to the maximum. */
@@ -42,11 +34,6 @@ export interface SessionStoreOptions extends StoreOptions, Pick<ReadOptions, 'co
   readonly prefix?: string | undefined;
   /** The TTL of a session whose cookie has no expiry date, in milliseconds. Default: one day. */
   readonly ttlMs?: number | undefined;
-  /**
-   * How long the store waits for a login that is still replicating, in milliseconds. A read waits only once
-   * for each unknown id. Default 500.
-   */
-  readonly waitMs?: number | undefined;
   /**
    * The store skips a renewal that would extend the deadline by less than this many milliseconds, so an idle
    * session may end that much early. 0 renews on each request. Default: 1% of the lifetime, at most a minute.
@@ -73,6 +60,8 @@ export interface SessionKeys {
 /** What the last read of a session has found. */
 interface LoadedSession {
   readonly dataKey: string;
+  /** In monotonic time. */
+  readonly readAt: number;
   readonly expiresAt: number | undefined;
   cookie: SessionCookie | undefined;
 }
@@ -82,28 +71,18 @@ export class WebSessionRecords {
   readonly prefixes: SessionKeys;
   readonly bucket: StoreBucket;
   readonly #defaultTtlMs: number;
-  readonly #waitMs: number;
   readonly #touchAfterMs: number | undefined;
   readonly #readOptions: Pick<ReadOptions, 'consistency'> | undefined;
-  /** The ids that a read must not wait for, oldest first. */
-  readonly #missingIds = new Set<string>();
   /** By active key. A write that changes the deadline removes the entry from this map. */
   readonly #loaded = new QuickLRU<string, LoadedSession>({ maxSize: MAX_LOADED_SESSIONS });
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: SessionStoreOptions) {
-    checkOptionNames(options, ['bucket', 'prefix', 'ttlMs', 'waitMs', 'touchAfterMs', 'consistency']);
-    const {
-      prefix = 'session:',
-      ttlMs = DEFAULT_TTL_MS,
-      waitMs = DEFAULT_WAIT_MS,
-      touchAfterMs,
-      consistency,
-    } = options;
+    checkOptionNames(options, ['bucket', 'prefix', 'ttlMs', 'touchAfterMs', 'consistency']);
+    const { prefix = 'session:', ttlMs = DEFAULT_TTL_MS, touchAfterMs, consistency } = options;
     this.prefixes = { active: `${prefix}active:`, data: `${prefix}data:` };
     this.bucket = new StoreBucket(source, options.bucket);
     this.#defaultTtlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
-    this.#waitMs = checkInteger('waitMs', waitMs, 0, MAX_WAIT_MS);
     if (touchAfterMs !== undefined) checkInteger('touchAfterMs', touchAfterMs, 0, MAX_TTL_MS);
     this.#touchAfterMs = touchAfterMs;
     this.#readOptions = consistency && { consistency };
@@ -140,41 +119,29 @@ export class WebSessionRecords {
     return leftMs > 0 ? toTtl(leftMs) : 0;
   }
 
-  /** Repeats `read` for up to `waitMs`, until it returns the data entry of a valid session. */
-  async load(
-    id: string,
-    read: (keys: SessionKeys) => Promise<KeyValue<unknown> | undefined>,
-  ): Promise<WebSession | null> {
-    const keys = this.getKeys(id);
-    let waitedMs = 0;
-    for (let reads = 1; ; reads++) {
-      const entry = await read(keys);
-      if (entry) {
-        this.#missingIds.delete(id);
-        const session = fromRecord(entry);
-        this.#loaded.set(keys.active, {
-          dataKey: entry.key,
-          expiresAt: entry.expiresAt,
-          cookie: session.cookie,
-        });
-        return session;
-      }
-      if (waitedMs >= this.#waitMs || this.#missingIds.has(id)) break;
-      const delayMs = Math.min(getBackoffMs(READ_BACKOFF, reads), this.#waitMs - waitedMs);
-      await sleep(delayMs);
-      waitedMs += delayMs;
+  /** @param entry the data entry of the session, as `joinEntries` returns it */
+  load(activeKey: string, entry: KeyValue<unknown> | undefined): WebSession | null {
+    if (!entry) {
+      this.#loaded.delete(activeKey);
+      return null;
     }
-    this.#loaded.delete(keys.active);
-    this.#rememberMissing(id);
-    return null;
+    const session = fromRecord(entry);
+    this.#loaded.set(activeKey, {
+      dataKey: entry.key,
+      readAt: performance.now(),
+      expiresAt: entry.expiresAt,
+      cookie: session.cookie,
+    });
+    return session;
   }
 
   async create(keys: SessionKeys, activeValue: unknown, session: WebSession, ttlMs: number): Promise<void> {
     this.#loaded.delete(keys.active);
-    await this.bucket.batch([
+    const changes = [
       { key: keys.active, value: activeValue, ttlMs },
       { key: keys.data, value: toRecord(session), ttlMs },
-    ]);
+    ];
+    await this.bucket.batch(changes, [keys.active]);
   }
 
   async update(keys: SessionKeys, session: WebSession, ttlMs: number): Promise<boolean> {
@@ -182,7 +149,7 @@ export class WebSessionRecords {
     const expiresAt = this.#findDeadlineToKeep(keys, ttlMs);
     if (expiresAt === undefined) {
       const isWritten = await this.tryBatch(keys, [{ ttlMs, ...write }]);
-      return isWritten && this.#touch(keys.active, ttlMs);
+      return isWritten && this.bucket.touch(keys.active, ttlMs);
     }
     // The deadline stays known, so that the concurrent requests of the session need no renewal either.
     if (!(await this.#writeUnlessEnded([{ expiresAt, ...write }]))) return false;
@@ -194,17 +161,21 @@ export class WebSessionRecords {
   async renew(keys: SessionKeys, ttlMs: number): Promise<boolean> {
     if (this.#findDeadlineToKeep(keys, ttlMs) !== undefined) return true;
     this.#loaded.delete(keys.active);
-    const found = await Promise.all([this.#touch(keys.active, ttlMs), this.#touch(keys.data, ttlMs)]);
+    const found = await Promise.all([
+      this.bucket.touch(keys.active, ttlMs),
+      this.bucket.touch(keys.data, ttlMs),
+    ]);
     return found.every(Boolean);
   }
 
-  async end(id: string, keys: SessionKeys): Promise<void> {
-    this.#rememberMissing(id);
+  async end(keys: SessionKeys): Promise<void> {
     this.#loaded.delete(keys.active);
-    await this.bucket.batch([
+    const changes: KeyChange[] = [
       { key: keys.active, deleted: true },
       { key: keys.data, deleted: true },
-    ]);
+    ];
+    // A later save writes only the data key, and must not keep a logout from being repeated.
+    await this.bucket.batch(changes, [keys.active]);
   }
 
   /** Applies a batch in which a change has `ifVersion: '*'`, so that nothing is written after a logout. */
@@ -215,7 +186,10 @@ export class WebSessionRecords {
 
   async #writeUnlessEnded(changes: KeyChange[]): Promise<boolean> {
     try {
-      await this.bucket.batch(changes);
+      // A save is not repeated after a later save. A batch that ends a generation is always repeated.
+      const isSave = changes.length === 1;
+      const supersedingKeys = isSave ? changes.map(({ key }) => key) : [];
+      await this.bucket.batch(changes, supersedingKeys);
       return true;
     } catch (error) {
       if (hasCode(error, 'PRECONDITION_FAILED')) return false;
@@ -234,19 +208,6 @@ export class WebSessionRecords {
     if (ttlMs < leftMs) return undefined;
     const touchAfterMs = this.#touchAfterMs ?? Math.min(ttlMs * DEFAULT_TOUCH_SHARE, MAX_DEFAULT_TOUCH_MS);
     return ttlMs - leftMs < touchAfterMs ? loaded.expiresAt : undefined;
-  }
-
-  async #touch(key: string, ttlMs: number): Promise<boolean> {
-    const { found } = await this.bucket.touch(key, { ttlMs });
-    return found;
-  }
-
-  /** Stops later reads from waiting for this id. */
-  #rememberMissing(id: string): void {
-    this.#missingIds.add(id);
-    if (this.#missingIds.size <= MAX_MISSING_IDS) return;
-    const [oldest] = this.#missingIds;
-    this.#missingIds.delete(oldest as string);
   }
 }
 

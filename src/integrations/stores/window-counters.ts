@@ -52,15 +52,18 @@ export class WindowCounters {
 
   /** Moves the end of a window. Requires a leader bucket. */
   async extend(key: string, ttlMs: number): Promise<void> {
-    await this.#bucket.touch(key, { ttlMs });
+    await this.#bucket.touch(key, ttlMs);
   }
 
   async reset(key: string): Promise<void> {
-    await this.#bucket.delete(key);
+    // Unlike the deletes of other stores, a reset neither waits for other peers nor is repeated.
+    const bucket = await this.#bucket.open();
+    await bucket.delete(key);
   }
 
   async resetAll(prefix: string): Promise<void> {
-    await this.#bucket.clear({ prefix });
+    const bucket = await this.#bucket.open();
+    await bucket.clear({ prefix });
   }
 
   /** @param key a counter that exists, so that the policy is `counter` or `leader` */

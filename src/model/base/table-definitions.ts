@@ -133,6 +133,7 @@ const QUEUES = [
   'transaction_bytes',
   'transactions',
   'verifications',
+  'visible_waits',
 ] as const;
 
 type CacheName =

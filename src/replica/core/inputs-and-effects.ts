@@ -101,6 +101,13 @@ export type ReplicaInput =
       readonly wanted: Quorum;
       readonly withinMs: number;
     }
+  /** Waits until the in-sync holders of a bucket can read these writes. `dots` must not be empty. */
+  | {
+      readonly kind: 'awaitVisible';
+      readonly request: number;
+      readonly bucket: BucketName;
+      readonly dots: VersionVector;
+    }
   /** Sends a transient message to the subscribers on all peers. Replies when the links have taken it. */
   | { readonly kind: 'publish'; readonly request: number; readonly topic: string; readonly message: string }
   /** Sends bytes of forwarded calls to a neighbour. */

@@ -98,12 +98,15 @@ export class AckCollector implements Component {
     this.#transient = transient;
     this.#responder = new AckResponder(core, (turn, ack) => this.#onAck(turn, ack));
     this.handlers = {
+      // `Visibility` handles the messages with `visible` or `holders`.
       ackRequest: (turn, link, message) => {
-        if (!transient.accept(turn, link, message)) return;
+        if (message.visible || !transient.accept(turn, link, message)) return;
         this.#responder.onRequest(turn, message);
         transient.forward(turn, message, link);
       },
-      ackResponse: (turn, _link, message) => this.#onAck(turn, message),
+      ackResponse: (turn, _link, message) => {
+        if (!message.holders) this.#onAck(turn, message);
+      },
     };
     this.inputs = {
       confirm: (turn, request) => this.#addWaiter(turn, request),

@@ -11,12 +11,16 @@ import type { Turn } from '../core/turn.js';
  */
 const MAX_REQUESTED_ROWS = 2 ** 16;
 /** The maximum lifetime of a request. A requester that is still waiting sends its request again. */
-const MAX_REQUEST_TTL_MS = 10_000;
+export const MAX_REQUEST_TTL_MS = 10_000;
 /**
  * The maximum combined rate of acks from all members to one requester, in a partial view. The limit is needed
  * because those acks share a few links.
  */
 const ACKS_PER_MS = 2;
+
+/** Returns the shortest time between two responses to one requester. */
+export const getAckIntervalMs = ({ isPartialView, members }: ReplicaCore): number =>
+  isPartialView ? members.listActive().length / ACKS_PER_MS : 0;
 
 /** The writes of one writer for which acks are requested. */
 interface Row {
@@ -138,9 +142,9 @@ export class AckResponder {
       const seqs = subtract(atLeast(covered, row.requested.from), row.acked);
       if (isFirst || seqs.length > 0) acks.push({ to, row, seqs });
     }
-    const needsThrottle = this.#core.isPartialView && to !== this.#core.self.session;
+    const needsThrottle = to !== this.#core.self.session;
     if (acks.length > before && needsThrottle) {
-      requester.throttledUntil = now + this.#core.members.listActive().length / ACKS_PER_MS;
+      requester.throttledUntil = now + getAckIntervalMs(this.#core);
     }
   }
 

@@ -6,7 +6,7 @@ import { formatDuration, formatList } from '../format.js';
 import { listRespondingPeers, type RespondingPeer } from './peer-conditions.js';
 
 export interface SpeedProblem {
-  readonly code: 'EVENT_LOOP_BLOCKED' | 'DISK_SLOW' | 'LINK_SLOW' | 'CALLER_THROTTLED';
+  readonly code: 'EVENT_LOOP_BLOCKED' | 'DISK_SLOW' | 'LINK_SLOW' | 'HOLDER_OUT_OF_SYNC' | 'CALLER_THROTTLED';
   /** The name of the affected peer. */
   readonly peer: string;
   readonly sentence: string;
@@ -23,6 +23,7 @@ export function listSpeedProblems(clusterStatus: ClusterStatus): SpeedProblem[] 
     ...peers.flatMap(checkEventLoop),
     ...peers.flatMap(({ name, status }) => checkFlushTime(name, getFlushMs(status))),
     ...checkRoundTrips(peers),
+    ...checkLateHolders(peers),
     ...peers.flatMap(checkThrottling),
   ];
 }
@@ -100,6 +101,20 @@ function checkRoundTrips(peers: readonly RespondingPeer[]): SpeedProblem[] {
     });
   }
   return problems;
+}
+
+function checkLateHolders(peers: readonly RespondingPeer[]): SpeedProblem[] {
+  const holders = new Set(peers.flatMap(({ status }) => status.lateHolders ?? []));
+  return Array.from(holders, (holder) => {
+    const writers = peers.filter(({ status }) => status.lateHolders?.includes(holder));
+    return {
+      code: 'HOLDER_OUT_OF_SYNC',
+      peer: holder,
+      sentence: `${holder} did not acknowledge a visible write within a second`,
+      detail: `Writes at ${formatList(writers.map(({ name }) => name))} do not wait for it until it catches up, so it can serve stale sessions.`,
+      hint: 'check its event loop, CPU and network; if it is far away by design, give the peers different "zone" labels',
+    };
+  });
 }
 
 function checkThrottling({ name, status: { throttled = [] } }: RespondingPeer): SpeedProblem[] {

@@ -164,6 +164,11 @@ export class ReplicaInspector {
     return this.#links.length;
   }
 
+  /** See `Visibility.listLateHolders`. */
+  listLateHolders(): string[] {
+    return this.#replica.visibility.listLateHolders(performance.now());
+  }
+
   get flushMs(): number | undefined {
     return this.#supervisor.incarnation.flushMs;
   }

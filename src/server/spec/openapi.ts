@@ -146,7 +146,8 @@ function describeResponses(operation: Operation): DescribedRequest['responses'] 
     // List only the default media type, so that generated clients do not have to handle several types.
     content: json(schema),
   };
-  if ('acks' in operation.options) return { 200: success, 202: QUORUM_RESPONSE, default: ERROR_RESPONSE };
+  const waitsForQuorum = 'acks' in operation.options && 'timeoutMs' in operation.options;
+  if (waitsForQuorum) return { 200: success, 202: QUORUM_RESPONSE, default: ERROR_RESPONSE };
   return { 200: success, default: ERROR_RESPONSE };
 }
 

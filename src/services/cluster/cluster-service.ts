@@ -80,6 +80,7 @@ export class ClusterService {
     const canonical = parseAddedPeer(url);
     if (isSameAddress(canonical, this.#dependencies.address.url)) throw createSelfError(url);
     await this.#engine.request({ kind: 'addPeer', url: canonical });
+    // The change must survive a crash right after the reply.
     await this.#engine.whenFlushed();
   }
 

@@ -68,7 +68,9 @@ export class ConsensusService {
     // This throws `BUCKET_UNKNOWN` if there is no such bucket.
     const stored = this.#engine.bucket(name);
     const message = `the bucket '${toUserName(stored.name)}' is not a leader bucket`;
-    throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint });
+    const addition =
+      names === '' ? '' : `. For another one, ${explainNewBucket('exact', 'leader', 1)}. ${VOTERS_ADVICE}`;
+    throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: hint + addition });
   }
 
   /**

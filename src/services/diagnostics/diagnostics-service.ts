@@ -25,6 +25,7 @@ import type { CopyChange } from '../../model/placement/placement-view.js';
 import type { ThrottledCallers } from '../auth/throttled-callers.js';
 import { CallRecorder } from './call-recorder.js';
 import { EventLoopMonitor } from './event-loop-monitor.js';
+import { MAX_LISTED_PEERS } from '../../contract/limits.js';
 
 /** The dependencies of `DiagnosticsService`. */
 export interface DiagnosticsDependencies extends Pick<
@@ -160,7 +161,9 @@ export class DiagnosticsService implements EngineListener {
     const { flushMs } = engine.inspector;
     const eventLoop = this.#eventLoop.read();
     const throttled = security?.throttled.list() ?? [];
+    const lateHolders = engine.inspector.listLateHolders().slice(0, MAX_LISTED_PEERS);
     return {
+      ...(lateHolders.length > 0 && { lateHolders }),
       ...(eventLoop && { eventLoop }),
       ...(flushMs !== undefined && { flushMs }),
       ...(throttled.length > 0 && { throttled }),

@@ -37,7 +37,7 @@ export interface LocalState {
   readonly provenance: ProvenanceLog;
   readonly clients: ClientTable;
   describeLimits(): Pick<PeerSummary, 'limitWarnings'>;
-  describeSpeed(): Pick<PeerSummary, 'eventLoop' | 'flushMs' | 'throttled'>;
+  describeSpeed(): Pick<PeerSummary, 'eventLoop' | 'flushMs' | 'throttled' | 'lateHolders'>;
   describePlacement(): PlacementReport;
   /** By stored name. */
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;

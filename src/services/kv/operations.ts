@@ -18,7 +18,7 @@ import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limi
 import { andThen } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
-import type { Argument } from '../../contract/parameter-builders.js';
+import { type Argument, defineOption } from '../../contract/parameter-builders.js';
 import { parseList } from '../../contract/key-value-validation.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.js';
@@ -297,7 +297,12 @@ export const KV_OPERATIONS: readonly Operation[] = [
     defineOperation({
       name: 'clear',
       summary: 'deletes all keys with a prefix or in a range, and returns their count',
-      options: pickOptions('bucket', ...RANGE, 'all', 'dryRun'),
+      options: {
+        ...pickOptions('bucket', ...RANGE, 'all', 'dryRun'),
+        acks: defineOption('`visible`: wait until the other holders have the deletes', () =>
+          z.enum(['visible']),
+        ),
+      },
       output: ({ reply, count }) => reply(z.strictObject({ count })),
       access: 'write',
       resource: 'range',

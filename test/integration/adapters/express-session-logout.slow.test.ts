@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import express from 'express';
 import session, { type SessionData } from 'express-session';
 import { EventEmitter, once } from 'node:events';
@@ -28,7 +28,7 @@ afterAll(() => fixture.close());
 afterAll(() => servers.forEach((server) => server.close()));
 
 /** Starts an application. Returns a function that requests a path. */
-async function serve(db: Database, options: SessionStoreOptions = { waitMs: 0 }) {
+async function serve(db: Database, options: SessionStoreOptions = {}) {
   const store = new RumeurStore(db, options);
   const cookie = { maxAge: 3_600_000 };
   const app = express().use(session({ store, secret: 's', resave: false, saveUninitialized: false, cookie }));
@@ -86,8 +86,8 @@ describe.each([
     const [first, second] = pair.peers;
     dbA = implementation === 'remote' ? await connect(first.url) : first;
     dbB = implementation === 'remote' ? await connect(second.url) : second;
-    browseA = await serve(dbA, { waitMs: 0, touchAfterMs });
-    browseB = await serve(dbB, { waitMs: 0, touchAfterMs });
+    browseA = await serve(dbA, { touchAfterMs });
+    browseB = await serve(dbB, { touchAfterMs });
   });
   afterEach(() => pair.proxy.heal());
   afterAll(async () => {
@@ -143,30 +143,9 @@ describe.each([
     expect((await browseA('/', cookie)).body).toBe('ada');
   });
 
-  test('a request waits for a login that has not reached its peer', async () => {
-    const bucket = dbB.bucket('default');
-    const reads = jest.spyOn(bucket, 'entry');
-    const store = new RumeurStore(bucket, { waitMs: 20_000 });
-    pair.proxy.partition();
-    await new RumeurStore(dbA).set('late', { ...SESSION });
-    const loaded = store.get('late');
-    await eventually('the first read has missed', () => reads.mock.calls.length > 2);
-    pair.proxy.heal();
-    expect(await loaded).toMatchObject({ user: 'ada' });
-  });
-
-  test('a store waits only once for an id that does not exist', async () => {
-    const bucket = dbA.bucket('default');
-    const store = new RumeurStore(bucket, { waitMs: 10 });
-    expect(await store.get('unknown')).toBeNull();
-    const reads = jest.spyOn(bucket, 'entry');
-    expect(await store.get('unknown')).toBeNull();
-    expect(reads).toHaveBeenCalledTimes(2);
-  });
-
   test('destroy ends a session that has not reached the peer', async () => {
-    const storeA = new RumeurStore(dbA, { waitMs: 0 });
-    const storeB = new RumeurStore(dbB, { waitMs: 0 });
+    const storeA = new RumeurStore(dbA);
+    const storeB = new RumeurStore(dbB);
     pair.proxy.partition();
     await storeA.set('revoked', { ...SESSION });
     // The peers order concurrent writes by their clocks, which have a resolution of one millisecond.
@@ -205,13 +184,7 @@ describe.each([
   test('rejects bad arguments and a wrong policy by name', async () => {
     const invalid = expect.objectContaining({ code: 'ARGUMENT_INVALID' });
     expect(() => new RumeurStore({} as never)).toThrow(invalid);
-    for (const options of [
-      { ttl: 1 },
-      { ttlMs: 0 },
-      { waitMs: NaN },
-      { touchAfterMs: -1 },
-      { touchAfterMs: '1' },
-    ]) {
+    for (const options of [{ ttl: 1 }, { ttlMs: 0 }, { touchAfterMs: -1 }, { touchAfterMs: '1' }]) {
       expect(() => new RumeurStore(dbA, options as never)).toThrow(invalid);
     }
     const counterStore = new RumeurStore(dbA.bucket('hits'));
@@ -224,7 +197,7 @@ describe.each([
 test('with linearizable reads, a login and a logout take effect at every peer at once', async () => {
   const peers = await openVoters(fixture);
   try {
-    const options = { consistency: 'linearizable', waitMs: 0 } as const;
+    const options = { consistency: 'linearizable' } as const;
     const browseA = await serve(peers[0], options);
     const browseB = await serve(peers[1], options);
     const { cookie } = await browseA('/login');

@@ -53,7 +53,7 @@ test('one Keyv may change its namespace, but a store that two namespaces share r
 
   const carts = new Keyv({ store, namespace: 'carts' });
   await carts.set('ada', 1);
-  await expect(store.clear()).rejects.toThrow('two namespaces of Keyv share one store');
+  await expect(store.clear()).rejects.toThrow('two Keyv namespaces share');
   expect(await carts.get('ada')).toBe(1);
   expect(emitWarning).toHaveBeenCalledTimes(1);
   emitWarning.mockRestore();

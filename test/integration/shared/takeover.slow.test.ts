@@ -118,6 +118,22 @@ describe.each(['SIGINT', 'SIGKILL'] as const)('after %s of the owner', (signal) 
     expect(await storage.getItem('b')).toBe('unstorage');
   });
 
+  test('no save or delete of an adapter fails', async () => {
+    await start();
+    const cache = new RumeurKeyvStore(db);
+    const webSessions = new RumeurStore(db);
+    const stopping = new AbortController();
+    const loops = Array.from({ length: 8 }, async (_, index) => {
+      const key = String(index);
+      while (!stopping.signal.aborted) {
+        await Promise.all([cache.set(key, 'page'), webSessions.set(key, {} as SessionData)]);
+        await Promise.all([cache.delete(key), webSessions.destroy(key)]);
+      }
+    });
+    await Promise.all([...loops, endOwner(signal).then(() => stopping.abort())]);
+    expect(await db.keys().toArray()).toEqual([]);
+  });
+
   test('the Socket.IO adapter reports the gap, and continues in order', async () => {
     await start();
     const codes: string[] = [];

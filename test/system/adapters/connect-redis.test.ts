@@ -40,7 +40,7 @@ const getHoursLeft = (webSession: { cookie: { expires?: Date | null | undefined 
 
 function createStores(bucket = 'default', prefix = `${randomUUID()}:`) {
   return {
-    ours: new RumeurStore(peer.bucket(bucket), { prefix, waitMs: 0 }),
+    ours: new RumeurStore(peer.bucket(bucket), { prefix }),
     theirs: new RedisStore({ client, prefix }) as unknown as RumeurStore,
     listOurTtls: async () => {
       const entries = await peer.entries({ bucket, prefix: `${prefix}data:` }).toArray();

@@ -1,4 +1,4 @@
-/** Compares the adapter with Socket.IO's own. docs/guides/without-redis.md lists the differences. */
+/** Compares the adapter with Socket.IO's own. docs/reference/adapters.md lists the differences. */
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { createAdapter as createRedisAdapter } from '@socket.io/redis-adapter';
 import { Redis } from 'ioredis';

@@ -141,16 +141,8 @@ describe('examples/chat', () => {
   });
 
   test('a login is valid at once at the other processes, and replaces the session id', async () => {
-    const outcome = await eventually('a new session is valid everywhere at the first attempt', async () => {
-      const cookie = await logIn(0, 'Ada');
-      const startedAt = performance.now();
-      const users = await Promise.all([getUser(1, cookie), getUser(2, cookie)]);
-      if (users.every((user) => user === 'Ada')) return 'valid';
-      // Only a stall that outlasts the store's `waitMs` may cause another attempt.
-      const hasStalled = performance.now() - startedAt >= 450;
-      return hasStalled ? undefined : 'refused';
-    });
-    expect(outcome).toBe('valid');
+    const cookie = await logIn(0, 'Ada');
+    expect(await Promise.all([getUser(1, cookie), getUser(2, cookie)])).toEqual(['Ada', 'Ada']);
 
     const first = await logIn(0, 'Ada');
     const second = await logIn(0, 'Bob', first);

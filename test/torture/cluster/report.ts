@@ -24,6 +24,8 @@ const FEATURES = [
   'call-order',
   'cache',
   'view',
+  'visible',
+  'take',
   'shared',
   'secure',
   'temporary',

@@ -94,5 +94,5 @@ export async function checkCli(session: CliSession): Promise<void> {
 /** `Bucket` declares the methods of `KeyValueStore` again, with the type of its values. */
 export function checkBucketMethods(ofStore: keyof KeyValueStore, ofBucket: keyof Bucket): void {
   use(ofStore satisfies keyof Bucket);
-  use(ofBucket satisfies keyof KeyValueStore | 'name');
+  use(ofBucket satisfies keyof KeyValueStore | 'name' | 'defaults');
 }

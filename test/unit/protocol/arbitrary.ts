@@ -162,10 +162,8 @@ const messageOf = <T extends PeerMessage['type']>(
 ): fc.Arbitrary<PeerMessage> =>
   fc.record({ type: fc.constant(type), ...fields }) as unknown as fc.Arbitrary<PeerMessage>;
 
-const rows = (
-  anyVector: fc.Arbitrary<VersionVector>,
-): fc.Arbitrary<(readonly [BucketName, VersionVector])[]> =>
-  fc.uniqueArray(fc.tuple(bucket, anyVector), { selector: ([name]) => name, maxLength: 3 });
+const rows = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<(readonly [BucketName, T])[]> =>
+  fc.uniqueArray(fc.tuple(bucket, value), { selector: ([name]) => name, maxLength: 3 });
 
 /** Generates a vector that is small enough to fit in a `graft` message. */
 const fewDots = fc
@@ -285,9 +283,20 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     topic: key,
     message: fc.string({ unit: anyCharacter }),
   }),
-  ackRequest: messageOf('ackRequest', { ...transientHeader, writes: requestedWrites, timeoutMs: count }),
+  ackRequest: messageOf('ackRequest', {
+    ...transientHeader,
+    writes: requestedWrites,
+    timeoutMs: count,
+    visible: fc.boolean(),
+    zone: fc.constant('eu'),
+  }),
   vectorPart: messageOf('vectorPart', { vectors: fc.array(vector, { maxLength: 3 }) }),
-  ackResponse: messageOf('ackResponse', { to: peerSession, peer, buckets: rows(vector) }),
+  ackResponse: messageOf('ackResponse', {
+    to: peerSession,
+    peer,
+    buckets: rows(vector),
+    holders: rows(fc.array(fc.record({ peer, name: fc.constant('web1') }), { maxLength: 1 })),
+  }),
   statusRequest: messageOf('statusRequest', {
     sender: peerSession,
     hops: count,

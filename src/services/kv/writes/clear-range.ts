@@ -1,12 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { IndexRange } from '../../../model/key-range.js';
-import type { AbortOption, BulkDeleteOptions } from '../../../contract/types/options.js';
+import type { AbortOption, ClearOptions } from '../../../contract/types/options.js';
 import { checkSelectors } from './bulk-delete-checks.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import { addDeletedKeys } from './clear-reports.js';
 import { writeInParts } from './write-in-parts.js';
 import type { KvService } from '../kv-service.js';
+import { awaitBatchQuorum } from './write-quorum.js';
 
 /** The maximum number of keys deleted in one commit. */
 const KEYS_PER_COMMIT = 1000;
@@ -24,7 +25,7 @@ export async function clearRange(
   kv: KvService,
   bucket: string,
   range: IndexRange,
-  options: BulkDeleteOptions & AbortOption,
+  options: ClearOptions & AbortOption,
   callerId = '',
 ): Promise<number> {
   const { prefix, from, to } = range;
@@ -35,6 +36,7 @@ export async function clearRange(
   const write = async (ops: readonly WriteOp[]): Promise<WriteResult[]> => {
     const results = await kv.write(bucket, ops);
     count += results.filter(({ found }) => found).length;
+    if (options.acks) await awaitBatchQuorum(kv, bucket, ops, results, { acks: options.acks });
     return results;
   };
   const addRule = dryRun ? undefined : kv.prepareClearRule(bucket, range, callerId);

@@ -1,3 +1,4 @@
+import { waitAtMost } from '../../../contract/abort.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Quorum } from '../../../model/quorum.js';
 import type { CommitOptions, MutationResult } from '../../../contract/types/options.js';
@@ -45,6 +46,7 @@ interface QuorumSource {
   policy(bucket: string): PolicyCapabilities;
   readBarrier(bucket: string, keys: readonly string[]): Promise<unknown>;
   confirm(bucket: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<QuorumOutcome>;
+  awaitVisible(bucket: string, target: QuorumTarget): Promise<void>;
 }
 
 type Versioned = Pick<MutationResult, 'version' | 'timestamp'>;
@@ -66,7 +68,8 @@ export async function awaitQuorum<W extends Versioned>(
 
 /**
  * Waits until the whole commit is on the disks of enough peers to satisfy the `acks` option. Adds the names
- * of those peers to each result. Without `acks`, returns `written` immediately.
+ * of those peers to each result. Without `acks`, returns `written` immediately. With `visible`, it waits
+ * until the holders can read the commit instead.
  *
  * Some ops write nothing, such as a repeated delete. For such an op, the function waits until the key's
  * existing entries are on those disks. If the key has no entries, a quorum must still respond.
@@ -97,6 +100,13 @@ export async function awaitBatchQuorum<W extends Versioned>(
     const wroteNothing = written[i]?.version === undefined;
     if (policy.storesSetMembers || wroteNothing) keys.push(key);
   }
+  if (acks === 'visible') {
+    const visible = source.awaitVisible(bucket, { dots, keys });
+    // The wait ends by itself after a second, so the default timeout needs no timer.
+    if (timeoutMs < DEFAULT_CALL_TIMEOUT_MS) await waitAtMost(visible, timeoutMs);
+    else await visible;
+    return written;
+  }
   const confirmation = await source
     .confirm(bucket, { dots, keys, idempotencyKey }, acks, timeoutMs)
     .catch((thrown: unknown) => {
@@ -109,7 +119,7 @@ export async function awaitBatchQuorum<W extends Versioned>(
     });
   if (confirmation.isReached) return written.map((result) => ({ ...result, ackedBy: confirmation.holders }));
   const firstWrite = written.find(({ version }) => version !== undefined);
-  throw buildQuorumError(confirmation, timeoutMs, firstWrite);
+  throw buildQuorumError(confirmation, acks, timeoutMs, firstWrite);
 }
 
 const formatNames = (names: readonly string[]): string => names.join(', ') || 'none';
@@ -132,12 +142,16 @@ function describeMissingPeers({ missing }: QuorumOutcome): string {
 
 function buildQuorumError(
   outcome: QuorumOutcome,
+  wanted: Quorum,
   timeoutMs: number,
   first: Versioned | undefined,
 ): RumeurError {
-  const { holders, zones } = outcome;
+  const { holders, members, zones } = outcome;
   const hints = ['the write is applied at this peer and keeps replicating: do not repeat it'];
   if (zones) hints.push(`The \`zone\` labels of the holders are: ${formatNames(zones.all)}`);
+  if (typeof wanted === 'number' && wanted > members) {
+    hints.push(`Set \`acks\` to at most ${members} or to "all", or add holders to the bucket`);
+  }
   hints.push(describeMissingPeers(outcome));
   return new RumeurError('QUORUM_NOT_REACHED', `after ${timeoutMs} ms, only ${describeProgress(outcome)}`, {
     hint: hints.join('. '),

@@ -240,6 +240,6 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     for (const options of [{ name: 'a*' }, { timeoutMs: 0 }, { key: 'x' }]) {
       expect(() => createAdapter(dbs[0], options)).toThrow(/option/);
     }
-    expect(() => createAdapter(Promise.resolve(dbs[0]) as never)).toThrow('must be a database');
+    expect(() => createAdapter({} as never)).toThrow('must be a database');
   });
 });

@@ -1,4 +1,4 @@
-/** Pins the table "Database calls for each request" of docs/guides/without-redis.md. */
+/** Pins the table "Database calls for each request" of docs/reference/adapters.md. */
 import fastifyRateLimit from '@fastify/rate-limit';
 import { afterAll, describe, expect, jest, test } from '@jest/globals';
 import express from 'express';
@@ -35,11 +35,14 @@ afterAll(() => fixture.close());
 /** Returns the names of the operations that `action` calls. */
 async function listCalls(action: () => Promise<unknown>): Promise<string> {
   const calls = jest.spyOn(CallGuard.prototype, 'call');
+  // Fastify reads a session again after a slow handler.
+  const now = jest.spyOn(performance, 'now').mockReturnValue(performance.now());
   try {
     await action();
     return calls.mock.calls.map(([name]) => name).join(' ');
   } finally {
     calls.mockRestore();
+    now.mockRestore();
   }
 }
 
@@ -78,7 +81,7 @@ const LOGINS: Record<string, (options: SessionStoreOptions, maxAge: number) => P
 };
 
 describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
-  const reads = name === 'Fastify' ? 'entry entry get' : 'entry entry';
+  const reads = 'entry entry';
 
   async function listDeadlines(prefix: string): Promise<number[]> {
     const entries = await peer.entries({ prefix }).toArray();
@@ -141,7 +144,7 @@ test('a Fastify session with a fixed date is never renewed', async () => {
   const expires = new Date(Date.now() + HOUR_MS);
   const app = await createApp({ store: new RumeurSessionStore(peer), cookie: { secure: false, expires } });
   const { cookie } = await app('', logIn);
-  expect(await listCalls(() => app(cookie))).toBe('entry entry get');
+  expect(await listCalls(() => app(cookie))).toBe('entry entry');
 });
 
 test.each([

@@ -24,7 +24,7 @@ export const ODD_IDS = [
 /** Runs one test for each row of a migration table of the guide, and requires one row for each test. */
 export function testDifferences(heading: string, tests: Record<string, () => Promise<void> | void>): void {
   test(`the table "${heading}" lists exactly the tested differences`, () => {
-    const page = readPage('docs/guides/without-redis.md');
+    const page = readPage('docs/reference/adapters.md');
     // Each section starts with the text of its heading.
     const sections = page.text.split(/^#+ /m);
     const text = sections.find((section) => section.startsWith(heading)) ?? '';

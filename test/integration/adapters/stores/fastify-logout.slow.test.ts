@@ -10,6 +10,7 @@ import { PeerFixture } from '../../../tools/peer-fixture.js';
 import { openPair } from '../peer-pair.js';
 import { createApp, LATE_REGENERATIONS, LATE_SAVES, logIn, LOGOUTS, type SessionApp } from './fastify-app.js';
 import { openSharedTwice } from './shared-peer.js';
+import { eventually } from '../../../tools/eventually.js';
 
 /** The databases of two servers. */
 interface Deployment {
@@ -76,7 +77,7 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
       const serve = (source: BucketSource) =>
         createApp({
           rolling,
-          store: new RumeurSessionStore(source, { ...options, waitMs: 1, touchAfterMs }),
+          store: new RumeurSessionStore(source, { ...options, touchAfterMs }),
         });
       appA = await serve(first);
       appB = second === first ? appA : await serve(second);
@@ -130,7 +131,9 @@ test('a late request that skips its renewal does not send the cookie of an ended
   const appB = await serve();
   const { cookie } = await appA('', logIn);
   const late = await appB(cookie, async () => {
+    const loadedAt = performance.now();
     await appA(cookie, (request) => request.session.regenerate());
+    await eventually('the read is no longer recent', () => performance.now() - loadedAt > 50);
   });
   expect(late.cookie).toBe('');
 });

@@ -15,7 +15,7 @@ const buckets = {
 } as const;
 const fixture = new PeerFixture();
 const peer = await fixture.openWith({ storage: 'memory', buckets }, { clock: clock.now });
-const store = new RumeurSessionStore(peer, { waitMs: 0 });
+const store = new RumeurSessionStore(peer);
 afterEach(() => peer.clear({ all: true }));
 afterAll(() => fixture.close());
 
@@ -114,7 +114,7 @@ test('only one of two concurrent regenerations succeeds', async () => {
 
 test('a change to the earlier generation at another peer does not undo a login', async () => {
   const pair = await openPair();
-  const serve = (db: Peer) => createApp({ store: new RumeurSessionStore(db, { waitMs: 0 }) });
+  const serve = (db: Peer) => createApp({ store: new RumeurSessionStore(db) });
   try {
     const appA = await serve(pair.peers[0]);
     const appB = await serve(pair.peers[1]);

@@ -27,7 +27,7 @@ const peer = await fixture.openWith(CONFIG, { clock: clock.now });
 afterAll(() => fixture.close());
 
 test('a save keeps a session that was renewed for hours', async () => {
-  const store = new RumeurStore(peer, { waitMs: 0 });
+  const store = new RumeurStore(peer);
   const options = {
     store,
     secret: 's',

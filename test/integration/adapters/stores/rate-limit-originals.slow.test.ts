@@ -218,7 +218,8 @@ describe('@fastify/rate-limit', () => {
 
 test('an error from another copy of the package gets the hint', async () => {
   const foreign = Object.assign(new Error('no leader'), { code: 'NOT_LEADER' });
-  const counters = new WindowCounters({ incr: () => Promise.reject(foreign) } as never);
+  const bucket = { incr: () => Promise.reject(foreign), open: () => Promise.resolve({ name: 'limits' }) };
+  const counters = new WindowCounters(bucket as never);
   await expect(counters.add('k', 1, { ttlMs: WINDOW_MS })).rejects.toHaveProperty(
     'hint',
     expect.stringContaining('forward'),

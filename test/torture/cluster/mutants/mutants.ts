@@ -84,6 +84,16 @@ export const MUTANTS: readonly ClusterMutant[] = [
     expected: /^stale cache/,
   },
   {
+    name: 'visible: a write does not wait',
+    patch: ['services/kv/kv-service', 'inspector.linkCount === 0', 'inspector.linkCount >= 0'],
+    expected: /^invisible write/,
+  },
+  {
+    name: 'take: the delete has no condition',
+    patch: ['client/take', 'ifVersion: entry.version, ', ''],
+    expected: /^wrong take/,
+  },
+  {
     name: 'burst: a peer refuses the calls of a full connection',
     patch: ['services/held-calls', 'const MAX_HELD_CALLS = 4_000;', 'const MAX_HELD_CALLS = 0;'],
     expected: /burst.*(OVERLOADED|refused a part)/,

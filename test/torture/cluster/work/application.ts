@@ -10,6 +10,7 @@ import { createIntermittentFeeds } from './intermittent-feeds.js';
 import { JwtUser } from './jwt-user.js';
 import { createKeyWorkloads } from './keys.js';
 import { createLockWorkloads } from './locks.js';
+import { createTakeWorkload, createVisibleWorkload } from './next-request.js';
 import { createReaderWorkloads } from './readers.js';
 import { RemovalChecker } from './removal-checker.js';
 import { createViewWorkload } from './views.js';
@@ -58,6 +59,7 @@ export class TestApplication {
     planned.push(createIntermittentFeeds(deployment));
     // These have their own keys and make few calls, so every seed has them too.
     planned.push(new CacheWorkload(deployment), createViewWorkload(deployment));
+    planned.push(createVisibleWorkload(deployment), createTakeWorkload(deployment));
     this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }

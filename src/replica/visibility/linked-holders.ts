@@ -1,0 +1,24 @@
+import type { BucketName } from '../../model/base/ids.js';
+import type { LinkedHolder } from '../../protocol/messages.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+
+export const getOwnZone = ({ placement, self }: ReplicaCore): string | undefined =>
+  placement.getLabels(self.peer)['zone'];
+
+/** A peer without a zone counts as part of every zone. */
+export const isSameZone = (a: string | undefined, b: string | undefined): boolean =>
+  a === undefined || b === undefined || a === b;
+
+/** Lists the neighbours that replicate a bucket in a zone. */
+export function listLinkedHolders(
+  core: ReplicaCore,
+  bucket: BucketName,
+  zone: string | undefined,
+): LinkedHolder[] {
+  const holders: LinkedHolder[] = [];
+  for (const { hello, shared } of activeLinks(core)) {
+    if (hello && shared.has(bucket) && isSameZone(zone, hello.zone))
+      holders.push({ peer: hello.peer, name: hello.name });
+  }
+  return holders;
+}
