@@ -25,7 +25,7 @@ const ROUTES = LIMITS.flatMap((limit): LimitedRoute[] => [
 const { rounds, report, json } = new Command('npm run bench -- rate-limit')
   .description('Counts the requests that pass a rate limit, with local counting off and on.')
   .option('--rounds <n>', 'rounds of each attack; the table shows the worst', parsePositive, 3)
-  .option('--report', 'write the table of docs/guides/without-redis.md')
+  .option('--report', 'write the table of docs/reference/adapters.md')
   .option('--json', 'print JSON instead of a table')
   .parse()
   .opts<{ rounds: number; report?: true; json?: true }>();
@@ -119,4 +119,4 @@ const cells = results.map(({ limit, countsLocally, admitted }) => [
 const table = formatAlignedTable(['limit', 'local counting', ...Object.keys(ATTACKS)], cells);
 const figures = `Requests admitted by ${PROCESSES} processes, in the worst of ${rounds} rounds:\n\n${table}`;
 console.log(json ? JSON.stringify({ machine, results }, null, 2) : `${figures}\n${formatOrigin(machine)}`);
-if (report) writeSection('docs/guides/without-redis.md', 'rate-limit', figures, machine);
+if (report) writeSection('docs/reference/adapters.md', 'rate-limit', figures, machine);

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { type AppOptions, createApp } from './create-app.js';
 import { openStores, type StoreSettings } from './open-stores.js';
+import { createShop } from './shop.js';
 
 /** Longer than a run, so that the server never closes a connection that a caller is about to use. */
 const KEEP_ALIVE_MS = 600_000;
@@ -13,7 +14,8 @@ process.stdin.resume();
 
 const [settings = '', options = '{}'] = process.argv.slice(2);
 const stores = await openStores(JSON.parse(settings) as StoreSettings);
-const app = createApp(stores, JSON.parse(options) as AppOptions);
+const appOptions = JSON.parse(options) as AppOptions;
+const app = appOptions.isShop ? createShop(stores) : createApp(stores, appOptions);
 const server = app.listen(0, '127.0.0.1');
 server.keepAliveTimeout = KEEP_ALIVE_MS;
 await once(server, 'listening');

@@ -15,13 +15,15 @@ export interface AppStores {
 export interface AppOptions {
   /** Whether a request writes as many pages as it reads. By default, it writes only missing pages. */
   readonly rewritesPages?: boolean;
+  /** Selects the application of shop.ts. */
+  readonly isShop?: boolean;
 }
 
 export const USER_HEADER = 'x-user';
 export const PAGE_PREFIX = 'page:';
 export const RATE_LIMIT = { limit: 5000, windowMs: 60_000 };
 
-const SESSION_OPTIONS = {
+export const SESSION_OPTIONS = {
   secret: 'benchmark',
   resave: false,
   saveUninitialized: false,
@@ -30,11 +32,11 @@ const SESSION_OPTIONS = {
 const SESSION_CHANGE_SHARE = 0.1;
 const PAGE_COUNT = 500;
 const PAGES_PER_REQUEST = 3;
-const PAGE_TTL_MS = 600_000;
+export const PAGE_TTL_MS = 600_000;
 const PRICE_STEP = 1.25;
 const NOTE = 'x'.repeat(50);
 /** About 2 KB of JSON. */
-const PAGE = Array.from({ length: 20 }, (_, id) => ({
+export const PAGE = Array.from({ length: 20 }, (_, id) => ({
   id,
   name: `Café ${id}`,
   price: id * PRICE_STEP,
@@ -42,7 +44,7 @@ const PAGE = Array.from({ length: 20 }, (_, id) => ({
 }));
 
 const readUser = (request: Request): string => request.get(USER_HEADER) ?? '';
-const choosePageKey = (): string => `${PAGE_PREFIX}${Math.floor(Math.random() * PAGE_COUNT)}`;
+export const choosePageKey = (): string => `${PAGE_PREFIX}${Math.floor(Math.random() * PAGE_COUNT)}`;
 
 /**
  * `GET /` without a cookie logs in the user that `USER_HEADER` names. Every response is the name in the web

@@ -19,6 +19,7 @@ import {
   PHASES,
 } from './figures.js';
 import { APP_BUCKETS, type StoreSettings } from './open-stores.js';
+import { ShopLoad } from './shop.js';
 import { UserLoad } from './user-load.js';
 
 const APP_MAIN = fileURLToPath(new URL('app-main.js', import.meta.url));
@@ -96,10 +97,12 @@ async function measureApp(
   getSettings: (position: number) => StoreSettings,
 ): Promise<AppMetrics> {
   const apps = Array.from({ length: CLUSTER_SIZE }, (_, position) => startApp(run, getSettings(position)));
-  let load: UserLoad | undefined;
+  let load: UserLoad | ShopLoad | undefined;
   try {
     const ports = await Promise.all(apps.map(readPort));
-    load = new UserLoad(ports, run.workload.users);
+    // Redis and older builds lose the race with a redirect.
+    const mustBeRight = run.variant === 'fsync';
+    load = run.workload.isShop ? new ShopLoad(ports, mustBeRight) : new UserLoad(ports, run.workload.users);
     await load.run(BUSY_CALLERS, PHASES.warmUp * run.durationMs);
     const busy = await load.run(BUSY_CALLERS, PHASES.busy * run.durationMs);
     const lone = await load.run(1, PHASES.lone * run.durationMs);

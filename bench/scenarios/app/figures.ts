@@ -39,8 +39,16 @@ export const DEFAULT_WORKLOAD: AppWorkload = {
   users: 640,
   setups: [EMBEDDED, CLIENT, SHARED],
 };
+export const SHOP_WORKLOAD: AppWorkload = {
+  ...DEFAULT_WORKLOAD,
+  scenario: 'shop',
+  label: 'shop',
+  users: BUSY_CALLERS,
+  isShop: true,
+};
 export const WORKLOADS: readonly AppWorkload[] = [
   DEFAULT_WORKLOAD,
+  SHOP_WORKLOAD,
   { ...DEFAULT_WORKLOAD, scenario: 'app-users', label: '20,000 users', users: 20_000 },
   {
     ...DEFAULT_WORKLOAD,

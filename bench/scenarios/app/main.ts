@@ -10,7 +10,7 @@ const HELP = `npm run bench -- app [options]
 Compares an Express application on Rumeur with the same one on Redis. A setup takes about 40 s per round.
 
   --only <names>      comma-separated scenarios (default app):
-                        app (640 users), app-users (20,000 users),
+                        app (640 users), app-users (20,000 users), shop (no sticky sessions),
                         app-writes (the cache is written as often as it is read)
   --rows <pattern>    only the rows whose label matches, such as 'embedded|cluster client|openShared'
   --systems <names>   comma-separated systems to run beside Rumeur (default all):

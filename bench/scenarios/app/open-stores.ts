@@ -97,5 +97,7 @@ async function openDatabase(settings: RumeurSettings, options: object = {}): Pro
   }
   const library = await importLibrary<typeof Library>(settings.checkout);
   if (settings.kind === 'shared') return library.openShared(settings.config, options);
-  return library.Peer.open(settings.config);
+  const peer = await library.Peer.open(settings.config);
+  await peer.whenSynced();
+  return peer;
 }

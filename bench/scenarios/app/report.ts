@@ -7,6 +7,7 @@ import {
 } from '../../report/comparison-tables.js';
 import { toRow } from '../../report/figures.js';
 import { formatOrigin, replaceSection } from '../../report/pages.js';
+import { formatAlignedTable } from '../../report/result-table.js';
 import { type BenchResults, evaluateAll } from '../../report/results.js';
 import type { Variant } from '../../systems/bench-peer.js';
 import { SYSTEM_NAMES } from '../../systems/system-names.js';
@@ -14,6 +15,7 @@ import {
   APP_FIGURES,
   type AppMetric,
   type AppSetup,
+  type AppWorkload,
   BUSY_CALLERS,
   CLIENT,
   DEFAULT_WORKLOAD,
@@ -23,11 +25,11 @@ import {
   METRICS,
   PHASES,
   SHARED,
+  SHOP_WORKLOAD,
 } from './figures.js';
 
 const COMPARED = ['before', 'redis', 'redis-tuned', 'redis-everysec'] as const;
 const PAGE = 'docs/internals/benchmarks.md';
-/** The chart is directly in `docs`, because the package does not include `docs/internals`. */
 const CHART_FILE = 'bench-app.svg';
 const CHART_TITLE = 'Requests per second and response times of an Express application on Rumeur and on Redis';
 const CHART_NAME_WIDTH = 178;
@@ -76,17 +78,27 @@ function buildPanel(
   return { title: `${heading}: ${PANEL_TITLES[metric]}`, bars: [...ours, ...theirs] };
 }
 
+function formatRatios(results: BenchResults, workload: AppWorkload, setup: AppSetup): string {
+  const rows = listRivals(setup).map((rival) => toRow(defineFigure(workload, setup, 'requests/s'), rival));
+  const [plain, tuned] = evaluateAll(rows, results).map(({ ratio }) => ratio.median.toFixed(2));
+  if (plain === undefined)
+    throw new Error(`the README needs '${setup.name}': record the scenario ${workload.scenario}`);
+  return tuned === undefined ? `**${plain}**` : `**${plain}** (tuned: ${tuned})`;
+}
+
 function formatReadmeSection(results: BenchResults): string {
-  const ratios = DEFAULT_WORKLOAD.setups.flatMap((setup) => {
-    const [plainRedis] = listRivals(setup);
-    const row = toRow(defineFigure(DEFAULT_WORKLOAD, setup, 'requests/s'), plainRedis);
-    return evaluateAll([row], results).map(({ ratio }) => `${setup.name} **${ratio.median.toFixed(2)}**`);
-  });
+  const { setups } = DEFAULT_WORKLOAD;
+  const formatRow = (title: string, workload: AppWorkload): string[] => [
+    title,
+    ...setups.map((setup) => formatRatios(results, workload, setup)),
+  ];
+  const table = formatAlignedTable(
+    ['Requests per second, as a ratio to Redis with as many copies', ...setups.map(({ name }) => name)],
+    [formatRow('The site, which mostly reads', DEFAULT_WORKLOAD), formatRow('The shop', SHOP_WORKLOAD)],
+  );
   const rounds = results.scenarios[DEFAULT_WORKLOAD.scenario]?.rounds.length ?? 0;
   const runs = rounds === 1 ? 'One run' : `Medians of ${rounds} runs`;
-  const summary = `Requests per second, as a ratio to untuned Redis with as many copies: ${ratios.join(', ')}.`;
-  const conditions = `${runs}. ${formatOrigin(results.machine)}`;
-  return `![${CHART_TITLE}](docs/${CHART_FILE})\n\n${summary} ${conditions}`;
+  return `${table.trim()}\n\n${runs}. ${formatOrigin(results.machine)}`;
 }
 
 /**
@@ -100,9 +112,9 @@ export function renderAppDocs(
   const panels = METRICS.flatMap((metric) =>
     CHART_COLUMNS.map((column) => buildPanel(results, metric, column)),
   );
-  const section = `![${CHART_TITLE}](../${CHART_FILE})\n\n${formatAppReport(results)}`;
+  const section = `![${CHART_TITLE}](${CHART_FILE})\n\n${formatAppReport(results)}`;
   return {
-    [`docs/${CHART_FILE}`]: formatBarChart(CHART_TITLE, panels, CHART_NAME_WIDTH),
+    [`docs/internals/${CHART_FILE}`]: formatBarChart(CHART_TITLE, panels, CHART_NAME_WIDTH),
     'README.md': replaceSection(readPage('README.md'), 'app', formatReadmeSection(results)),
     [PAGE]: replaceSection(readPage(PAGE), 'app', section),
   };

@@ -11,10 +11,16 @@ interface User {
   cookie?: string | undefined;
 }
 
-interface LoadResult {
+export interface LoadResult {
   readonly requestsPerSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
+}
+
+/** @param begin the start of the load, from `performance.now` */
+export function summarizeLoad(times: number[], begin: number): LoadResult {
+  const requestsPerSecond = (1000 * times.length) / (performance.now() - begin);
+  return { requestsPerSecond, p50Ms: quantile(times, 0.5), p99Ms: quantile(times, 0.99) };
 }
 
 /** The users of the application. Each keeps its cookie, and stays with one process. */
@@ -47,8 +53,7 @@ export class UserLoad {
       } while (performance.now() - begin < durationMs);
     };
     await Promise.all(Array.from({ length: callers }, runCaller));
-    const requestsPerSecond = (1000 * times.length) / (performance.now() - begin);
-    return { requestsPerSecond, p50Ms: quantile(times, 0.5), p99Ms: quantile(times, 0.99) };
+    return summarizeLoad(times, begin);
   }
 
   close(): void {

@@ -22,7 +22,7 @@ function render(round: BenchRound, read = (path: string) => readPage(path).text)
       versions: {},
     },
     sizes: parseOptions([]).sizes,
-    scenarios: { app: { seconds: 1, rounds: [round] } },
+    scenarios: { app: { seconds: 1, rounds: [round] }, shop: { seconds: 1, rounds: [round] } },
   };
   return renderAppDocs(results, read);
 }
@@ -33,9 +33,9 @@ test('compares each setup only with a Redis that has as many copies', () => {
   expect(page).toContain('openShared: requests/s | | | 0.200 | more |');
 });
 
-test('the README states the ratios to plain Redis, also where Rumeur loses', () => {
+test('the README states the ratios to plain and tuned Redis, also where Rumeur loses', () => {
   const readme = render(ROUND)['README.md'];
-  expect(readme).toContain('embedded peers **0.50**, cluster client **0.50**, openShared **0.20**. One run');
+  expect(readme).toContain('| The shop | **0.50** (tuned: 0.25) | **0.50** (tuned: 0.25) | **0.20** |');
 });
 
 test.each(['README.md', 'docs/internals/benchmarks.md'])('%s names the commit', (path) => {
