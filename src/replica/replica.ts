@@ -60,7 +60,7 @@ import { TrustSweeper } from './trust/trust-sweeper.js';
 import { TrustReplication } from './trust/trust-replication.js';
 import { countBucketIntervals } from '../model/vector/version-vector.js';
 import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.js';
-import { Visibility } from './visibility/visibility.js';
+import { Visibility } from './messaging/visibility/visibility.js';
 
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;

@@ -1,6 +1,6 @@
-import type { PeerId } from '../../model/base/ids.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { LinkedHolder } from '../../protocol/messages.js';
+import type { PeerId } from '../../../model/base/ids.js';
+import { VersionVector } from '../../../model/vector/version-vector.js';
+import type { LinkedHolder } from '../../../protocol/messages.js';
 
 interface Report {
   readonly readable: VersionVector;

@@ -1,6 +1,6 @@
-import type { BucketName } from '../../model/base/ids.js';
-import type { LinkedHolder } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { BucketName } from '../../../model/base/ids.js';
+import type { LinkedHolder } from '../../../protocol/messages.js';
+import { activeLinks, type ReplicaCore } from '../../core/replica-core.js';
 
 export const getOwnZone = ({ placement, self }: ReplicaCore): string | undefined =>
   placement.getLabels(self.peer)['zone'];

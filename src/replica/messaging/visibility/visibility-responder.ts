@@ -1,12 +1,12 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName, PeerSessionId } from '../../model/base/ids.js';
-import { atLeast, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { getAckIntervalMs, MAX_REQUEST_TTL_MS } from '../messaging/ack-responder.js';
+import { getOrCreate } from '../../../model/base/collections.js';
+import type { BucketName, PeerSessionId } from '../../../model/base/ids.js';
+import { atLeast, has, type Intervals, NO_INTERVALS } from '../../../model/base/intervals.js';
+import { VersionVector } from '../../../model/vector/version-vector.js';
+import type { Link } from '../../../protocol/link-state.js';
+import type { AckRequest, AckResponse } from '../../../protocol/messages.js';
+import type { ReplicaCore } from '../../core/replica-core.js';
+import type { Turn } from '../../core/turn.js';
+import { getAckIntervalMs, MAX_REQUEST_TTL_MS } from '../ack-responder.js';
 import { getOwnZone, isSameZone, listLinkedHolders } from './linked-holders.js';
 
 type RequestedWrites = AckRequest['writes'][number];

@@ -5,16 +5,16 @@
  *
  * The times of waits are in awake time, so that a pause of this process does not count against the holders.
  */
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName, PeerId, WriterId } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_BUCKETS } from '../../protocol/limits.js';
-import { canPush } from '../../protocol/link-state.js';
-import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from '../messaging/transient-broadcast.js';
+import { getOrCreate } from '../../../model/base/collections.js';
+import type { BucketName, PeerId, WriterId } from '../../../model/base/ids.js';
+import type { VersionVector } from '../../../model/vector/version-vector.js';
+import { MAX_BUCKETS } from '../../../protocol/limits.js';
+import { canPush } from '../../../protocol/link-state.js';
+import type { AckRequest, AckResponse } from '../../../protocol/messages.js';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../../core/component.js';
+import type { ReplicaCore } from '../../core/replica-core.js';
+import type { Turn } from '../../core/turn.js';
+import type { TransientBroadcast } from '../transient-broadcast.js';
 import { HolderReports } from './holder-reports.js';
 import { getOwnZone, listLinkedHolders } from './linked-holders.js';
 import { VisibilityResponder } from './visibility-responder.js';
