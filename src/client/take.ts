@@ -2,7 +2,6 @@ import type { KeyValueStore } from '../contract/database.js';
 import { checkOptionNames } from '../contract/key-value-validation.js';
 import type { BucketOption } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
-import { explainNewBucket, VOTERS_ADVICE } from '../model/placement/bucket-hints.js';
 import type { CallGuard } from './call-guard.js';
 
 /** A key that other callers keep overwriting must not hold a call forever. */
@@ -21,7 +20,7 @@ export function createTake(
     for (let attempt = 1; ; attempt++) {
       const entry = await store
         .entry<T>(key, { ...options, consistency: 'linearizable' })
-        .catch(rethrowWithHint);
+        .catch(rethrowPolicyError);
       if (!entry) return undefined;
       try {
         await store.delete(key, { ...options, ifVersion: entry.version, acks });
@@ -34,8 +33,8 @@ export function createTake(
   };
 }
 
-function rethrowWithHint(cause: unknown): never {
+function rethrowPolicyError(cause: unknown): never {
   if (!(cause instanceof RumeurError) || cause.code !== 'UNSUPPORTED_BY_POLICY') throw cause;
-  const hint = `${explainNewBucket('once', 'leader', 1)}. ${VOTERS_ADVICE}`;
-  throw new RumeurError(cause.code, `cannot take a value: ${cause.message}`, { hint, cause });
+  const { code, message, hint } = cause;
+  throw new RumeurError(code, `cannot take a value: ${message}`, { hint, cause });
 }

@@ -135,11 +135,13 @@ const listAnchors = (page: MarkdownPage): string[] =>
 describe('config examples', () => {
   for (const page of pages) {
     const examples = parseCodeBlocks(page).filter(
-      ({ language, text }) => language === 'json' && text.includes('"port"'),
+      ({ language, text }) => language === 'json' && /"port"|"buckets": \{/.test(text),
     );
     for (const { text, heading } of examples) {
       test(`${page.path}, ${heading}`, () => {
-        expect(parseConfig(JSON.parse(text)).port).toBeGreaterThan(0);
+        // A config for `openShared` needs no port.
+        const config = { port: 3001, ...(JSON.parse(text) as object) };
+        expect(parseConfig(config).port).toBeGreaterThan(0);
       });
     }
   }

@@ -24,7 +24,8 @@ describe('the config line in a hint', () => {
   afterEach(() => peers.close());
   const readSetting = (hint: string) =>
     JSON.parse(`{${extract(hint, /("buckets": .*? \} \})/)}}`) as Partial<ConfigInput>;
-  const readBucket = (hint: string): string => /db\.bucket\('(\w+)'\)/.exec(hint)?.[1] ?? 'default';
+  const readBucket = (hint: string): string =>
+    /(?:db\.bucket\(|bucket: )'(\w+)'/.exec(hint)?.[1] ?? 'default';
   const lock = (db: Database) => db.locks.request('job', () => 'done');
 
   type Call = (db: Database, bucket: string) => Promise<unknown>;

@@ -248,7 +248,7 @@ describe.each(PAGES)('$path', (page) => {
         return followsCommands && `\n${outputs}\n`.includes(`\n${text}\n`);
       }
       // Config examples are checked by test/repository/docs.test.ts instead.
-      if (language === 'json') return text.includes('"port"');
+      if (language === 'json') return /"port"|"buckets": \{/.test(text);
       const file = RUN_ELSEWHERE[`${page.path} ${language}`];
       return file !== undefined && readFileSync(join(ROOT, file), 'utf8').includes(page.path);
     };
