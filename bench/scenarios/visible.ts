@@ -64,8 +64,9 @@ async function measure(cluster: Cluster): Promise<number[][]> {
   try {
     for (const size of CLUSTER_SIZES) {
       console.error(`measuring ${size} peers`);
-      while (cluster.peers.length + 1 < size)
+      while (cluster.peers.length + 1 < size) {
         await cluster.start(`peer${cluster.peers.length}`, { ...CONFIG, peers: [writer.url] });
+      }
       // The first round only warms up the new processes.
       await runRound(cluster, writer);
       const results: number[][] = [];

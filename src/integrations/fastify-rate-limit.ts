@@ -81,8 +81,9 @@ export function createRateLimitStore(
  */
 function checkPluginVersion(settings: object): void {
   const isFromPlugin = 'keyGenerator' in settings;
-  if (isFromPlugin && !('exponentialBackoff' in settings))
+  if (isFromPlugin && !('exponentialBackoff' in settings)) {
     throw createOldVersionError('@fastify/rate-limit', '10.2');
+  }
 }
 
 class WindowStore implements FastifyWindowStore {

@@ -48,8 +48,8 @@ export function rumeurDriver(source: BucketSource, options: DriverOptions = {}):
     async removeItem(key) {
       await items.delete(key);
     },
-    getKeys: (prefix = '') => items.listKeys(prefix),
-    clear: (prefix = '') => items.clear(prefix),
+    getKeys: (prefix?: string) => items.listKeys(prefix ?? ''),
+    clear: (prefix?: string) => items.clear(prefix ?? ''),
     watch: (notify) => followKeys(items, notify),
   };
 }

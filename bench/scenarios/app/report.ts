@@ -81,8 +81,9 @@ function buildPanel(
 function formatRatios(results: BenchResults, workload: AppWorkload, setup: AppSetup): string {
   const rows = listRivals(setup).map((rival) => toRow(defineFigure(workload, setup, 'requests/s'), rival));
   const [plain, tuned] = evaluateAll(rows, results).map(({ ratio }) => ratio.median.toFixed(2));
-  if (plain === undefined)
+  if (plain === undefined) {
     throw new Error(`the README needs '${setup.name}': record the scenario ${workload.scenario}`);
+  }
   return tuned === undefined ? `**${plain}**` : `**${plain}** (tuned: ${tuned})`;
 }
 

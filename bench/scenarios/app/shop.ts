@@ -90,8 +90,9 @@ export class ShopLoad {
       headers.cookie = response.headers['set-cookie']?.[0]?.split(';')[0] ?? headers.cookie;
       const body = await readPage(response);
       times.push(performance.now() - sentAt);
-      if (this.#mustBeRight && body !== expected)
+      if (this.#mustBeRight && body !== expected) {
         throw new Error(`${path} returned '${String(body)}' instead of '${String(expected)}'`);
+      }
     }
   }
 }

@@ -18,7 +18,7 @@ import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limi
 import { andThen } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
-import { type Argument, defineOption } from '../../contract/parameter-builders.js';
+import type { Argument } from '../../contract/parameter-builders.js';
 import { parseList } from '../../contract/key-value-validation.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.js';
@@ -40,7 +40,7 @@ import { runInvalidate } from './writes/bulk-delete-checks.js';
 import { checkAttachments } from './reads/check-attachments.js';
 import type { ReadBudget } from './reads/read-budget.js';
 import { routeClear, withClearReport } from './writes/clear-reports.js';
-import { clearRange } from './writes/clear-range.js';
+import { CLEAR_ACKS, clearRange } from './writes/clear-range.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 import { checkSince, isBehindCacheFeed, SINCE_OPTIONS } from '../watch/check-since.js';
 import type { SetResult } from '../../contract/types/options.js';
@@ -297,12 +297,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     defineOperation({
       name: 'clear',
       summary: 'deletes all keys with a prefix or in a range, and returns their count',
-      options: {
-        ...pickOptions('bucket', ...RANGE, 'all', 'dryRun'),
-        acks: defineOption('`visible`: wait until the other holders have the deletes', () =>
-          z.enum(['visible']),
-        ),
-      },
+      options: { ...pickOptions('bucket', ...RANGE, 'all', 'dryRun'), acks: CLEAR_ACKS },
       output: ({ reply, count }) => reply(z.strictObject({ count })),
       access: 'write',
       resource: 'range',

@@ -36,8 +36,9 @@ test('keys of any length and content stay distinct, and the iterator lists them'
   expect(await pages.get(hashed.slice('keyv:pages::'.length))).toBeUndefined();
   expect(await pages.getMany(keys)).toEqual(keys);
   const listed = new Map<string, string>();
-  for await (const [key, value] of pages.iterator?.(undefined) as AsyncIterable<[string, string]>)
+  for await (const [key, value] of pages.iterator?.(undefined) as AsyncIterable<[string, string]>) {
     listed.set(key, value);
+  }
   expect(listed).toEqual(new Map(keys.map((key) => [key, key])));
   await pages.clear();
   expect(await pages.hasMany(keys)).not.toContain(true);

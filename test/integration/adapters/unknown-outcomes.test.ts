@@ -15,7 +15,7 @@ const peer = await fixture.openWith({ buckets: { limits: { policy: 'counter' } }
 afterAll(() => fixture.close());
 
 const UNKNOWN = new RumeurError('OUTCOME_UNKNOWN', 'the connection was lost');
-const createSession = () => ({ cookie: { originalMaxAge: null } }) as SessionData;
+const createSession = () => ({ cookie: { originalMaxAge: null } }) as unknown as SessionData;
 
 describe.each([true, false])('with the first attempt applied: %s', (isApplied) => {
   const bucket = peer.bucket('default');

@@ -17,8 +17,9 @@ export function listLinkedHolders(
 ): LinkedHolder[] {
   const holders: LinkedHolder[] = [];
   for (const { hello, shared } of activeLinks(core)) {
-    if (hello && shared.has(bucket) && isSameZone(zone, hello.zone))
+    if (hello && shared.has(bucket) && isSameZone(zone, hello.zone)) {
       holders.push({ peer: hello.peer, name: hello.name });
+    }
   }
   return holders;
 }

@@ -46,8 +46,9 @@ export class VisibilityResponder {
     if (!isSameZone(zone, getOwnZone(this.#core))) return;
     const previous = this.#requesters.get(sender);
     // A write of the previous request is still missing, so a relay may have failed. This link has a working path.
-    if (previous?.rows.some(({ requested }) => this.#isMissing(requested)))
+    if (previous?.rows.some(({ requested }) => this.#isMissing(requested))) {
       turn.emit({ kind: 'behind', link });
+    }
     const held = writes.filter(({ bucket }) => this.#core.buckets.has(bucket));
     this.#requesters.set(sender, {
       rows: held.map((requested) => ({ requested, reported: undefined })),

@@ -1,4 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import * as z from 'zod';
+import { defineOption } from '../../../contract/parameter-builders.js';
 import type { IndexRange } from '../../../model/key-range.js';
 import type { AbortOption, ClearOptions } from '../../../contract/types/options.js';
 import { checkSelectors } from './bulk-delete-checks.js';
@@ -11,6 +13,11 @@ import { awaitBatchQuorum } from './write-quorum.js';
 
 /** The maximum number of keys deleted in one commit. */
 const KEYS_PER_COMMIT = 1000;
+
+/** The option `acks` of `clear`, which supports no quorum. */
+export const CLEAR_ACKS = defineOption('`visible`: wait until the other holders have the deletes', () =>
+  z.enum(['visible']),
+);
 
 /**
  * Deletes all keys of a range, in as few commits as possible. Keys that are written meanwhile may survive.

@@ -1,5 +1,6 @@
 // Runs the same random calls against Rumeur and against the Redis stores of Keyv and unstorage.
 import assert from 'node:assert/strict';
+import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 
