@@ -194,7 +194,7 @@ export const COMMANDS = {
     group: 'cluster',
     aliases: [],
     summary: "prints the fingerprint of this peer's key",
-    load: () => import('./commands/fingerprint.js'),
+    load: loadTabular('fingerprint'),
   },
   token: {
     group: 'cluster',
@@ -255,7 +255,7 @@ export const COMMANDS = {
     group: 'diagnostics',
     aliases: [],
     shortSummary: 'compares the data with linked peers',
-    load: () => import('./commands/verify.js'),
+    load: loadTabular('verify'),
   },
   compact: {
     group: 'diagnostics',
