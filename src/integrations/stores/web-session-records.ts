@@ -57,12 +57,14 @@ export interface SessionKeys {
   readonly data: string;
 }
 
-/** What the last read of a session has found. */
+/** What the last read of a session has found, or what its creation has written. */
 interface LoadedSession {
   readonly dataKey: string;
   /** In monotonic time. */
   readonly readAt: number;
   readonly expiresAt: number | undefined;
+  /** After a creation, the earliest deadline of the keys, in monotonic time. Only the peer knows the exact one. */
+  readonly lastsUntil?: number;
   cookie: SessionCookie | undefined;
 }
 
@@ -137,19 +139,30 @@ export class WebSessionRecords {
 
   async create(keys: SessionKeys, activeValue: unknown, session: WebSession, ttlMs: number): Promise<void> {
     this.#loaded.delete(keys.active);
+    const record = toRecord(session);
     const changes = [
       { key: keys.active, value: activeValue, ttlMs },
-      { key: keys.data, value: toRecord(session), ttlMs },
+      { key: keys.data, value: record, ttlMs },
     ];
+    const startedAt = performance.now();
     await this.bucket.batch(changes, [keys.active]);
+    this.#loaded.set(keys.active, {
+      dataKey: keys.data,
+      readAt: startedAt,
+      expiresAt: undefined,
+      lastsUntil: startedAt + ttlMs,
+      cookie: record.cookie,
+    });
   }
 
   async update(keys: SessionKeys, session: WebSession, ttlMs: number): Promise<boolean> {
     const write = { key: keys.data, value: toRecord(session), ifVersion: '*' };
     const expiresAt = this.#findDeadlineToKeep(keys, ttlMs);
     if (expiresAt === undefined) {
+      const isNew = this.#wasJustCreated(keys, ttlMs);
       const isWritten = await this.tryBatch(keys, [{ ttlMs, ...write }]);
-      return isWritten && this.bucket.touch(keys.active, ttlMs);
+      if (!isWritten || isNew) return isWritten;
+      return this.bucket.touch(keys.active, ttlMs);
     }
     // The deadline stays known, so that the concurrent requests of the session need no renewal either.
     if (!(await this.#writeUnlessEnded([{ expiresAt, ...write }]))) return false;
@@ -206,8 +219,19 @@ export class WebSessionRecords {
     if (leftMs <= 0) return undefined;
     // A session must never end late.
     if (ttlMs < leftMs) return undefined;
-    const touchAfterMs = this.#touchAfterMs ?? Math.min(ttlMs * DEFAULT_TOUCH_SHARE, MAX_DEFAULT_TOUCH_MS);
-    return ttlMs - leftMs < touchAfterMs ? loaded.expiresAt : undefined;
+    return ttlMs - leftMs < this.#getTouchAfterMs(ttlMs) ? loaded.expiresAt : undefined;
+  }
+
+  /** A login saves the session that it has just created. The active key then needs no renewal. */
+  #wasJustCreated(keys: SessionKeys, ttlMs: number): boolean {
+    const loaded = this.#loaded.get(keys.active);
+    if (loaded?.dataKey !== keys.data || loaded.lastsUntil === undefined) return false;
+    const changeMs = Math.abs(performance.now() + ttlMs - loaded.lastsUntil);
+    return changeMs < this.#getTouchAfterMs(ttlMs);
+  }
+
+  #getTouchAfterMs(ttlMs: number): number {
+    return this.#touchAfterMs ?? Math.min(ttlMs * DEFAULT_TOUCH_SHARE, MAX_DEFAULT_TOUCH_MS);
   }
 }
 

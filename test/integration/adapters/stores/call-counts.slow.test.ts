@@ -140,6 +140,11 @@ describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
   });
 });
 
+test('a Fastify login does not renew the session that it has just created', async () => {
+  const app = await createApp({ store: new RumeurSessionStore(peer) });
+  expect(await listCalls(() => app('', logIn))).toBe('get batch batch');
+});
+
 test('a Fastify session with a fixed date is never renewed', async () => {
   const expires = new Date(Date.now() + HOUR_MS);
   const app = await createApp({ store: new RumeurSessionStore(peer), cookie: { secure: false, expires } });
