@@ -1,8 +1,7 @@
 import { newId } from '../../src/runtime/new-id.js';
-import { COPY_WARNING } from '../../src/storage/choose-ids.js';
 import { compactStore } from '../../src/storage/offline-maintenance.js';
 import type { CommandModule } from '../command.js';
-import { printDiagnostic, printResult } from '../output.js';
+import { printResult } from '../output.js';
 import { formatSize } from '../format/units.js';
 import { requireDataDir } from '../verify/check-store.js';
 
@@ -17,8 +16,8 @@ export const command: CommandModule = {
 
   async run({ cliSession }) {
     const dataDir = await requireDataDir(cliSession, 'there is nothing to compact');
-    const { before, after, isCopy } = await compactStore(dataDir, newId);
-    if (isCopy) printDiagnostic(`warning: ${COPY_WARNING}`);
+    const { ifCopied } = await cliSession.config();
+    const { before, after } = await compactStore(dataDir, newId, ifCopied);
     const text = `OK ${formatSize(before.fileBytes)} before, ${formatSize(after.fileBytes)} now\n`;
     await printResult(cliSession, { before, after }, text);
     return undefined;

@@ -2,6 +2,7 @@ import { type CommandModule, getTextOption } from '../command.js';
 import { allowHandover, waitForShutdown } from '../shutdown.js';
 import { printDiagnostic, printResult } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
+import type { CopyAnswer } from '../../src/model/copy-answers.js';
 
 /** The longest time that a peer spends on its clients before the handover starts. */
 const MAX_DRAIN_MS = 5_000;
@@ -10,6 +11,10 @@ export const command: CommandModule = {
   usage: {
     arguments: [],
     options: [
+      [
+        '--if-copied <answer>',
+        'what a copied data directory is: moved or restored (default: $RUMEUR_IF_COPIED)',
+      ],
       [
         '--restore-from <source>',
         'rebuild a lost cluster from a backup file, a directory or s3://bucket/prefix (default: $RUMEUR_RESTORE_FROM)',
@@ -29,6 +34,7 @@ export const command: CommandModule = {
       'config1 start',
       'configs/config1.json start --json',
       'config1 start --restore-from backups/',
+      'config1 start --if-copied moved',
       'start',
     ],
   },
@@ -47,7 +53,12 @@ export const command: CommandModule = {
     const { Peer } = await import('../../src/index.js');
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
-    const peer = await Peer.open(config, { restoreFrom: source === '' ? undefined : source, generation });
+    // `Peer.open` validates the answer.
+    const ifCopied = (getTextOption(context, 'ifCopied') as CopyAnswer | undefined) ?? config.ifCopied;
+    const peer = await Peer.open(
+      { ...config, ifCopied },
+      { restoreFrom: source === '' ? undefined : source, generation },
+    );
     const { leaveRoomForBuffers } = await import('../heap-growth.js');
     leaveRoomForBuffers();
     const { name, id } = peer;

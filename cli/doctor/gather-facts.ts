@@ -24,6 +24,7 @@ import { parsePemKeys } from '../../src/security/jwt/public-keys.js';
 import { fetchClusterStatus } from '../cluster-status.js';
 import type { CliSession } from '../cli-session.js';
 import { buildLocalUrl } from '../target-peer.js';
+import { checkDataDir } from '../../src/storage/open-store.js';
 
 const HTTP_PORT = 80;
 const HTTPS_PORT = 443;
@@ -150,8 +151,14 @@ function listSeedUrls({ host, port, peers, advertise }: Config, dns: readonly Dn
   return [...urls].filter((url) => !isOwn(url));
 }
 
-async function tryOpeningStore({ dataDir, cluster, buckets }: Config): Promise<RumeurError | undefined> {
+async function tryOpeningStore({
+  dataDir,
+  cluster,
+  buckets,
+  ifCopied,
+}: Config): Promise<RumeurError | undefined> {
   try {
+    await checkDataDir(dataDir, ifCopied);
     await checkStoreOpens(dataDir, { cluster: cluster.name, buckets });
     return undefined;
   } catch (error) {

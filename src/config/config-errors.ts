@@ -2,6 +2,7 @@ import { closest, distance } from 'fastest-levenshtein';
 import * as z from 'zod';
 import { hideCredentials } from '../model/base/addresses.js';
 import { RumeurError } from '../model/base/errors.js';
+import { COPY_HINT } from '../model/copy-answers.js';
 
 /** One invalid field: its path, and a message that says what was found and what was expected. */
 export interface ConfigProblem {
@@ -62,7 +63,8 @@ export function toProblems(issues: readonly z.core.$ZodIssue[], schema: z.ZodTyp
     // The definition of a connector may contain a password.
     if (issue.path[0] === 'connectors') return [{ path: issue.path, text: `expected ${issue.message}` }];
     const found = issue.input === undefined ? 'missing' : `found ${formatValue(issue.input)}`;
-    return [{ path: issue.path, text: `${found}, expected ${issue.message}` }];
+    const problem = { path: issue.path, text: `${found}, expected ${issue.message}` };
+    return [issue.path[0] === 'ifCopied' ? { ...problem, hint: COPY_HINT } : problem];
   });
 }
 

@@ -19,6 +19,7 @@ import { MAX_LABELS, MAX_VOTERS } from '../protocol/limits.js';
 import { callerLimits, securityFields } from './security-schema.js';
 import { MAX_PORT } from '../model/base/addresses.js';
 import { DAY_MS, HOUR_MS } from '../model/base/time-units.js';
+import { COPY_ANSWERS } from '../model/copy-answers.js';
 
 const STORAGES = ['disk', 'memory'] as const;
 const DURABILITIES = ['fsync', 'buffered', 'memory'] as const;
@@ -347,6 +348,10 @@ export const configSchema = z
       ...securityFields,
       dataDir: pathField(
         'The data directory, relative to the config file. Default: .rumeur/<name>.',
+      ).optional(),
+      ifCopied: enumField(
+        COPY_ANSWERS,
+        'What the data directory is, if the peer finds that it is a copy. moved: it is current, the original never runs again, and the peer keeps its id. restored: it may be old, and the peer rejoins its cluster with a new id. Default: a peer that has met others refuses to start.',
       ).optional(),
       storage: enumField(
         STORAGES,

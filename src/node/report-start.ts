@@ -3,11 +3,14 @@ import type { Config } from '../config/config.js';
 import { isEvicted } from '../protocol/member-records.js';
 import type { StoredState } from '../replica/state/store-interface.js';
 import { getKeyFilePaths, readIfExists } from '../security/key-files.js';
-import { COPY_WARNING } from '../storage/choose-ids.js';
 import type { Store } from '../storage/store-types.js';
 import { ATTACHED, findFormerDirectory, isDefaultDirectory, recordStart } from './former-directory.js';
 
 const UNCLEAN_MESSAGE = 'the store was not closed cleanly or was modified afterwards; using a new writer id';
+const MOVED_MESSAGE =
+  'the data directory was moved. This peer keeps its id, so the original must not run again';
+const RESTORED_WARNING =
+  'the data directory was restored, so this peer has a new id, and votes only after a leader has added it. If most voters were restored, recover the quorum: see docs/guides/move-peer.md';
 const SEEDS_WARNING =
   '"peers" no longer lists any former seed, but this peer stays in its cluster, and shares its data with any new seed. To leave the cluster, run decommission';
 const SECURITY_WARNING =
@@ -29,7 +32,8 @@ export async function reportStart(
   if (provenance === 'new') logger.info({ provenance }, `created a new store in ${location}`);
   if (!isOnDisk) return;
   if (provenance === 'unclean') logger.info({ provenance }, UNCLEAN_MESSAGE);
-  if (provenance === 'copied') logger.warn({ event: 'store-copied', provenance }, COPY_WARNING);
+  if (provenance === 'moved') logger.info({ provenance }, MOVED_MESSAGE);
+  if (provenance === 'restored') logger.warn({ event: 'store-restored', provenance }, RESTORED_WARNING);
   if (hasReplacedSeeds(config, initial)) logger.warn({ event: 'seeds-replaced' }, SEEDS_WARNING);
   if (await hasLostSecurity(config)) logger.warn({ event: 'security-off' }, SECURITY_WARNING);
 

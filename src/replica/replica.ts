@@ -302,16 +302,12 @@ function buildConsensusOptions(
 }
 
 /** Returns the addresses of the peers that invited this peer. They serve as seeds. */
-function listInviters({ trustStore }: ReplicaSettings, { members, addresses }: StoredState): string[] {
+function listInviters({ trustStore }: ReplicaSettings): string[] {
   if (!trustStore) return [];
   const { state, self } = trustStore;
-  const memberKeys = new Set(members.map(({ peer }) => state.findKey(peer)));
-  const storedUrls = new Set(addresses.map(({ url }) => url));
   return state.all('admit').flatMap(({ by, statement: { subject, url } }) => {
     if (by !== self || url === undefined || !state.isTrusted(subject)) return [];
-    // A copied store has dropped its addresses, and the invitation of its original must not bring one back.
-    const isForgotten = memberKeys.has(subject) && !storedUrls.has(url);
-    return isForgotten ? [] : [url];
+    return [url];
   });
 }
 
@@ -345,7 +341,7 @@ function openCore(
     placement,
     links: new Map(),
     addresses: new AddressBook(
-      [...settings.peers, ...initialVoters, ...listInviters(settings, stored)],
+      [...settings.peers, ...initialVoters, ...listInviters(settings)],
       stored.addresses,
       { ...backoff, usesDns: settings.usesDns },
       random,

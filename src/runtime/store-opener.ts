@@ -39,7 +39,7 @@ export class ConfiguredStoreOpener implements StoreOpener {
   }
 
   async open(hasRunningCopy = false): Promise<ReadableStore> {
-    const { storage, dataDir, cluster, buckets, limits } = this.#config;
+    const { storage, dataDir, cluster, buckets, limits, ifCopied } = this.#config;
     if (storage === 'memory') {
       await settleHeap(processHeap, limits.heapPercent);
       return openMemory(newId, this.#memory);
@@ -49,6 +49,7 @@ export class ConfiguredStoreOpener implements StoreOpener {
       directory: dataDir,
       newId,
       manifest: { cluster: cluster.name, buckets },
+      ifCopied,
       hasRunningCopy: takesNewIdentity,
       isUnreliable: this.#isUnreliable,
       onCorruption: (error) => this.#onLog(buildCorruptionEvent(dataDir, error)),

@@ -4,7 +4,7 @@ import type { TrustStore } from '../model/security/trust-store.js';
 import type { TrustStatement } from '../model/security/trust-statement-schemas.js';
 import { toDiskError } from '../storage/disk-errors.js';
 import type { Config } from '../config/config.js';
-import { checkStoreFormat, writeGitignore } from '../storage/open-store.js';
+import { checkDataDir, writeGitignore } from '../storage/open-store.js';
 import { Credentials, type SecurityHooks } from './credentials.js';
 import { Invitations } from './invitations.js';
 import { getKeyFilePaths, readOrCreate } from './key-files.js';
@@ -56,7 +56,7 @@ export class Keyring {
    * @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED`
    */
   static async open(config: Config, hooks: SecurityHooks): Promise<Keyring> {
-    await checkStoreFormat(config.dataDir);
+    await checkDataDir(config.dataDir, config.ifCopied);
     const files = getKeyFilePaths(config.dataDir);
     try {
       const key = await readOrCreate(files.key, generateKey);

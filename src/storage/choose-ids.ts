@@ -1,25 +1,43 @@
 // Separate from open-store.ts because the simulator uses it in the browser, without a file system.
-import { assert } from '../model/base/errors.js';
+import { assert, RumeurError } from '../model/base/errors.js';
 import { isId, type WriterId, type PeerId } from '../model/base/ids.js';
 import type { ReplayResult } from './log/replay.js';
+import { COPY_HINT, type CopyAnswer } from '../model/copy-answers.js';
 
-export const COPY_WARNING =
-  'the store is a copy, or was moved from another file system, so this is a new peer that cannot vote yet. ' +
-  'To keep the former identity, start from the original data directory. ' +
-  'To rejoin the cluster as a new peer, list a seed in "peers" or run addPeer';
+/**
+ * A peer that has never met another peer needs no answer: no cluster depends on its votes or its writes.
+ * @throws RumeurError `CONFIG_INVALID` if the store is a copy, and the operator has not said what it is
+ */
+export function rejectUnexplainedCopy(
+  { isCopy, ids, state }: Pick<ReplayResult, 'isCopy' | 'ids' | 'state'>,
+  answer: CopyAnswer | undefined,
+  directory: string,
+): void {
+  if (!isCopy || answer !== undefined) return;
+  const knownIds = [...state.members.keys(), ...state.addresses.flatMap(({ id }) => id ?? [])];
+  if (knownIds.every((id) => id === ids?.peer)) return;
+  throw new RumeurError('CONFIG_INVALID', `${directory} is a copy of a peer's data directory`, {
+    hint: COPY_HINT,
+    details: { reason: 'copied' },
+  });
+}
 
 /**
  * Chooses the peer id and writer id to use when a store is opened.
  * @param newId returns a random id
+ * @param isNewPeer whether the stored ids may be in use elsewhere, or may have voted since the store was copied
  */
-export function chooseIds(found: ReplayResult, newId: () => string): { peer: PeerId; writerId: WriterId } {
+export function chooseIds(
+  found: ReplayResult,
+  newId: () => string,
+  isNewPeer = found.isCopy,
+): { peer: PeerId; writerId: WriterId } {
   const fresh = (): string => {
     const id = newId();
     assert(isId(id), 'an id must be a 21-character nanoid');
     return id;
   };
-  // The original of a copied store may still use both ids.
-  if (!found.ids || found.isCopy) return { peer: fresh() as PeerId, writerId: fresh() as WriterId };
+  if (!found.ids || isNewPeer) return { peer: fresh() as PeerId, writerId: fresh() as WriterId };
   const { peer, writerId } = found.ids;
   // The log may lack writes that other peers have received, and their versions must not be used again.
   if (!found.isUntouched) return { peer, writerId: fresh() as WriterId };

@@ -17,31 +17,35 @@ import { segmentFileName } from './log/segment-frame-source.js';
 import { openStore } from './open-store.js';
 import { runCooperatively } from './run-cooperatively.js';
 import type { StoreSizes } from './store-types.js';
+import type { CopyAnswer } from '../model/copy-answers.js';
 
 /* Maintenance of the data directory of a stopped peer. */
 
 export interface CompactionResult {
   readonly before: StoreSizes;
   readonly after: StoreSizes;
-  readonly isCopy: boolean;
 }
 
 /**
  * Rewrites the current writes, and frees the disk space of all obsolete data. The peer keeps its peer id and
  * writer id, unless the store is a copy.
- * @throws RumeurError `IN_USE` if the peer is running; `CONFIG_INVALID` if there is no store; `DISK_FULL` or
- *   `DISK_FAILED`, which leave the data unchanged
+ * @throws RumeurError `IN_USE` if the peer is running; `CONFIG_INVALID` if there is no store, or a copy
+ *   without `ifCopied`; `DISK_FULL` or `DISK_FAILED`, which leave the data unchanged
  */
-export async function compactStore(directory: string, newId: () => string): Promise<CompactionResult> {
+export async function compactStore(
+  directory: string,
+  newId: () => string,
+  ifCopied?: CopyAnswer,
+): Promise<CompactionResult> {
   await checkIsStore(directory);
-  const store = await openStore({ directory, newId });
+  const store = await openStore({ directory, newId, ifCopied });
   const before = store.sizes();
   const writable = await store.begin();
   try {
     await writable.compact();
     const after = writable.sizes();
     if (!before || !after) throw new RumeurError('INTERNAL', 'the store on disk reported no size');
-    return { before, after, isCopy: writable.provenance === 'copied' };
+    return { before, after };
   } finally {
     await writable.close();
   }

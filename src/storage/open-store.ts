@@ -23,7 +23,8 @@ import type { Provenance, ReadableStore, Store, StoreSizes } from './store-types
 import { loadStoredState } from './load-stored-state.js';
 import { checkManifest, recordManifest, type Manifest } from './manifest.js';
 import { rejectPartialRestore } from './restore-marker.js';
-import { chooseIds } from './choose-ids.js';
+import { chooseIds, rejectUnexplainedCopy } from './choose-ids.js';
+import type { CopyAnswer } from '../model/copy-answers.js';
 
 export interface StoreOptions {
   /** The data directory. It is created if missing, and locked while the store is open. */
@@ -32,6 +33,8 @@ export interface StoreOptions {
   readonly newId: () => string;
   /** The cluster name and bucket policies from the config. If given, they must match the stored values. */
   readonly manifest?: Manifest;
+  /** What the directory is, if it turns out to be a copy. */
+  readonly ifCopied?: CopyAnswer | undefined;
   /** Whether another process is running on a copy of this store. If so, this store gets a new peer id. */
   readonly hasRunningCopy?: boolean;
   /**
@@ -55,11 +58,13 @@ export interface StoreOptions {
 /**
  * Opens or creates the store in a directory. Nothing is written to the log before `begin`.
  * @throws RumeurError `IN_USE` if any process has the store open; `CONFIG_INVALID` if the path is not a
- *   directory, or the store has another format or manifest; `DISK_FULL`, `DISK_FAILED`
+ *   directory, or the store has another format or manifest, or is a copy without `ifCopied`;
+ *   `DISK_FULL`, `DISK_FAILED`
  */
 export async function openStore(options: StoreOptions): Promise<ReadableStore> {
   const directory = resolve(options.directory);
   try {
+    await checkDataDir(directory, options.ifCopied);
     await makeDirectory(directory);
     const lock = await lockDirectory(directory);
     const fs = new DiskFileSystem(directory);
@@ -98,12 +103,14 @@ export async function openMemory(
 
 /**
  * Call it before writing other files to a data directory. It takes no lock and writes nothing.
- * @throws RumeurError `CONFIG_INVALID` if the directory has a store of another format
+ * @throws RumeurError `CONFIG_INVALID` if the directory has a store of another format, or a copy
+ *   without `ifCopied`
  */
-export async function checkStoreFormat(directory: string): Promise<void> {
+export async function checkDataDir(directory: string, ifCopied: CopyAnswer | undefined): Promise<void> {
   const fs = new DiskFileSystem(resolve(directory));
   try {
-    new Replay(fs).checkFormat();
+    const found = await runCooperatively(new Replay(fs).inspect());
+    rejectUnexplainedCopy(found, ifCopied, directory);
   } catch (error) {
     // The directory may not exist yet. `openStore` reports one that is unreadable.
     if (error instanceof RumeurError && error.code === 'CONFIG_INVALID') throw error;
@@ -171,19 +178,14 @@ class ReadableLog implements ReadableStore {
       // aside and start a new log before writing.
       const isUnreliable = this.#setup.isUnreliable === true;
       if (isUnreliable) this.#found = await runCooperatively(new Replay(this.#fs).run({ startsOver: true }));
-      const { state, isCopy } = this.#found;
-      // A copy may be meant for tests, so it must not rejoin the cluster of its original by itself.
-      if (isCopy) state.addresses = state.addresses.filter(({ removed }) => removed);
-      if (this.#setup.hasRunningCopy === true) {
-        this.#found = { ...this.#found, isCopy: true, isUntouched: false };
-      }
-      if (this.#setup.manifest) recordManifest(state, this.#setup.manifest);
-      const ids = chooseIds(this.#found, this.#setup.newId);
+      const provenance = getProvenance(this.#found, this.#setup);
+      if (this.#setup.manifest) recordManifest(this.#found.state, this.#setup.manifest);
+      const ids = chooseIds(this.#found, this.#setup.newId, provenance === 'restored');
       // The state that was loaded at opening does not describe a log that has started over.
       const reusable = isUnreliable ? undefined : this.stored;
       const stored = reusable ?? (await runCooperatively(loadStoredState(this.#found, ids)));
-      const initial = { ...stored, peerId: ids.peer, writerId: ids.writerId, addresses: state.addresses };
-      return await this.#begin(ids, initial);
+      const initial = { ...stored, peerId: ids.peer, writerId: ids.writerId };
+      return await this.#begin(ids, initial, provenance);
     } catch (thrown) {
       const error = toDiskError(thrown, directory);
       onFailure?.(error);
@@ -193,9 +195,8 @@ class ReadableLog implements ReadableStore {
     }
   }
 
-  #begin(ids: ReturnType<typeof chooseIds>, initial: StoredState): Promise<Store> {
+  #begin(ids: ReturnType<typeof chooseIds>, initial: StoredState, provenance: Provenance): Promise<Store> {
     const { directory, release, onUnreliable, onBegun } = this.#setup;
-    const provenance = getProvenance(this.#found);
     return new Promise((resolve, reject) => {
       let store: LogStore | undefined;
       const failed = (thrown: unknown, isUnreliable: boolean): RumeurError => {
@@ -243,9 +244,10 @@ export function directoryError(thrown: unknown, directory: string): RumeurError 
   return toDiskError(thrown, directory);
 }
 
-function getProvenance({ ids, isCopy, isUntouched }: ReplayResult): Provenance {
+function getProvenance({ ids, isCopy, isUntouched }: ReplayResult, options: ReadableLogOptions): Provenance {
   if (ids === undefined) return 'new';
-  if (isCopy) return 'copied';
+  if (options.hasRunningCopy === true) return 'restored';
+  if (isCopy) return options.ifCopied ?? 'moved';
   return isUntouched ? 'untouched' : 'unclean';
 }
 

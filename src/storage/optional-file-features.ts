@@ -2,6 +2,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import process from 'node:process';
 import { getErrorCode } from './disk-errors.js';
+import { type BigIntStats, statSync } from 'node:fs';
 
 /** The codes with which file systems say that they do not implement a call. */
 const UNIMPLEMENTED_CODES: ReadonlySet<string> = new Set([
@@ -63,4 +64,23 @@ export async function flushDirectory(directory: string): Promise<void> {
   } catch (error) {
     if (!isUnsupported(error)) throw error;
   }
+}
+
+/**
+ * Whether the birth time of a file is real. It is 0 if the file system stores none. Where a container forbids
+ * `statx`, Node.js reports the ctime instead, for every file. A new file also has two equal times, so older
+ * inodes then decide.
+ */
+export function hasBirthTime(stats: BigIntStats, directory: string): boolean {
+  if (stats.birthtimeNs === 0n) return false;
+  if (stats.birthtimeNs !== stats.ctimeNs) return true;
+  return [directory, '/'].some((path) => {
+    try {
+      const { birthtimeNs, ctimeNs } = statSync(path, { bigint: true });
+      return birthtimeNs !== ctimeNs;
+    } catch {
+      // A sandbox may hide the path.
+      return false;
+    }
+  });
 }

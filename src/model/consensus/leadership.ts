@@ -14,7 +14,7 @@ export interface LeaderInfo {
  * The state of a voter, as seen by this peer:
  * - `up`: the voter is able to vote.
  * - `down`: the voter is not connected to this peer, or does not respond.
- * - `replaced`: the voter restarted with an empty or copied data directory, and can no longer vote.
+ * - `replaced`: the voter restarted with an empty or restored data directory, and can no longer vote.
  */
 export type VoterState = (typeof VOTER_STATES)[number];
 export const VOTER_STATES = ['up', 'down', 'replaced'] as const;

@@ -22,6 +22,7 @@ import { SharedDirectory } from './shared-directory.js';
 import { checkOptionNames } from '../../contract/key-value-validation.js';
 import { parseCacheRules } from '../../client/cache/cache-rules.js';
 import { waitUntilSynced } from './wait-until-synced.js';
+import { checkDataDir } from '../../storage/open-store.js';
 
 /** Two versions of the package share a peer as two processes do. */
 const CLIENTS = Symbol.for(`rumeur.sharedClients@${VERSION}`);
@@ -45,6 +46,7 @@ export async function openHandle(
 ): Promise<SharedDatabase> {
   const { onWarning, ...settings } = parseOptions(options);
   const config = await loadSharedConfig(input);
+  await checkDataDir(config.dataDir, config.ifCopied);
   const directoryId = await new SharedDirectory(config.dataDir).ensure();
   // These options are properties of the client.
   const key = `${directoryId} ${JSON.stringify(settings)}`;

@@ -40,8 +40,14 @@ function addSharedDefaults(input: unknown): unknown {
 export function digestConfig(config: Config): ConfigDigest {
   const defaultConfig = parseConfig({ port: 0 });
   const defaults = new Map(listFields(defaultConfig));
-  // Two paths can lead to one data directory.
-  const comparable = { ...config, $schema: undefined, dataDir: undefined, peers: config.peers.toSorted() };
+  // Two paths can lead to one data directory. A rolling restart must be able to remove `ifCopied`.
+  const comparable = {
+    ...config,
+    $schema: undefined,
+    dataDir: undefined,
+    ifCopied: undefined,
+    peers: config.peers.toSorted(),
+  };
   const changed = listFields(comparable).filter(([path, hash]) => defaults.get(path) !== hash);
   return Object.fromEntries(changed);
 }

@@ -81,7 +81,7 @@ export function describeMissingVoters(bucket: string, voters: readonly VoterInfo
   const quorum = countQuorum(voters);
   const command = `rumeur <config> voters ${bucket}`;
   const recover = `run \`${command} --recover-quorum\` at the peer with the latest data`;
-  const lost = `${replaced.join(', ')} came back with an empty or copied data directory and cannot vote`;
+  const lost = `${replaced.join(', ')} came back with an empty or restored data directory and cannot vote`;
   if (countSpareVoters(voters) < 0) {
     const need = `a leader needs ${quorum} of the ${voters.length} voters`;
     const problem = replaced.length === 0 ? need : `${lost}, and ${need}`;

@@ -472,15 +472,9 @@ function getUsableUrl(link: Link, hello: Hello): string | null {
 /** Returns the best identifier of the remote peer: its id, the dialled URL or its host. */
 const describeRemote = (link: Link): string => link.hello?.peer ?? link.url ?? getRemoteHost(link);
 
-function pinLinks(
-  { addresses, links, self }: ReplicaCore,
-  group: string,
-  peers: readonly PinnedPeer[],
-): void {
+function pinLinks({ addresses, self }: ReplicaCore, group: string, peers: readonly PinnedPeer[]): void {
   const others = peers.filter(({ peer }) => peer !== self.peer);
-  // The voters and holders in a copied store must not lead it back to the cluster of its original.
-  const isAlone = links.size === 0 && !addresses.expectsOthers;
-  addresses.pin(group, isAlone ? others.map((other) => ({ ...other, url: null })) : others);
+  addresses.pin(group, others);
 }
 
 /** @throws RumeurError `LIMIT_REACHED` if the address book is full */

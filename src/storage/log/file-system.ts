@@ -13,10 +13,25 @@ export class FileRemovedError extends Error {
 
 /** File attributes that reveal whether a file was copied or modified. */
 export interface FileIdentity {
+  /** The inode number. If the file system has birth times, `@` and that time in nanoseconds follow. */
   readonly inode: string;
   readonly size: number;
   /** The ctime of the inode, in nanoseconds. */
   readonly changed: string;
+}
+
+/** The content of a close marker: the identity of its segment, and the inode of the marker itself. */
+export interface CloseMarker extends FileIdentity {
+  readonly markerInode?: string;
+}
+
+/** File systems reuse inode numbers, so the birth times must match too. Not every mount reports them. */
+export function isSameInode(recorded: string, found: string): boolean {
+  const [recordedNumber, recordedBirth] = recorded.split('@');
+  const [foundNumber, foundBirth] = found.split('@');
+  if (recordedNumber !== foundNumber) return false;
+  if (recordedBirth === undefined || foundBirth === undefined) return true;
+  return recordedBirth === foundBirth;
 }
 
 /**

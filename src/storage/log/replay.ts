@@ -7,7 +7,7 @@ import { StoreMetadata } from '../metadata/store-metadata.js';
 import { decodeRemovals } from '../metadata/stored-removals.js';
 import { applyChange } from './change-records.js';
 import { CorruptionError, CorruptionHandler } from './corruption-error.js';
-import type { FileSystem, FileIdentity } from './file-system.js';
+import { type CloseMarker, type FileSystem, isSameInode } from './file-system.js';
 import { type LogRecord, RecordReader } from './record-codec.js';
 import {
   closeMarkerFileName,
@@ -104,18 +104,21 @@ export class Replay {
     const end = yield* this.#replay(segment, undefined);
     this.#index.observer = undefined;
     liveSegments.push([segment, end]);
-    const isUntouched = this.#wasClosed(segment, end) && segment === numbers.at(-1);
+    const isUntouched = this.#wasClosed(segment, end) && segment === numbers.at(-1) && !isCopy;
     const ids = { peer: checkpoint.peer, writerId: this.#state.writerId ?? checkpoint.writerId };
     return { ...found, segments: liveSegments, quarantined: this.#quarantined, ids, isUntouched, isCopy };
   }
 
   /**
-   * Reads only the newest checkpoint.
+   * Reads the newest checkpoint. If the files are a copy, it also reads their addresses and members.
    * @throws RumeurError `CONFIG_INVALID` if another version of Rumeur wrote the log
    */
-  checkFormat(): void {
+  *inspect(): Generator<undefined, Pick<ReplayResult, 'ids' | 'state' | 'isCopy'>, undefined> {
     const newest = this.#findNewestCheckpoint(this.#listSegments(), true);
     if (newest) checkFormat(newest.checkpoint);
+    const isCopy = newest !== undefined && this.#isCopy(newest);
+    if (isCopy) yield* this.#recoverMetadata(newest.segment);
+    return { ids: newest?.checkpoint, state: this.#state, isCopy };
   }
 
   #listSegments(): number[] {
@@ -281,7 +284,11 @@ export class Replay {
   }
 
   #isCopy({ segment, checkpoint }: { segment: number; checkpoint: Checkpoint }): boolean {
-    return this.#fs.identify(segmentFileName(segment)).inode !== checkpoint.inode;
+    if (!isSameInode(checkpoint.inode, this.#fs.identify(segmentFileName(segment)).inode)) return true;
+    // A restore can leave an unchanged segment in place, as rsync does. But each later run has deleted the marker.
+    const markerInode = this.#readCloseMarker(segment)?.markerInode;
+    if (typeof markerInode !== 'string') return false;
+    return !isSameInode(markerInode, this.#fs.identify(closeMarkerFileName(segment)).inode);
   }
 
   #wasClosed(segment: number, end: number): boolean {
@@ -294,19 +301,19 @@ export class Replay {
       throw new CorruptionError(`${name} was closed cleanly but is truncated`, name, end);
     }
     const found = this.#fs.identify(name);
-    return closed.inode === found.inode && closed.changed === found.changed;
+    return isSameInode(closed.inode, found.inode) && closed.changed === found.changed;
   }
 
   /**
    * Returns the segment's file identity as recorded at a clean shutdown, or `undefined` if there is no
    * readable close marker.
    */
-  #readCloseMarker(segment: number): FileIdentity | undefined {
+  #readCloseMarker(segment: number): CloseMarker | undefined {
     const name = closeMarkerFileName(segment);
     if (!this.#fs.list().includes(name)) return undefined;
     try {
       const marker = this.#fs.read(name, 0, MAX_CLOSE_MARKER_BYTES);
-      return JSON.parse(marker.toString()) as FileIdentity;
+      return JSON.parse(marker.toString()) as CloseMarker;
     } catch (error) {
       if (error instanceof SyntaxError) return undefined;
       throw error;

@@ -10,7 +10,6 @@ import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventuallyPasses } from '../../tools/eventually.js';
 import { FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { cli } from '../../tools/test-peer.js';
 import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 
 jest.setTimeout(90_000);
@@ -19,7 +18,7 @@ type Fields = Partial<ConfigInput>;
 
 const LOG = { level: 'warn', format: 'json' } as const;
 const LOCKS = { bucket: 'locks' };
-const START_EVENTS = ['data-left-behind', 'store-copied', 'seeds-replaced', 'security-off'];
+const START_EVENTS = ['data-left-behind', 'seeds-replaced', 'security-off'];
 
 const fixture = new PeerFixture({ log: LOG });
 let cluster: { name: string; secretFile?: string };
@@ -188,14 +187,10 @@ describe.each(['open', 'secure'])('in %s mode', (mode) => {
     await expectSamePeer(await start('shop'), before);
   });
 
-  test('a copied directory warns, and the original still works', async () => {
+  test('a copied directory is refused, and the original still works', async () => {
     const before = await prepare();
     cpSync(getDefaultDir('shop'), join(fixture.folder, 'copy'), { recursive: true });
-    const copy = await start('shop', { dataDir: 'copy' });
-    takeWarning('store-copied', 'original data directory');
-    expect(await copy.get('order')).toBe(1);
-    await expectHarmlessHintFirst(copy);
-    await copy.close();
+    await expect(start('shop', { dataDir: 'copy' })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
     await expectSamePeer(await start('shop'), before);
   });
 });
@@ -208,14 +203,6 @@ test("a new name warns on the application's server", async () => {
   endEarlierProcesses();
   await open('store');
   takeWarning('data-left-behind', getDefaultDir('shop'));
-});
-
-test('compact warns of a copy, because the next start cannot', async () => {
-  await start('shop');
-  await fixture.closePeers();
-  cpSync(getDefaultDir('shop'), getDefaultDir('copy'), { recursive: true });
-  const { stderr } = await cli([fixture.write('copy.json', '{ "port": 0 }'), 'compact']);
-  expect(stderr).toContain('original data directory');
 });
 
 const expectRefusal = (peer: Peer): Promise<unknown> =>

@@ -89,7 +89,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   expect((await one.set('seat', 'Eve', { acks: 'all' })).ackedBy).toHaveLength(3);
 });
 
-/** Restores the whole cluster from copies, as in "Copy the data directory" in docs/guides/backup.md. */
+/** Restores the whole cluster from copies, as in docs/guides/move-peer.md. */
 async function restoreFiles(peers: readonly Peer[]): Promise<void> {
   await Promise.all(peers.map((peer) => peer.close()));
   cpSync(join(fixture.folder, 'node1'), join(fixture.folder, 'backup'), { recursive: true });
@@ -98,8 +98,6 @@ async function restoreFiles(peers: readonly Peer[]): Promise<void> {
       if (file !== 'keys') rmSync(join(fixture.folder, name, file), { recursive: true });
     }
   }
-  // Move the files instead of copying them again. New copies could reuse the inode numbers that were just
-  // freed. Then node1 would not notice the restore and would keep its peer id.
   for (const file of readdirSync(join(fixture.folder, 'backup'))) {
     if (file !== 'keys') {
       renameSync(join(fixture.folder, 'backup', file), join(fixture.folder, 'node1', file));
@@ -109,7 +107,7 @@ async function restoreFiles(peers: readonly Peer[]): Promise<void> {
 
 test('after a restore, every status report shows that writes fail and names the recovery command', async () => {
   await restoreFiles(await openAll());
-  const peers = await Promise.all([open(0), open(1), open(2)]);
+  const peers = await Promise.all([open(0, { ifCopied: 'restored' }), open(1), open(2)]);
   for (const peer of peers) {
     await eventually('all voters are known to be lost', async () => {
       const { voters } = await peer.voters();

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { cpSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, linkSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { eventually } from '../../tools/eventually.js';
@@ -55,7 +55,7 @@ describe('crashes and lost, restored and copied stores', () => {
     async (_name, signal, where) => {
       const [p1 = 0, p2 = 0] = await findFreePorts(2);
       const one = await cluster.start('one', { port: p1, peers: [p2] });
-      const two = await cluster.start('two', { port: p2, peers: [p1] });
+      const two = await cluster.start('two', { port: p2, peers: [p1], ifCopied: 'restored' });
       await two.set('kept', 'old');
       await two.kill(signal);
       const backup = join(cluster.folder, 'backup');
@@ -89,7 +89,12 @@ describe('crashes and lost, restored and copied stores', () => {
     await two.set('kept', 'old');
     await two.kill('SIGTERM');
     const snapshot = join(cluster.folder, 'snapshot');
-    cpSync(two.dataDir, snapshot, { recursive: true });
+    // Hard links keep the inode of the close marker. The segments stay in place.
+    mkdirSync(snapshot);
+    for (const name of readdirSync(two.dataDir)) {
+      if (name.endsWith('.closed')) linkSync(join(two.dataDir, name), join(snapshot, name));
+      else cpSync(join(two.dataDir, name), join(snapshot, name), { recursive: true });
+    }
     await two.start();
     for (const n of [1, 2]) await two.set(`since ${n}`, n);
     await eventually(
@@ -135,7 +140,7 @@ describe('crashes and lost, restored and copied stores', () => {
     const one = await cluster.start('one', { port: 0 });
     await one.set('k', 'original');
     await one.kill('SIGTERM');
-    const copy = cluster.configure('copy', { port: 0, peers: [] });
+    const copy = cluster.configure('copy', { port: 0, peers: [], ifCopied: 'restored' });
     cpSync(one.dataDir, copy.dataDir, { recursive: true, preserveTimestamps: true });
     await one.start();
     await copy.start();
@@ -188,7 +193,7 @@ describe('crashes and lost, restored and copied stores', () => {
 
 /**
  * Simulates a rollback of the whole file system, which would also restore inode numbers and file times.
- * Existing log files have not changed since the snapshot, so it is enough to delete the new files and copy
+ * Existing log files have not changed since the snapshot, so it is enough to delete the new files and move
  * back any missing ones.
  */
 function rollBack(dataDir: string, snapshot: string): void {
@@ -198,7 +203,7 @@ function rollBack(dataDir: string, snapshot: string): void {
     if (!former.has(name)) rmSync(join(dataDir, name), { recursive: true });
   }
   for (const name of former) {
-    if (!present.has(name)) cpSync(join(snapshot, name), join(dataDir, name));
+    if (!present.has(name)) renameSync(join(snapshot, name), join(dataDir, name));
   }
 }
 

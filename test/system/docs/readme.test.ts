@@ -49,7 +49,7 @@ const LONG_RUNNING: readonly (readonly [command: RegExp, ready: string])[] = [
   [/^npm start( -- \d+)?$/, '3 peers are running…'],
   [/^npm start -- /, 'all 3 peers are connected…'],
   [/^npm run chat$/, 'The chat is running…'],
-  [/node (--env-file \S+ )?cli\.js (\S+ )?start( --restore-from \S+)?$/, 'ready …'],
+  [/node (--env-file \S+ )?cli\.js (\S+ )?start( --[\w-]+ \S+)*$/, 'ready …'],
 ];
 
 const CHAT_PORTS = [3041, 3042, 3043, 3051, 3052, 3053];
@@ -188,7 +188,7 @@ async function interruptAll(): Promise<void> {
 }
 
 async function interruptPeer(name: string): Promise<void> {
-  const command = `node cli.js ${name} start`;
+  const command = [...terminals.keys()].find((text) => text.startsWith(`node cli.js ${name} start`)) ?? '';
   const child = terminals.get(command);
   if (child === undefined) throw new Error(`${name} is not running`);
   terminals.delete(command);

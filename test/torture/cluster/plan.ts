@@ -27,6 +27,8 @@ export const ACTIONS = [
   'restart',
   'relabel',
   'edit-config',
+  'move-directory',
+  'restore-directory',
   'decommission',
   'decommission-dead',
   'evict',

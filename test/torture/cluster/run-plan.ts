@@ -36,6 +36,8 @@ const PREPARE_ACTION: Record<OperatorActionName, OperatorAction> = {
   restart: peerActions.restart,
   relabel: peerActions.relabel,
   'edit-config': peerActions.editConfig,
+  'move-directory': peerActions.moveDirectory,
+  'restore-directory': peerActions.restoreDirectory,
   decommission: peerActions.decommission,
   'decommission-dead': peerActions.decommissionDead,
   evict: peerActions.evict,

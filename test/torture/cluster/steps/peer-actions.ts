@@ -1,6 +1,8 @@
 /** The operator actions that add, restart and remove peers. */
+import { cpSync, renameSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BucketDetails, Leadership } from '../../../../src/index.js';
+import { replaceWithCopy } from '../../../tools/replace-with-copy.js';
 import { checkpoint } from '../checkpoint.js';
 import { MAX_PEERS, type PeerChoice, RACKS } from '../plan.js';
 import type { Deployment } from '../testbed/deployment.js';
@@ -75,6 +77,34 @@ export const relabel: OperatorAction = (context) =>
     context.deployment.recorder.log(`# ${peer.name} moves to rack ${rack}`);
     peer.configure({ labels: context.deployment.toLabels(rack) });
   });
+
+export const moveDirectory: OperatorAction = (context) =>
+  prepareRestart(context, (peer) => {
+    replaceWithCopy(String(peer.config.dataDir));
+    peer.configure({ ifCopied: 'moved' });
+  });
+
+/** Copies the directory of a peer, lets the peer work on, and then puts the old copy back. */
+export const restoreDirectory: OperatorAction = async (context) => {
+  const { deployment, application, choose } = context;
+  const peer = await chooseDispensable(context, { isDead: true });
+  if (!peer) return undefined;
+  const directory = String(peer.config.dataDir);
+  const backup = `${directory}.backup`;
+  deployment.recorder.isHealthy = false;
+  await peer.stop('SIGTERM');
+  cpSync(directory, backup, { recursive: true });
+  await peer.start();
+  // After a checkpoint, no write has its only copy at this peer.
+  await checkpoint(context);
+  deployment.recorder.isHealthy = false;
+  await peer.stop('SIGTERM');
+  peer.wipe();
+  renameSync(backup, directory);
+  peer.configure({ ifCopied: 'restored' });
+  application.resume(choose);
+  return { peers: [peer], run: () => peer.start() };
+};
 
 /** Tries a careless edit of a bucket at one peer, and undoes it. The peer may refuse to start with the edit. */
 export const editConfig: OperatorAction = (context) =>
