@@ -59,6 +59,11 @@ export const command: CommandModule = {
     const client = await cliSession.connect();
     const { bucket: requestedBucket, consistency } = cliSession.options;
     const buckets = await selectBuckets(client, requestedBucket, hasMetadata);
+    if ([...buckets.values()].some(({ notReady }) => notReady)) {
+      printDiagnostic(
+        'warning: the peer is not ready, so the export may lack keys and buckets of its cluster',
+      );
+    }
     const selection: ExportSelection = {
       policies: new Map([...buckets].map(([name, { policy }]) => [name, policy])),
       prefix: getTextOption(context, 'prefix') ?? '',

@@ -23,7 +23,7 @@ export async function listBuckets(client: Connection): Promise<BucketSummaries> 
 /**
  * Finds a bucket by `name` or by `name@id`. The listing contains ids only for conflicting definitions. Any
  * other id is ignored here, and the peer checks it at the first request.
- * @throws RumeurError `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`
+ * @throws RumeurError `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`, `CATCHING_UP`
  */
 export function requireBucket(buckets: BucketSummaries, name: string): BucketListing {
   const found = buckets.get(name) ?? buckets.get(toUserName(name));
@@ -33,6 +33,15 @@ export function requireBucket(buckets: BucketSummaries, name: string): BucketLis
     const idOffset = `${name}@`.length;
     const definitions = qualifiedNames.map((qualified) => ({ name, id: qualified.slice(idOffset) }));
     throw createConflictError(name, definitions);
+  }
+  if ([...buckets.values()].some(({ notReady }) => notReady)) {
+    throw new RumeurError(
+      'CATCHING_UP',
+      `the bucket ${JSON.stringify(name)} is unknown, and the peer is not ready`,
+      {
+        hint: 'retry, or use another peer',
+      },
+    );
   }
   throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket ${JSON.stringify(name)}`, {
     hint: `the available buckets are ${[...buckets.keys()].join(', ')}`,

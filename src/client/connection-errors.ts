@@ -37,7 +37,7 @@ export function parseErrorBody(body: unknown, hints: Hints): RumeurError {
 
 /** Whether an attempt to connect failed because the peer is down, starting or stopping. */
 export const isPeerNotReady = ({ code }: RumeurError): boolean =>
-  code === 'PEER_UNREACHABLE' || code === 'OVERLOADED';
+  code === 'PEER_UNREACHABLE' || code === 'OVERLOADED' || code === 'CATCHING_UP';
 
 export async function toConnectError(
   url: string,

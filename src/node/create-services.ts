@@ -34,6 +34,7 @@ import { WatchService } from '../services/watch/watch-service.js';
 import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';
 import type { RestoreDependencies, RestoreService } from '../services/restore/restore-service.js';
+import { CatchUpState } from '../services/status/catch-up-state.js';
 
 /** The dependencies of a peer's services. */
 export interface ServiceEnvironment {
@@ -67,9 +68,11 @@ export function createServices(environment: ServiceEnvironment): Services {
   const reads = new ReaderProvider(engine, ephemeral.clock, config.limits.valueCacheBytes, () => ttl.load());
   reads.registerTables(tables);
   const latency = new LatencyTracker(wallClock);
+  const catchUp = new CatchUpState(environment);
+  security?.useCatchUp(catchUp);
   const consensus = new ConsensusService(engine, config);
-  const placement = new PlacementService(engine, config);
-  const shared = { ...environment, placement, ttl, ephemeral, reads, latency, consensus };
+  const placement = new PlacementService(engine, config, catchUp);
+  const shared = { ...environment, catchUp, placement, ttl, ephemeral, reads, latency, consensus };
 
   const kv = new KvService({ ...shared, limits: config.limits });
   const watch = new WatchService(shared);
@@ -80,7 +83,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const cluster = createClusterService(environment, diagnostics);
   const onDrop = ({ message, hint }: RumeurError): void =>
     environment.onLog({ level: 'warn', event: 'session-token-full', message, fields: { hint } });
-  const sessions = new SessionService({ ...shared, status, onDrop, clusterName: config.cluster.name });
+  const sessions = new SessionService({ ...shared, onDrop, clusterName: config.cluster.name });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
   const backupStreams = new BackupStreams({
     ...shared,
@@ -92,7 +95,7 @@ export function createServices(environment: ServiceEnvironment): Services {
 
   // The watch service is added last, because it runs callbacks that expect the other services to be up to
   // date.
-  for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch]) {
+  for (const listener of [catchUp, diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch]) {
     engine.addListener(listener);
   }
   const decommission = createDecommission(environment, { status, watch, pubsub, cluster });
@@ -104,6 +107,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   };
   return {
     engine,
+    catchUp,
     placement,
     kv,
     ephemeral,

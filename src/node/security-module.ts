@@ -31,6 +31,8 @@ export interface SecurityModule {
   readonly httpAuth: HttpAuthPlugin;
   readonly socketAuth: SocketAuthMiddleware;
   readonly serveMembershipProof: RequestListener;
+  /** The services are created after this module. */
+  useCatchUp(catchUp: Authenticator['catchUp']): void;
   registerTables(tables: TableRegistry): void;
   close(): Promise<void>;
 }
@@ -87,6 +89,9 @@ export async function openSecurityModule(
     httpAuth: new HttpAuthPlugin(authenticator),
     socketAuth: new SocketAuthMiddleware(authenticator, admissionLimits, jwt?.refreshers),
     serveMembershipProof: createMembershipHandler(keyring, secureListener),
+    useCatchUp: (catchUp) => {
+      authenticator.catchUp = catchUp;
+    },
     registerTables: (tables) => {
       jwt?.registerTables(tables);
       authenticator.registerTables(tables);

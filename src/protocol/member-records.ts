@@ -208,7 +208,7 @@ interface Location {
 
 /**
  * Whether one of the `running` peers is in fact the peer `former`, restarted with a new identity. A peer gets
- * a new identity when it restarts with an empty or copied data directory. Peers are matched by address. If
+ * a new identity when it restarts with an empty or restored data directory. Peers are matched by address. If
  * either address is unknown, they are matched by name, provided that only one running peer has that name.
  */
 export function isReplaced(former: Location, running: readonly Location[]): boolean {

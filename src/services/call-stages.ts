@@ -21,6 +21,8 @@ import type { CallAuthorizer, Caller, CallRouter, FullCaller, Operation } from '
 import { type Meter, timed } from './meter.js';
 import { CONNECTION_SESSION } from './sessions/session-request.js';
 import { routeByKey } from './placement/route-call.js';
+import { retryWhileCatchingUp } from './kv/retry-while-catching-up.js';
+import { isStartingError } from './status/catch-up-state.js';
 
 /** What the last three stages need from the definition of an operation. */
 export interface Implementation<R> {
@@ -103,6 +105,16 @@ function countCall(
   return reply;
 }
 
+/** Makes a starting peer repeat a call that depends on a bucket whose definition may be on its way. */
+export function retryWhileStarting<R extends Reply>(run: Operation<R>['run']): Operation<R>['run'] {
+  // This closure is outside the other one, so that an ordinary call allocates nothing.
+  const runWithRetries: typeof run = (...call) => retryWhileCatchingUp(() => run(...call), isStartingError);
+  return (caller, args, options) => {
+    const { catchUp } = (caller as FullCaller).services;
+    return catchUp.isPending ? runWithRetries(caller, args, options) : run(caller, args, options);
+  };
+}
+
 /** A router continues with `Operation.execute` for each shard, at this peer or at a holder. */
 export function routeCall<R extends Reply>(
   implementation: Implementation<R>,
@@ -112,10 +124,14 @@ export function routeCall<R extends Reply>(
   options: Options,
 ): MaybePromise<R> {
   const { needsLeader, route = routeByKey } = implementation;
-  const { placement, consensus } = caller.services;
+  const { placement, consensus, catchUp } = caller.services;
   const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
-  // The handler reports that there is no default leader bucket.
-  if (bucket === undefined) return executeCall(implementation, caller, args, options);
+  if (bucket === undefined) {
+    const early = catchUp.findError('no default leader bucket is known');
+    if (early) throw early;
+    // The handler reports that there is no default leader bucket.
+    return executeCall(implementation, caller, args, options);
+  }
   if (placement.isPlain(bucket)) return executeCall(implementation, caller, args, options);
   return route({ operation, caller, args, options, name: bucket });
 }

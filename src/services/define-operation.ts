@@ -14,7 +14,7 @@ import {
 } from '../contract/operation.js';
 import { getBucket, type Options } from '../contract/shared-options.js';
 import type { Argument, InferOptions, OptionSet } from '../contract/parameter-builders.js';
-import { executeCall, type Implementation, routeCall } from './call-stages.js';
+import { executeCall, type Implementation, retryWhileStarting, routeCall } from './call-stages.js';
 import type { ServiceName } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { OptionalFields } from '../contract/shared-arguments.js';
@@ -215,7 +215,12 @@ export function buildOperation<
       executeCall(implementation, widen(caller), args, options);
     const run: Operation<R>['run'] = (caller, args, options) =>
       routeCall(implementation, operation, widen(caller), args, options);
-    const operation: Operation<R> = { ...spec, isRouted, execute, run: isRouted ? run : execute };
+    const operation: Operation<R> = {
+      ...spec,
+      isRouted,
+      execute,
+      run: retryWhileStarting(isRouted ? run : execute),
+    };
     return operation;
   };
   const main = bind(handler);

@@ -77,7 +77,10 @@ export class CachingInvoker implements Invoker {
           cache.setCursor(liveCursor);
           resolve(undefined);
         },
-        onDisconnect: () => cache.setCursor(undefined),
+        onDisconnect() {
+          cache.setCursor(undefined);
+          resolve(undefined);
+        },
         onFailure: (error) => {
           cache.setCursor(undefined);
           // The client outlives a bucket that an operator deletes and creates again.

@@ -46,7 +46,7 @@ export type BackupStatus = Infer<typeof backupStatus>;
 
 export const replacedMember = z.object({ id: peerId, name: z.string() });
 /**
- * The former identity of a peer that restarted with an empty or copied data directory. Until you evict it,
+ * The former identity of a peer that restarted with an empty or restored data directory. Until you evict it,
  * the old identity still counts as a member for the `acks` option, and it blocks the garbage collection of
  * tombstones.
  * @interface

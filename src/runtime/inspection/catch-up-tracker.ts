@@ -9,14 +9,16 @@ import { findMissingDots } from '../../replica/sync/remote-vectors.js';
 import { listUserBuckets } from './bucket-status.js';
 import { listPeers } from './peer-list.js';
 
-/** How far a starting peer has caught up with the permanent peers. Temporary neighbours do not count. */
+/** How far a starting peer has caught up. Temporary neighbours count only in a cluster of temporary peers. */
 export interface CatchUpProgress {
   /** The name of a responsive neighbour whose writes this peer is still fetching. */
   readonly source: string | undefined;
   /** Whether a first dial or ping is unfinished, or an unresponsive neighbour may have further writes. */
   readonly isWaiting: boolean;
-  /** Whether this peer expects other peers, but is linked to none. */
-  readonly isIsolated: boolean;
+  /** Whether a seed, a stored address or a member record leads to another peer. */
+  readonly expectsOthers: boolean;
+  /** Whether this peer has fetched the writes of at least one neighbour. */
+  readonly hasSyncedLink: boolean;
   /** Whether this peer has no writes and knows no other member. */
   readonly isEmpty: boolean;
 }
@@ -30,7 +32,10 @@ export class CatchUpTracker {
 
   measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
     const { core, liveness } = replica;
-    const links = allLinks.filter(({ hello }) => !hello?.temporary);
+    const known = listPeers(core, allLinks, replica);
+    const countsTemporary = core.options.temporary && known.every(({ temporary }) => temporary);
+    const others = known.filter(({ temporary }) => countsTemporary || !temporary);
+    const links = allLinks.filter(({ hello }) => countsTemporary || !hello?.temporary);
     const buckets = [...core.buckets.values()];
     const ahead = links.filter((link) => {
       // Visit every bucket, so that all targets are fixed at the first opportunity.
@@ -38,7 +43,6 @@ export class CatchUpTracker {
       return laggingBuckets.length > 0;
     });
     const source = ahead.find(({ hello }) => hello && !liveness.isSuspect(hello.peer));
-    const others = listPeers(core, allLinks, replica).filter(({ temporary }) => !temporary);
     const unlinked = others.filter(({ direction }) => direction === null);
     const isDialling = unlinked.some(({ url }) => {
       if (url === null) return false;
@@ -53,7 +57,8 @@ export class CatchUpTracker {
     return {
       source: source?.hello?.name,
       isWaiting: ahead.length > 0 || awaitsDial || awaitsPong,
-      isIsolated: links.length === 0 && expectsOthers,
+      expectsOthers,
+      hasSyncedLink: ahead.length < links.length,
       isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
     };
   }

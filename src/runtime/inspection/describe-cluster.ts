@@ -1,7 +1,6 @@
 import type { ClusterIdentity } from '../../contract/types/peer-report.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Replica } from '../../replica/replica.js';
-import { listUserBuckets } from './bucket-status.js';
 
 /** The limit on the ids of members, and on those of other peers. */
 const MAX_IDS = 32;
@@ -13,9 +12,8 @@ export function describeCluster({ core, members }: Replica, links: readonly Link
   const otherIds = [...links.map(({ hello }) => hello?.peer), ...addresses.map(({ id }) => id)];
   const peerIds = [...new Set([core.self.peer, ...pickSmallest(memberIds), ...pickSmallest(otherIds)])];
   const expectsOthers = addresses.length > 0 || core.options.usesDns === true;
-  const hasStoredData = core.options.durable && listUserBuckets(core).some(({ vector }) => vector.size > 0);
   const knowsOnlyItself = peerIds.length === 1;
-  const isJoining = knowsOnlyItself && expectsOthers && !hasStoredData;
+  const isJoining = knowsOnlyItself && expectsOthers;
   const hasDurablePeer = core.options.durable || members.listActive().length > 0;
   return {
     name: core.self.cluster,

@@ -12,6 +12,7 @@ import { MAX_PAUSE_MS } from './caller-quota.js';
 import type { JwtPrincipals } from './jwt-principals.js';
 import { ConsoleLogins } from './console-logins.js';
 import { ThrottledCallers } from './throttled-callers.js';
+import type { CatchUpState } from '../status/catch-up-state.js';
 
 /**
  * Milliseconds between checks for expired clients. Expiry is polled because a timer per client would fire
@@ -67,6 +68,8 @@ export class Authenticator {
   readonly secureListener: SecureListener;
   readonly logins: ConsoleLogins;
   readonly throttled = new ThrottledCallers();
+  /** Tokens replicate, so a peer that has not caught up cannot call one invalid. */
+  catchUp: CatchUpState | undefined;
   readonly #principals: PrincipalStore;
   readonly #jwtPrincipals: JwtPrincipals | undefined;
   readonly #audit: AuditLog;
@@ -140,7 +143,11 @@ export class Authenticator {
     if (!principal) {
       const auth = this.createAuthorizer(address);
       if (isJwt(token)) return { auth, failure: JWT_NOT_CONFIGURED };
-      return { auth, failure: unauthenticatedError('the token is unknown to this peer, or was revoked') };
+      const early = token === undefined ? undefined : this.catchUp?.findError('the token is unknown');
+      return {
+        auth,
+        failure: early ?? unauthenticatedError('the token is unknown to this peer, or was revoked'),
+      };
     }
     const endReason = principal.getEndReason?.();
     if (endReason === undefined) return { auth: this.createAuthorizer(address, principal) };
@@ -158,12 +165,12 @@ export class Authenticator {
    * Admits a client or a request.
    * @param end called when the client's token or login is no longer valid
    * @returns a function to call when the client disconnects or the request ends
-   * @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED`
+   * @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED`, `CATCHING_UP`
    */
   admit({ auth, failure }: AuthResult, end: AdmittedClient['end']): () => void {
     if (failure !== undefined) {
       // The peer has not checked the token, so the attempt does not count as failed.
-      if (failure.code === 'OVERLOADED') throw failure;
+      if (failure.code === 'OVERLOADED' || failure.code === 'CATCHING_UP') throw failure;
       this.secureListener.rateLimiter.recordFailure(auth.address);
       throw auth.reject({ act: 'login' }, failure);
     }

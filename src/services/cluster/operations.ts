@@ -54,9 +54,10 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       output: ({ linkOutcome }) =>
         z.strictObject({ success: z.literal(true), ...linkOutcome.partial().shape }),
     },
-    uses: ['cluster'],
+    uses: ['cluster', 'catchUp'],
     handler: async ({ services }, [url], { wait = false }) => {
       await services.cluster.addPeer(String(url));
+      services.catchUp.check();
       if (!wait) return { value: null };
       return { value: await services.cluster.waitForLink(String(url)) };
     },
@@ -183,7 +184,11 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'trust',
     http: { method: 'POST', path: '/join' },
-    uses: ['cluster'],
-    handler: async ({ services }, [invitation]) => ({ value: await services.cluster.join(invitation) }),
+    uses: ['cluster', 'catchUp'],
+    handler: async ({ services }, [invitation]) => {
+      const value = await services.cluster.join(invitation);
+      services.catchUp.check();
+      return { value };
+    },
   }),
 ];

@@ -18,6 +18,7 @@ import {
 import type { Policy } from '../../model/policies/policy.js';
 import { getPolicy } from '../../model/policies/get-policy.js';
 import type { Engine } from '../../runtime/engine.js';
+import type { CatchUpState } from '../status/catch-up-state.js';
 
 const MAX_NAMES_IN_HINT = 20;
 const MAX_QUOTED_LENGTH = 100;
@@ -37,13 +38,15 @@ const getCreationTime = ({ definition }: ResolvedBucket): number => definition?.
 
 export class BucketNames {
   readonly #engine: Engine;
+  readonly #catchUp: CatchUpState;
   readonly #configured: Config['buckets'];
   /** The results of `resolve`, at most two for each bucket. They are valid for one version of one view. */
   readonly #resolved = new Map<string, ResolvedBucket>();
   #view: PlacementView | undefined;
   #version = 0;
 
-  constructor(engine: Engine, config: Config) {
+  constructor(engine: Engine, config: Config, catchUp: CatchUpState) {
+    this.#catchUp = catchUp;
     this.#engine = engine;
     this.#configured = config.buckets;
   }
@@ -130,6 +133,9 @@ export class BucketNames {
     const more = names.length > MAX_NAMES_IN_HINT ? ', ...' : '';
     const listed = names.slice(0, MAX_NAMES_IN_HINT).join(', ');
     const shownName = userName.slice(0, MAX_QUOTED_LENGTH);
+    const mayArrive = isBucketName(name) && !isDeleted;
+    const early = mayArrive ? this.#catchUp.findError(`the bucket '${shownName}' is unknown`) : undefined;
+    if (early) return early;
     const policies =
       'The policy is permanent: choose counter for counters, set for sets, or leader for locks';
     const creation = isBucketName(userName)

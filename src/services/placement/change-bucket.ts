@@ -26,11 +26,11 @@ const MAX_HOLDER_WAIT_MS = 2_000;
 const POLL_MS = 10;
 
 export async function createBucket(
-  caller: Caller<'engine' | 'placement'>,
+  caller: Caller<'engine' | 'placement' | 'catchUp'>,
   name: string,
   options: CreateBucketOptions,
 ): Promise<BucketDetails> {
-  const { engine, placement } = caller.services;
+  const { engine, placement, catchUp } = caller.services;
   const { policy = 'lww', on = [], shards, replicas, voters = DEFAULT_VOTERS, forward = true } = options;
   const { usesConsensus } = getPolicy(policy);
   checkCreateOptions(name, options);
@@ -39,6 +39,9 @@ export async function createBucket(
   if (placement.find(name).length > 0 || isDeclaredElsewhere) {
     throw createExistsError(name);
   }
+  // A second definition would make the name unusable at every peer.
+  const early = catchUp.findError(`the bucket '${name}' may already exist`);
+  if (early) throw early;
   const sharding = shards === undefined ? {} : { shards, replicas };
   const voting = usesConsensus ? { voters, forward } : {};
   const change = { do: 'create' as const, name, policy, on: [...on], ...sharding, ...voting };

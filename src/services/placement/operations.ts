@@ -49,7 +49,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     },
     output: ({ reply, bucketDetails }) => reply(bucketDetails),
     http: { method: 'POST', path: '/buckets/{name}' },
-    uses: ['engine', 'placement'],
+    uses: ['engine', 'placement', 'catchUp'],
     handler: async (caller, [name], options) => {
       const { createBucket } = await import('./change-bucket.js');
       return { value: await createBucket(caller, name, options) };

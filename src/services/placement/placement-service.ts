@@ -6,6 +6,7 @@ import { BucketNames } from './bucket-names.js';
 import { describeBucket, listHolders } from './describe-bucket.js';
 import { findPlacementWarnings } from './placement-warnings.js';
 import { RumeurError } from '../../model/base/errors.js';
+import type { CatchUpState } from '../status/catch-up-state.js';
 
 /**
  * Maps the user's bucket names to stored names and their holders. The other services know only stored names.
@@ -15,8 +16,8 @@ export class PlacementService extends BucketNames {
   readonly #engine: Engine;
   readonly #config: Config;
 
-  constructor(engine: Engine, config: Config) {
-    super(engine, config);
+  constructor(engine: Engine, config: Config, catchUp: CatchUpState) {
+    super(engine, config, catchUp);
     this.#engine = engine;
     this.#config = config;
   }

@@ -30,7 +30,7 @@ import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { findCopyError } from '../kv/reads/find-copy-error.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
-import type { StatusService } from '../status/status-service.js';
+import type { CatchUpState } from '../status/catch-up-state.js';
 import { CallRows, type CompletedCall, keepLaterTime, listWrittenDots } from './call-rows.js';
 import { MissingCauses } from './missing-causes.js';
 import {
@@ -70,7 +70,7 @@ interface SessionCall<R> extends Pick<CompletedCall, 'operation' | 'args'> {
 export interface SessionDependencies {
   readonly engine: Engine;
   readonly reads: ReaderProvider;
-  readonly status: StatusService;
+  readonly catchUp: CatchUpState;
   readonly tables: TableRegistry;
   readonly clusterName: string;
   /** Logs that a token had no room for a write. */
@@ -92,6 +92,7 @@ export class SessionService implements EngineListener {
   readonly #onDrop: SessionDependencies['onDrop'];
   readonly #waiters: SessionWaiters;
   readonly #missingCauses: MissingCauses;
+  readonly #catchUp: CatchUpState;
   readonly #writeCauses: WriteCauses;
   readonly #parsed = new QuickLRU<string, SessionRequest>({ maxSize: MAX_CACHED_TOKENS });
   /** A long token is needed again only by the other shards of its call. */
@@ -100,10 +101,11 @@ export class SessionService implements EngineListener {
   readonly #durable = new Map<BucketName, Dot>();
   #lastDropLoggedAt = -Infinity;
 
-  constructor({ engine, reads, status, tables, clusterName, onDrop }: SessionDependencies) {
+  constructor({ engine, reads, catchUp, tables, clusterName, onDrop }: SessionDependencies) {
     this.#engine = engine;
     this.#reads = reads;
-    this.#scope = new TokenScope(engine, status, clusterName);
+    this.#catchUp = catchUp;
+    this.#scope = new TokenScope(engine, catchUp, clusterName);
     this.#onDrop = onDrop;
     this.#waiters = new SessionWaiters(tables);
     this.#missingCauses = new MissingCauses(engine);
@@ -195,7 +197,7 @@ export class SessionService implements EngineListener {
       const error = findCopyError(this.#engine, name);
       const bucket = this.#engine.bucket(name);
       if (error) throw error;
-      if (needsCatchUp && !this.#scope.isCaughtUp) return false;
+      if (needsCatchUp && this.#catchUp.isPending) return false;
       if (missing && this.#isMissing(missing, bucket)) return false;
       missing = this.#findMissingRow(session, bucket);
       return missing === undefined;

@@ -1,43 +1,36 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { createInvalidSessionError, hashText, type Session } from '../../model/base/session-token.js';
 import type { Engine } from '../../runtime/engine.js';
-import type { StatusService } from '../status/status-service.js';
+import type { CatchUpState } from '../status/catch-up-state.js';
 
 /** How long a view is reused, in milliseconds. Its cost grows with the number of peers. */
 const REFRESH_MS = 100;
 
 interface MembershipSnapshot {
   readonly until: number;
-  /** The hash of the smallest id of a member, or an empty text if there is not a member. */
+  /** The hash of the id of a member, or an empty text if there is not a member. */
   readonly clusterId: string;
   /** The hashed ids of all past and present members. */
   readonly knownIds: ReadonlySet<string>;
   readonly isMember: boolean;
-  readonly isCaughtUp: boolean;
 }
 
 /** Decides which tokens this peer may serve at all, given its cluster and its place in that cluster. */
 export class TokenScope {
   readonly #engine: Engine;
-  readonly #status: StatusService;
+  readonly #catchUp: CatchUpState;
   readonly #clusterName: string;
   #snapshot: MembershipSnapshot | undefined;
-  #hasSynced = false;
 
-  constructor(engine: Engine, status: StatusService, clusterName: string) {
+  constructor(engine: Engine, catchUp: CatchUpState, clusterName: string) {
     this.#engine = engine;
-    this.#status = status;
+    this.#catchUp = catchUp;
     this.#clusterName = clusterName;
   }
 
   /** The field `cluster` of the tokens that this peer issues. */
   get cluster(): string {
     return `${this.#nameHash}_${this.#view.clusterId}`;
-  }
-
-  /** Whether this peer has caught up since its start. Until then, it may lack writes that no row names any more. */
-  get isCaughtUp(): boolean {
-    return this.#hasSynced || this.#view.isCaughtUp;
   }
 
   /**
@@ -52,7 +45,7 @@ export class TokenScope {
       if (!id) return true;
       return this.#view.knownIds.has(id);
     }
-    if (this.#engine.inspector.isUnjoined && !this.#passesSyncCheck()) {
+    if (this.#engine.inspector.isUnjoined && this.#catchUp.isPending) {
       throw new RumeurError('SESSION_BEHIND', 'this peer has not joined its cluster yet', {
         hint: 'retry, or use another peer',
       });
@@ -66,7 +59,7 @@ export class TokenScope {
    * @throws `SESSION_INVALID`
    */
   rejectIfForeign(): void {
-    if (!this.#view.isMember) return;
+    if (!this.#view.isMember || this.#catchUp.isPending) return;
     const { inspector } = this.#engine;
     const reachesAll = inspector.knownPeers().every(({ id, state }) => {
       if (state === 'connected') return true;
@@ -87,28 +80,22 @@ export class TokenScope {
     return this.#snapshot;
   }
 
-  #passesSyncCheck(): boolean {
-    const syncProblem = this.#status.readiness().sync;
-    return syncProblem === undefined;
-  }
-
   #observe(): MembershipSnapshot {
     const { inspector, peerId } = this.#engine;
     const members = inspector.members().map(({ id }) => id);
-    const [smallest] = members.sort();
-    this.#hasSynced ||= this.#passesSyncCheck();
     return {
       until: performance.now() + REFRESH_MS,
-      clusterId: smallest === undefined ? '' : hashText(smallest),
+      clusterId: this.#chooseClusterId(members),
       knownIds: new Set(inspector.listRecordedIds().map(hashText)),
       isMember: members.includes(peerId),
-      isCaughtUp: this.#hasSynced || !this.#expectsWrites(),
     };
   }
 
-  /** Readiness also waits for leaders and for unreachable peers, which need not delay a session. */
-  #expectsWrites(): boolean {
-    const { isWaiting, isIsolated, isEmpty } = this.#engine.inspector.measureCatchUp();
-    return isWaiting || (isIsolated && isEmpty);
+  /** Avoids the id of a member that has just joined, because other peers may not have its record yet. */
+  #chooseClusterId(members: readonly string[]): string {
+    const others = members.filter((id) => id !== this.#engine.peerId);
+    const candidates = (others.length > 0 ? others : members).map(hashText);
+    const current = this.#snapshot?.clusterId;
+    return candidates.find((id) => id === current) ?? candidates[0] ?? '';
   }
 }

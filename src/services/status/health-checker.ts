@@ -1,20 +1,16 @@
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
-import type { DnsStatus } from '../../contract/schemas/status.js';
 import type { Health } from '../../contract/types/health.js';
 import type { Engine } from '../../runtime/engine.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
+import { CATCHING_UP, type CatchUpState, MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.js';
 
-/** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
-const MAX_UNREACHABLE_WAIT_MS = 10_000;
 /**
  * The time that a peer has to recover from an internal error, in milliseconds. After that, its liveness check
  * fails.
  */
 const MAX_RECOVERY_MS = 60_000;
-
-const CATCHING_UP = 'the peer is still catching up';
 
 /** The checks that decide whether a peer is alive and ready. */
 export type Readiness = Omit<Health, 'writes'>;
@@ -22,26 +18,24 @@ export type Readiness = Omit<Health, 'writes'>;
 export interface HealthDependencies {
   readonly engine: Engine;
   readonly consensus: ConsensusService;
-  /** Absent if `peers` has no DNS entries. */
-  readonly dns: { readonly status: DnsStatus[] } | undefined;
+  readonly catchUp: CatchUpState;
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;
 }
 
 /**
- * Computes the liveness and readiness of a peer on demand. docs/guides/monitoring.md lists the rules. A peer
- * that has caught up once does not depend on other peers again, so that their failure leaves it in service.
+ * Computes the liveness and readiness of a peer on demand. docs/guides/monitoring.md lists the rules. A
+ * starting peer must catch up, and also be able to vote, because a rolling update stops the next voter.
  */
 export class HealthChecker {
   isStopping = false;
   readonly #dependencies: HealthDependencies;
-  /** The start of the bounded wait: the start of the peer, or the last check that found it behind. */
-  #waitingSince: number;
-  #hasSynced = false;
+  /** The time of the last check that found this peer behind its leader. */
+  #voterBehindAt = -Infinity;
+  #hasStarted = false;
 
   constructor(dependencies: HealthDependencies) {
     this.#dependencies = dependencies;
-    this.#waitingSince = dependencies.wallClock();
   }
 
   check(): Readiness {
@@ -50,9 +44,9 @@ export class HealthChecker {
     const { failure } = inspector.resources();
     const isBroken = failure?.code === 'INTERNAL' && wallClock() - failure.since > MAX_RECOVERY_MS;
     let startupProblem: string | undefined;
-    if (!this.#hasSynced) {
+    if (!this.#hasStarted) {
       startupProblem = this.#findStartupProblem(wallClock());
-      this.#hasSynced = startupProblem === undefined;
+      this.#hasStarted = startupProblem === undefined;
     }
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
     const stopping = this.isStopping ? 'this peer is stopping' : undefined;
@@ -67,24 +61,18 @@ export class HealthChecker {
   }
 
   #findStartupProblem(now: number): string | undefined {
-    const { engine, consensus, dns } = this.#dependencies;
-    const { source, isWaiting, isIsolated, isEmpty } = engine.inspector.measureCatchUp();
+    const { catchUp, consensus } = this.#dependencies;
+    const problem = catchUp.check();
+    if (problem !== undefined) return problem;
     const groups = [...consensus.buckets.values()];
     const group = groups.find(({ state }) => state.leaderName !== undefined && state.isCatchingUp);
-    let behind: string | undefined;
-    if (source !== undefined) behind = `${CATCHING_UP} with ${source}`;
-    else if (group) behind = `${CATCHING_UP} as a voter of '${toUserName(group.name)}'`;
-    else if (isIsolated && isEmpty) behind = `${CATCHING_UP}: it has no data, and reaches none of its peers`;
-    if (behind !== undefined) {
-      this.#waitingSince = now;
-      return behind;
+    if (group) {
+      this.#voterBehindAt = now;
+      return `${CATCHING_UP} as a voter of '${toUserName(group.name)}'`;
     }
-    // The remaining problems depend on other peers, so the wait for them is bounded.
-    if (now - this.#waitingSince >= MAX_UNREACHABLE_WAIT_MS) return undefined;
-    const isResolving = dns?.status.some(({ resolvedAt }) => resolvedAt === null);
-    if (isWaiting || isIsolated || isResolving) {
-      return `${CATCHING_UP}: it is waiting for other peers`;
-    }
+    // An election depends on other peers, so the wait for it is bounded.
+    const waitingSince = Math.max(catchUp.lastBehindAt, this.#voterBehindAt);
+    if (now - waitingSince >= MAX_UNREACHABLE_WAIT_MS) return undefined;
     return groups.every(({ state }) => state.leaderName !== undefined) ? undefined : 'no leader is known yet';
   }
 }

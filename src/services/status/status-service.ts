@@ -25,6 +25,8 @@ import type { LatencyTracker } from './latency-tracker.js';
 /** The dependencies of `StatusService`. */
 export interface StatusDependencies extends HealthDependencies {
   readonly config: Config;
+  /** Absent if `peers` has no DNS entries. */
+  readonly dns: { readonly status: NonNullable<Status['dns']> } | undefined;
   readonly address: Pick<AdvertisedAddress, 'url'>;
   readonly ephemeral: EphemeralService;
   readonly tables: TableRegistry;

@@ -38,6 +38,8 @@ export interface FeedSource {
   whenFlushed?(): Promise<void>;
   /** Whether the store has failed and not recovered. It may then return writes that are not on disk. */
   hasFailed?(): boolean;
+  /** Whether the starting peer may lack writes that the reader expects. The feed is then not up to date. */
+  isCatchingUp?(): boolean;
   /** Returns a buffer that already has all changes after the reader's cursor, if there is one. */
   takeBuffer?(): ChangeBuffer | undefined;
 }
@@ -82,23 +84,26 @@ async function* streamPages(
   let aheadSince: number | undefined;
   let backlogSince: number | undefined;
   while (!signal.aborted) {
+    const isCatchingUp = source.isCatchingUp?.() ?? false;
     const page = tryReadPage(source, reader, buffer);
     const now = performance.now();
     if (page === 'ahead') {
       aheadSince ??= now;
-      if (now - aheadSince > catchUpTimeoutMs) throw createPeerBehindError();
+      if (!isCatchingUp && now - aheadSince > catchUpTimeoutMs) throw createPeerBehindError();
       await waitForChange(source, POLL_MS, signal);
       continue;
     }
     aheadSince = undefined;
 
-    const { isPartial } = reader;
+    const isPartial = reader.isPartial || isCatchingUp;
     // The page that completes a batch may have no change to carry its cursor, so `upToDate` must follow.
     if (isPartial) isBehind = true;
     const untilHeartbeatMs = HEARTBEAT_MS - (now - sentAt);
-    const needsCursor = buffer.isCursorStale || untilHeartbeatMs <= 0;
+    // The reader must learn that its feed has started, although no marker can follow yet.
+    const needsFirstBatch = isCatchingUp && sentCursor === '';
+    const needsCursor = needsFirstBatch || buffer.isCursorStale || untilHeartbeatMs <= 0;
     const needsMarker = page !== undefined && isMarkerDue(page, isBehind, needsCursor);
-    // A reader that has only part of an atomic batch is not up to date, but it still gets heartbeats.
+    // A reader that has only part of an atomic batch, or of the data, is not up to date, but it still gets heartbeats.
     const isUpToDate = needsMarker && !isPartial;
     const isHeartbeat = needsCursor && page !== undefined && isIdle(page);
     if (!page) {
@@ -114,7 +119,12 @@ async function* streamPages(
       // need them to decode the cursor.
       if (reader.storing) await reader.storing;
       sentCursor = reader.cursor;
-      yield { rows: page.rows, cursor: sentCursor, isUpToDate };
+      yield {
+        rows: page.rows,
+        cursor: sentCursor,
+        isUpToDate,
+        ...(needsFirstBatch && { isInterrupted: true }),
+      };
       if (isUpToDate) isBehind = false;
       sentAt = performance.now();
     } else if (isIdle(page)) {

@@ -33,6 +33,7 @@ import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { findLargest } from '../../model/base/table-registry.js';
 import { FairShare } from '../../model/base/fair-share.js';
+import type { CatchUpState } from '../status/catch-up-state.js';
 
 /** Each pulled feed keeps one forwarded call waiting. This limit leaves half of those calls to others. */
 const MAX_PULLED_FEEDS = 8_192;
@@ -49,6 +50,7 @@ export class WatchService implements EngineListener {
   readonly #reads: ReaderProvider;
   readonly #ttl: TtlTracker;
   readonly #consensus: ConsensusService;
+  readonly #catchUp: CatchUpState;
   readonly #watchers: Watchers;
   readonly #writerTables: WriterTables;
   readonly #ephemeral: VisibilitySource;
@@ -67,7 +69,9 @@ export class WatchService implements EngineListener {
     ephemeral,
     consensus,
     tables,
-  }: Omit<KvDependencies, 'latency' | 'limits'>) {
+    catchUp,
+  }: Omit<KvDependencies, 'latency' | 'limits'> & { readonly catchUp: CatchUpState }) {
+    this.#catchUp = catchUp;
     this.#engine = engine;
     this.#reads = reads;
     this.#ttl = ttl;
@@ -222,6 +226,8 @@ export class WatchService implements EngineListener {
       watch: this.#prepareWatch(bucket, prefix),
       takeBuffer: () => this.#starting.take(since, prefix),
       whenFlushed: () => this.#engine.whenFlushed(),
+      // A feed from now, or a watch, says nothing about earlier writes.
+      isCatchingUp: () => since !== 'now' && reader.kind !== 'watch' && this.#catchUp.isPending,
       hasFailed: () => this.#engine.failure !== undefined,
     };
     return streamChanges(source, reader, signal);

@@ -36,12 +36,12 @@ test('a commit does not compare the whole token of each waiting call again', asy
     now: () => Date.now(),
     bucket: () => ({ name: 'b', vector }),
     placement: { getCopyState: () => 'serving' },
-    inspector: { members: () => [], listRecordedIds: () => [], measureCatchUp: () => ({}) },
+    inspector: { members: () => [], listRecordedIds: () => [] },
     closedError: new RumeurError('CLOSED', 'closed'),
   };
   const dependencies = {
     engine,
-    status: { readiness: () => ({}) },
+    catchUp: { isPending: false },
     tables: new TableRegistry(),
     clusterName: 'c',
   };

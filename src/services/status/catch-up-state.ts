@@ -1,0 +1,134 @@
+/**
+ * Decides whether this peer has caught up since its start. Readiness, sessions, feeds and views all ask here.
+ * docs/guides/monitoring.md lists the rules.
+ *
+ * A peer that has caught up stays so until it stops, so that the failure of other peers leaves it in service.
+ */
+import { existsSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Config } from '../../config/config.js';
+import type { DnsStatus } from '../../contract/schemas/status.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
+
+/** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
+export const MAX_UNREACHABLE_WAIT_MS = 10_000;
+export const CATCHING_UP = 'the peer is still catching up';
+const POLL_MS = 20;
+/** This file exists until the first catch-up of a peer that started empty and has seeds. */
+const NEW_PEER_MARKER = 'joining';
+
+interface CatchUpDependencies {
+  readonly engine: Engine;
+  readonly config: Pick<Config, 'storage' | 'dataDir'>;
+  /** Absent if `peers` has no DNS entries. */
+  readonly dns: { readonly status: DnsStatus[] } | undefined;
+  /** Milliseconds since 1970. */
+  readonly wallClock: () => number;
+}
+
+export class CatchUpState implements EngineListener {
+  /** The start of the peer, or the last time at which it was known to lack writes, in milliseconds since 1970. */
+  lastBehindAt: number;
+  readonly #dependencies: CatchUpDependencies;
+  readonly #markerPath: string | undefined;
+  /** Whether this peer has never caught up. Its own writes, or half a transfer, do not make it a useful copy. */
+  #isNew: boolean;
+  #isDone = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** Construct it before the peer accepts a write. */
+  constructor(dependencies: CatchUpDependencies) {
+    const { engine, config, wallClock } = dependencies;
+    this.#dependencies = dependencies;
+    this.lastBehindAt = wallClock();
+    this.#markerPath = config.storage === 'memory' ? undefined : join(config.dataDir, NEW_PEER_MARKER);
+    this.#isNew = this.#markerPath !== undefined && existsSync(this.#markerPath);
+    // A peer without seeds is checked later, because its first call may be `addPeer` or `join`.
+    if (engine.inspector.measureCatchUp().expectsOthers) this.check();
+  }
+
+  /** Whether this peer has not caught up yet. It is cheap enough for the path of a request. */
+  get isPending(): boolean {
+    return this.#timer !== undefined;
+  }
+
+  /**
+   * Returns `CATCHING_UP` until this peer has caught up. It replaces an answer that the catch-up may change.
+   * @param problem what this peer cannot do or find yet
+   */
+  findError(problem: string): RumeurError | undefined {
+    if (!this.isPending) return undefined;
+    return new RumeurError('CATCHING_UP', `${problem}, and this peer has not caught up with its cluster`, {
+      hint: 'retry, or use another peer. If none of its "peers" is running, start one, or remove them from its config',
+      details: { reason: 'starting' },
+    });
+  }
+
+  /** Measures the progress, and returns why this peer has not caught up. */
+  check(): string | undefined {
+    if (this.#isDone) return undefined;
+    const problem = this.#findProblem();
+    if (problem === undefined) {
+      this.#finish();
+      return undefined;
+    }
+    if (this.#dependencies.engine.closedError) return problem;
+    // The catch-up must count even if the links are lost before the next question.
+
+    this.#timer ??= setInterval(() => this.check(), POLL_MS).unref();
+    return problem;
+  }
+
+  onClose(): void {
+    clearInterval(this.#timer);
+  }
+
+  #findProblem(): string | undefined {
+    const { engine, dns, wallClock } = this.#dependencies;
+    const { source, isWaiting, expectsOthers, hasSyncedLink, isEmpty } = engine.inspector.measureCatchUp();
+    const needsSync = expectsOthers && !hasSyncedLink;
+    if (needsSync && isEmpty && !this.#isNew) this.#markNew();
+    if (source !== undefined) {
+      this.lastBehindAt = wallClock();
+      return `${CATCHING_UP} with ${source}`;
+    }
+    if (needsSync && this.#isNew) {
+      this.lastBehindAt = wallClock();
+      return `${CATCHING_UP}: it is new, and reaches none of its peers`;
+    }
+    // The remaining problems depend on other peers, so the wait for them is bounded.
+    if (wallClock() - this.lastBehindAt >= MAX_UNREACHABLE_WAIT_MS) return undefined;
+    const isResolving = dns?.status.some(({ resolvedAt }) => resolvedAt === null);
+    return isWaiting || needsSync || isResolving
+      ? `${CATCHING_UP}: it is waiting for other peers`
+      : undefined;
+  }
+
+  #markNew(): void {
+    this.#isNew = true;
+    try {
+      if (this.#markerPath !== undefined) writeFileSync(this.#markerPath, '');
+    } catch {
+      // The store reports a disk that accepts no writes.
+    }
+  }
+
+  #finish(): void {
+    this.#isDone = true;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+    // A marker that remains only makes the next start wait for another peer.
+    if (this.#isNew) this.#removeMarker().catch(() => undefined);
+  }
+
+  async #removeMarker(): Promise<void> {
+    if (this.#markerPath === undefined) return;
+    await this.#dependencies.engine.whenFlushed();
+    await rm(this.#markerPath);
+  }
+}
+
+/** Whether an error is from `CatchUpState.findError`. The call has then changed nothing. */
+export const isStartingError = ({ details }: RumeurError): boolean => details?.['reason'] === 'starting';

@@ -1,0 +1,123 @@
+/** What a peer answers between its start and its first catch-up. */
+import { randomBytes } from 'node:crypto';
+import { chmodSync, existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, describe, expect, test } from '@jest/globals';
+import { connect } from '../../../src/client/connect-node.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { Proxy } from '../../tools/proxy.js';
+import { cli } from '../../tools/test-peer.js';
+
+const fixture = new PeerFixture(buildFastDefaults());
+afterEach(() => fixture.close());
+
+const CATCHING_UP = { code: 'CATCHING_UP' };
+const probe = async (peer: Peer): Promise<number> => (await fetch(`${peer.url}/readyz`)).status;
+
+/** Opens a peer for which the bounded wait for other peers is already over. */
+async function openAndSkipWait(name: string, config: Partial<ConfigInput>): Promise<Peer> {
+  let offsetMs = 0;
+  const peer = await fixture.open(name, config, { clock: () => Date.now() + offsetMs });
+  offsetMs = 11_000;
+  return peer;
+}
+
+async function openSeed(config: Partial<ConfigInput> = {}): Promise<Peer> {
+  const [port = 0] = await findFreePorts(1);
+  const seed = await fixture.open('seed', { port, ...config });
+  await seed.createBucket('flags', { shards: 2 });
+  await seed.createBucket('locks', { policy: 'leader', voters: 1 });
+  for (const bucket of ['default', 'flags']) await seed.set('flag', true, { bucket });
+  return seed;
+}
+
+describe.each<[string, Partial<ConfigInput>]>([
+  ['a permanent peer', {}],
+  ['a temporary peer', { temporary: true, storage: 'memory' }],
+])('%s', (_name, config) => {
+  test('gives right answers directly after it opens', async () => {
+    const seed = await openSeed();
+    const peer = fixture.track(await fixture.open('new', { ...config, peers: [seed.url] }));
+    const view = peer.view();
+    await Promise.all([
+      expect(view.ready.then(() => view.get('flag'))).resolves.toBe(true),
+      expect(peer.changes({ since: 'start' }).next()).resolves.toMatchObject({ value: { key: 'flag' } }),
+      expect(peer.session().get('flag')).resolves.toBe(true),
+      expect(peer.get('flag', { bucket: 'flags' })).resolves.toBe(true),
+      expect(peer.locks.request('job', () => 1)).resolves.toBe(1),
+      expect(peer.createBucket('flags')).rejects.toMatchObject({ code: 'EXISTS' }),
+    ]);
+  });
+
+  test('claims nothing until its seed runs, whatever it has written', async () => {
+    const seed = await openSeed();
+    await seed.close();
+    const peer = fixture.track(await openAndSkipWait('new', { ...config, peers: [seed.url] }));
+    await peer.set('own', 1);
+    const client = fixture.track(await connect(peer.url, { cache: [{ prefix: '' }] }));
+    expect(await client.get('own')).toBe(1);
+    const views = [peer, client].flatMap((db) => [db.view(), db.view({ bucket: 'flags' })]);
+    await Promise.all([
+      expect(peer.whenSynced({ timeoutMs: 100 })).rejects.toMatchObject({ code: 'TIMEOUT' }),
+      expect(peer.get('flag', { bucket: 'flags' })).rejects.toMatchObject(CATCHING_UP),
+      expect(peer.createBucket('flags')).rejects.toMatchObject(CATCHING_UP),
+    ]);
+    expect(await probe(peer)).toBe(503);
+    expect((await cli(['--url', peer.url, 'export', '-'])).stderr).toContain('may lack');
+    for (const view of views) expect(view.getSnapshot().status).toBe('loading');
+
+    await fixture.open('seed', { port: seed.port });
+    const flags = await Promise.all(views.map((view) => view.ready.then(() => view.get('flag'))));
+    expect(flags).toEqual([true, true, true, true]);
+    await expect(peer.get('k', { bucket: 'typo' })).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
+  });
+});
+
+test('half a transfer does not make a peer ready, also after a restart', async () => {
+  const [port = 0] = await findFreePorts(1);
+  const proxy = fixture.track(await Proxy.to(port));
+  const seed = await fixture.open('seed', { port, advertise: `127.0.0.1:${proxy.port}` });
+  for (let i = 0; i < 50; i++) await seed.set(`k${i}`, randomBytes(100_000));
+  proxy.bytesPerSecond = 500_000;
+  const peer = await fixture.open('new', { peers: [proxy.port] });
+  await eventually('the newest value has arrived', () => peer.has('k49'));
+  expect(await peer.has('k0')).toBe(false);
+  await peer.close();
+  await seed.close();
+  expect(await probe(await openAndSkipWait('new', { peers: [proxy.port] }))).toBe(503);
+});
+
+test('a peer that has caught up once is ready without its seed, although nothing has asked it before', async () => {
+  const seed = await openSeed();
+  const peer = await fixture.open('new', { peers: [seed.url] });
+  await eventually('the peer has the flag', () => peer.has('flag'));
+  await eventually('the marker is gone', () => !existsSync(join(fixture.folder, 'new', 'joining')));
+  await fixture.closePeers();
+  expect(await probe(await openAndSkipWait('new', { peers: [seed.url] }))).toBe(200);
+});
+
+test('a formerly lone peer with data does not depend on its first seed', async () => {
+  const lone = await fixture.open('lone');
+  await lone.set('k', 1);
+  await lone.close();
+  expect(await probe(await openAndSkipWait('lone', { peers: await findFreePorts(1) }))).toBe(200);
+});
+
+test('a token that has not arrived yet is retried', async () => {
+  const secretFile = fixture.write('secret', randomBytes(32).toString('base64'));
+  chmodSync(secretFile, 0o600);
+  const cluster = { secretFile };
+  const seed = await openSeed({ cluster });
+  const { token } = await seed.createToken('app', { grants: ['read *:*'] });
+  await seed.close();
+  const peer = await fixture.open('new', { cluster, peers: [seed.url] });
+  await expect(connect(peer.url, { token, waitForReady: false })).rejects.toMatchObject(CATCHING_UP);
+  const connecting = connect(peer.url, { token });
+  await fixture.open('seed', { cluster, port: seed.port });
+  fixture.track(await connecting);
+  await peer.whenSynced();
+  await expect(connect(peer.url, { token: 'wrong' })).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
+});
