@@ -37,7 +37,7 @@ const open = (name: string, dataDir: string, more: Partial<ConfigInput> = {}): P
   });
 
 export const openSampleStore = (dataDir: string): Promise<Peer> =>
-  open('one', dataDir, { advertise: OWN_URL });
+  open('one', dataDir, { advertise: OWN_URL, ifCopied: 'moved' });
 
 /** What `readSampleData` must return for the store of any version. */
 export const SAMPLE_DATA = {
