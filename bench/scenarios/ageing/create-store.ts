@@ -39,6 +39,7 @@ export function buildConfig(dataDir: string, { counters }: LiveData): ConfigInpu
   return {
     port: 0,
     dataDir,
+    ifCopied: 'moved',
     buckets: Object.fromEntries(buckets),
     security: { mode: 'required' },
     log: { level: 'fatal' },
@@ -65,7 +66,7 @@ export async function fillStore(directory: string, data: LiveData, history?: His
   if (history) await collectTombstones(peer, data);
   await sleep(RETENTION_MS);
   await peer.close();
-  const opened = await openStore({ directory, newId: nanoid });
+  const opened = await openStore({ directory, newId: nanoid, ifCopied: 'moved' });
   const store = await opened.begin();
   await store.compact();
   await store.close();
@@ -117,7 +118,7 @@ async function addLiveData(
   data: LiveData,
   { writers, authors }: Pick<History, 'writers' | 'authors'>,
 ): Promise<void> {
-  const opened = await openStore({ directory, newId: nanoid });
+  const opened = await openStore({ directory, newId: nanoid, ifCopied: 'moved' });
   const store = await opened.begin();
   const writerIds = Array.from({ length: writers }, () => nanoid<WriterId>());
   const total = formatTotal({ total: Math.round(STARTS / writers), base: 0, takenOver: [] });

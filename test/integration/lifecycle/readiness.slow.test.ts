@@ -43,7 +43,7 @@ test('an empty peer that reaches no peer stays unready, and a survivor with data
   const start = (i: number): Promise<Peer> => open(`p${i}`, { port: ports[i] as number, peers: ports });
   const first = await start(0);
   skippedMs += LONG_MS;
-  expect(await probe(first)).toContain('it has no data, and reaches none of its peers');
+  expect(await probe(first)).toContain('it is new, and reaches none of its peers');
   expect((await fetch(`${first.url}/livez`)).status).toBe(200);
   const second = await start(1);
   await Promise.all([first.whenSynced(), second.whenSynced()]);

@@ -24,6 +24,7 @@ function open(index: number, more: Partial<ConfigInput> = {}): Promise<Peer> {
   return fixture.open(name, {
     port: ports[index] as number,
     peers: ports,
+    ifCopied: 'restored',
     // The long ping timeout delays automatic replacement, so that the tests can follow the manual advice.
     gossip: { dialBackoffMs: [10, 100], durableWatermarkIntervalMs: 100, pingTimeoutMs: 600_000 },
     // A long timeout prevents spurious elections on a busy machine.
@@ -107,7 +108,7 @@ async function restoreFiles(peers: readonly Peer[]): Promise<void> {
 
 test('after a restore, every status report shows that writes fail and names the recovery command', async () => {
   await restoreFiles(await openAll());
-  const peers = await Promise.all([open(0, { ifCopied: 'restored' }), open(1), open(2)]);
+  const peers = await Promise.all([open(0), open(1), open(2)]);
   for (const peer of peers) {
     await eventually('all voters are known to be lost', async () => {
       const { voters } = await peer.voters();
