@@ -1,10 +1,11 @@
+import { isSameAddress } from '../../../src/model/base/address-checks.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import type { TransportFactory, Transport, TransportEvents } from '../../../src/net/transport.js';
 
-/** Maps each URL that a peer can reach to the delay of that link, in milliseconds. */
+/** Maps the URL of each demo peer that a peer can reach to the delay of that link, in milliseconds. */
 export type LinkDelays = Readonly<Record<string, number>>;
 
-const CUT = 'the link is cut';
+const CUT = 'the link is cut, or is not part of the demo';
 
 /**
  * Stores the link faults of one demo peer. The faults are kept outside the transport, because the transport
@@ -19,8 +20,12 @@ export class LinkFaults {
     this.#transport?.closeCutLinks();
   }
 
-  wrapTransport(open: TransportFactory, events: TransportEvents): Transport {
-    this.#transport = new FaultyTransport(open, events, (url) => this.#delays[url]);
+  /** @param demoUrls the peers of the demo. Links to other addresses have no faults. */
+  wrapTransport(open: TransportFactory, events: TransportEvents, demoUrls: readonly string[]): Transport {
+    this.#transport = new FaultyTransport(open, events, (url) => {
+      const demoUrl = demoUrls.find((known) => isSameAddress(known, url));
+      return demoUrl === undefined ? 0 : this.#delays[demoUrl];
+    });
     return this.#transport;
   }
 }

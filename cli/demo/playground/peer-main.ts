@@ -17,7 +17,7 @@ const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls
     async open({ config, urls, delays }) {
       faults.set(delays);
       node = await PeerNode.open(parseConfig(config), Date.now, {
-        wrapTransport: (open, events) => faults.wrapTransport(open, events),
+        wrapTransport: (open, events) => faults.wrapTransport(open, events, urls),
         faultInjector: {
           urls,
           injectFault: (fault) => channel.call('injectFault', fault, START_TIMEOUT_MS),

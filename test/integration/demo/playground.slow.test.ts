@@ -119,6 +119,8 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
     try {
       const real = await cluster.start('real', { port: 0, peers: [getUrl(1)] });
       await eventually('the peer is rejected', () => real.log.includes('CLUSTER_MISMATCH'));
+      expect((await runAt(2, `addPeer ${real.url}`)).stderr).toContain('CLUSTER_MISMATCH');
+      await runAt(2, `removePeer ${real.url}`);
       expect((await cli(['--url', real.url, 'fault', 'cut'])).stderr).toContain('FORBIDDEN');
     } finally {
       await cluster.stop();
