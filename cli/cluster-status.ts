@@ -15,6 +15,7 @@ import type { Connection } from '../src/client/connection.js';
 import { formatName } from './output.js';
 import { formatTable } from './format/table.js';
 import type { OptionsOf } from '../src/contract/operations/operation-map.js';
+import { chooseShownUrl } from '../src/model/base/address-checks.js';
 
 /** In a larger cluster, the table omits the peers that are in sync. */
 const MAX_HEALTHY_ROWS = 16;
@@ -27,7 +28,13 @@ export async function fetchClusterStatus(
   client: Connection,
   options: OptionsOf<'clusterStatus'> = {},
 ): Promise<ClusterStatus> {
-  const query = async (): Promise<ClusterStatus> => (await client.call('clusterStatus', options)).value;
+  const query = async (): Promise<ClusterStatus> => {
+    const { value } = await client.call('clusterStatus', options);
+    const peers = value.peers.map((peer) =>
+      peer.id === value.self && peer.url ? { ...peer, url: chooseShownUrl(peer.url, client.url) } : peer,
+    );
+    return { ...value, peers };
+  };
   const first = await query();
   const mayBeInTransit = listRespondingPeers(first).some(
     (peer) => countMissingWrites(peer) > 0 && !isBehind(peer),

@@ -6,19 +6,21 @@ import { getArgument, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatLinkFailure } from '../format/link-failure.js';
 import { print, printDiagnostic } from '../output.js';
+import { isId } from '../../src/model/base/ids.js';
 
 export const command: CommandModule = {
   usage: {
     arguments: [['<url>', 'a URL, host:port, or the port of a peer on the same machine']],
     details: `Prints OK when the link is up. Otherwise prints the cause and the fix, and exits with 4 if the
       link was refused. In every case, the peer keeps trying and remembers the address across restarts. Also
-      undoes an earlier removePeer.`,
+      undoes an earlier removePeer. For that, it accepts the id of the removed peer too.`,
     examples: ['config1 addPeer localhost:3004', 'config1 addPeer http://10.0.0.7:3001'],
   },
 
   async run(context) {
     const { cliSession } = context;
-    const url = parseAddedPeer(getArgument(context, 0));
+    const target = getArgument(context, 0);
+    const url = isId(target) ? target : parseAddedPeer(target);
     const client = await cliSession.connect();
     const timeoutMs = cliSession.options.timeoutMs + MAX_LINK_WAIT_MS;
     const { value: outcome } = await client.callWithin(timeoutMs, 'addPeer', url, { wait: true });

@@ -29,18 +29,19 @@ export const command: CommandModule = {
     peer ??= (await connection.call('status')).value.id;
     const isDryRun = options['dryRun'] === true;
     const result = await retire(connection, peer, isDryRun).catch(async (error: unknown) => {
-      const { url: listedUrl, authenticatedUrl } = toRumeurError(error).details ?? {};
+      const { id, url: listedUrl, authenticatedUrl } = toRumeurError(error).details ?? {};
       // A stranger may have supplied the listed address, so it must not receive a token.
       const { tokenFile = process.env['RUMEUR_TOKEN_FILE'] } = cliSession.options;
       const url = tokenFile ? authenticatedUrl : listedUrl;
-      if (typeof url !== 'string') throw error;
+      if (typeof url !== 'string' || typeof id !== 'string') throw error;
       // A running peer must retire itself, and the error contains its URL. Connect without the config,
       // because the config's admin token is valid only at the config's own peer.
       const direct = new CliSession(undefined, { ...cliSession.options, url }, undefined);
       try {
         // If the peer does not admit this command, report the first error.
         const directConnection = await direct.connect().catch(() => Promise.reject(toRumeurError(error)));
-        return await retire(directConnection, peer, isDryRun);
+        // Another peer may answer at that address, and would take the name or address for its own.
+        return await retire(directConnection, id, isDryRun);
       } finally {
         direct.close();
       }

@@ -14,7 +14,7 @@ export const command: CommandModule = {
     arguments: [],
     details: `Prints each peer's address, id, name, state, round-trip time and labels. The state is
       connected, connecting, suspect (not responding, or link lost), down (suspect for a long time, and no other peer has
-      heard from it) or alive (not linked in a partial view, and not reported down). In a secure cluster, the
+      heard from it) or alive (running without a link to this peer, as behind NAT or in a partial view). In a secure cluster, the
       table also shows each member's fingerprint, or that the link is not encrypted.
       The cause and the fix of each failed link follow the table.`,
     examples: ['config1 getPeers', 'config1 members --json'],

@@ -41,6 +41,11 @@ export const command: CommandModule = {
       printDiagnostic(
         'that address is reachable only from this machine: for other machines, set "host": "0.0.0.0" or pass --address',
       );
+    } else if (url === undefined) {
+      const { host } = new URL(invitation);
+      printDiagnostic(
+        `the new peer will dial ${host}: if it needs another address, as through NAT, pass --address`,
+      );
     }
     return undefined;
   },

@@ -6,8 +6,9 @@ export const command: CommandModule = {
   usage: {
     arguments: [['<peer>', 'the address, name, id or fingerprint of the other peer, as getPeers shows them']],
     options: [['--evict']],
-    details: `Closes the link, forgets the address, and prints OK. This peer blocks the address and the id
-      until addPeer, even if other peers announce them or the peer reconnects. Tombstones are kept until every
+    details: `Closes the link, forgets the address, and prints OK. This peer refuses that peer
+      until addPeer. Other peers at the same address, such as behind one router, can still connect.
+      Tombstones are kept until every
       member has stored them; with --evict, the cluster stops waiting for the removed peer. An eviction applies at all peers, which
       block the id until it is added again. A new peer with a different id can still join from the same
       address. In a secure cluster, only --evict ends a membership: all peers then reject that key.

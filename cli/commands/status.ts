@@ -15,6 +15,7 @@ import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/s
 import { formatTable } from '../format/table.js';
 import { formatSecurityStatus } from '../format/security.js';
 import { formatNumber, pluralize } from '../../src/reporting/format.js';
+import { chooseShownUrl } from '../../src/model/base/address-checks.js';
 
 export const command: CommandModule = {
   usage: {
@@ -47,7 +48,8 @@ export const command: CommandModule = {
       await printResult(cliSession, cluster, () => formatClusterStatus(cluster));
       return undefined;
     }
-    const { value: status } = await client.call('status', cliSession.eventOptions());
+    const { value } = await client.call('status', cliSession.eventOptions());
+    const status = { ...value, url: chooseShownUrl(value.url, client.url) };
     // The text report of a secure peer also lists its unencrypted and refused links.
     const needsMembers = status.fingerprint !== undefined && !cliSession.json;
     const members = needsMembers ? (await client.call('getPeers', {})).value : [];

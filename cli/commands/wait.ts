@@ -34,8 +34,10 @@ export const command: CommandModule = {
     const pollingMs = deadline - PAUSE_MS - performance.now();
     const hasSynced = await pollUntil(isInSync, { intervalMs: PAUSE_MS, timeoutMs: pollingMs });
     if (!hasSynced) throw await buildTimeoutError(client, timeoutMs, check);
-    const { peers } = await fetchStatus(client);
-    const disconnected = peers.filter(({ state }) => state !== 'connected' && state !== 'alive').length;
+    const { peers, activeView } = await fetchStatus(client);
+    // Only in a partial view does the check cover the peers without a link.
+    const compared = activeView ? ['connected', 'alive'] : ['connected'];
+    const disconnected = peers.filter(({ state }) => !compared.includes(state)).length;
     if (disconnected > 0) {
       printDiagnostic(`${disconnected} of ${peers.length} other peers are not connected and were skipped`);
     }

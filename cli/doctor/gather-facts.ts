@@ -10,7 +10,7 @@ import { type DnsPeers, isDnsEntry, parseDnsEntry } from '../../src/config/dns-p
 import { EnvironmentOverrides } from '../../src/config/environment.js';
 import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import type { DnsStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
-import { isSameAddress, isWildcardHost } from '../../src/model/base/address-checks.js';
+import { chooseShownUrl, isSameAddress, isWildcardHost } from '../../src/model/base/address-checks.js';
 import { type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { createDialFailure, type DialFailure } from '../../src/model/links/dial-failures.js';
 import { describeDialFailure } from '../../src/net/disconnect-reasons.js';
@@ -82,7 +82,8 @@ export async function gatherFacts(cliSession: CliSession): Promise<Facts> {
   try {
     const client = await cliSession.connect();
     const cluster = await fetchClusterStatus(client, { checkup: true });
-    const { value: status } = await client.call('status', {});
+    const { value } = await client.call('status', {});
+    const status = { ...value, url: chooseShownUrl(value.url, client.url) };
     const { value: peers } = await client.call('getPeers', {});
     return { ...base, ...(local && { local }), running: { status, cluster, peers } };
   } catch (thrown) {

@@ -20,11 +20,13 @@ export async function logStartupBanner(
 ): Promise<void> {
   const listed = advertise ?? buildLocalUrl(await findReachableHost(host), port);
   const url = listed.replace(/^http:/, 'https:');
+  const isGuess = advertise === undefined && isWildcardHost(host);
+  const caveat = isGuess ? '; if other machines use another address, as behind NAT, set advertise' : '';
   const warning =
     security.mode === 'permissive' ? '; while security.mode is "permissive", neither is required' : '';
   writeLogEvent(await createLogger(name, log), {
     level: 'info',
     event: 'listening',
-    message: `clients and the console connect to ${url} with a token (${self} token create); peers join by invitation (${self} invite)${warning}`,
+    message: `clients and the console connect to ${url} with a token (${self} token create); peers join by invitation (${self} invite)${warning}${caveat}`,
   });
 }

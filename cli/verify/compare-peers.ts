@@ -66,7 +66,10 @@ async function reportUnlinked(client: Connection, comparisons: readonly BucketCo
   const skipped = peers.filter(({ id, state }) => state === 'alive' && !compared.has(id));
   if (skipped.length === 0) return;
   const names = skipped.map(({ name, id }) => formatName(name ?? id ?? '-')).join(', ');
-  printDiagnostic(`live peers without a link were not compared; run "verify <peer>" for each: ${names}`);
+  const { value: status } = await client.call('status', {});
+  // In a full mesh, this peer has already failed to dial them.
+  const advice = status.activeView ? 'run "verify <peer>" for each' : 'run "verify" at each';
+  printDiagnostic(`live peers without a link were not compared; ${advice}: ${names}`);
 }
 
 async function countLinked(client: Connection): Promise<number> {

@@ -11,6 +11,7 @@ import { SetMembers } from './set-members.js';
 import { buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.js';
 import { fetchKeyState } from './key-state.js';
 import { KeyHistory } from './key-history.js';
+import { findConsoleUrl } from '../base/console-url.js';
 
 const SPECIAL_EDITORS: Partial<Record<string, typeof Editor>> = { counter: CounterEditor, set: SetMembers };
 
@@ -98,11 +99,11 @@ function KeyError({
   if (!isNotLeader || !leader) {
     return <ErrorMessage error={error} />;
   }
-  // Link to the leader only if its URL is HTTP(S), because the URL comes from another peer and is not
-  // trusted.
+  // A secure peer advertises an `http` URL, but serves remote browsers only over TLS.
+  const leaderUrl = findConsoleUrl(leader.url, location.origin)?.replace('http:', location.protocol);
   let leaderLink: string | undefined;
   if (clusterStatus.demo) leaderLink = buildKeyLink(routeState, name, { at: leader.name });
-  else if (leader.url?.startsWith('http')) leaderLink = `${leader.url}/${buildKeyLink(routeState, name)}`;
+  else if (leaderUrl) leaderLink = `${leaderUrl}/${buildKeyLink(routeState, name)}`;
   return (
     <p class="problem" role="alert">
       Nothing was written: only the leader accepts writes. The leader is{' '}

@@ -14,6 +14,7 @@ import { listRespondingPeers, getNamesById } from '../../src/reporting/health/pe
 import type { NamedLink } from './links.js';
 import { PeerActions } from './peer-actions.js';
 import { formatWriteId } from './use-selected-write.js';
+import { findConsoleUrl } from '../base/console-url.js';
 
 interface Props extends PageProps {
   readonly peers: readonly (ClusterPeer & MapPeer)[];
@@ -95,7 +96,9 @@ function getRemoteName({ ends, names }: NamedLink, ownId: string): string {
 
 function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   const { peer, clusterStatus, links, injectFault } = props;
-  const { id, name, url, status, lag } = peer;
+  const { id, name, status, lag } = peer;
+  const ownUrl = id === clusterStatus.self ? location.origin : undefined;
+  const url = findConsoleUrl(peer.url, location.origin) ?? ownUrl;
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     box.current?.scrollIntoView({ block: 'nearest' });
@@ -109,7 +112,7 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   if (missing.length > 0) missingText = formatList(missing, Infinity);
   else if (status) missingText = 'nothing';
   const details = {
-    Address: url?.startsWith('http') && (
+    Address: url && (
       <a class="link code" href={fingerprint ? url.replace('http:', location.protocol) : url}>
         {url}
       </a>

@@ -59,7 +59,7 @@ export interface Admin {
   /**
    * Connects to another peer, and reconnects to it after a restart. With `wait`, it waits at most 6 s for the
    * first attempt and returns its outcome. The peer keeps trying after a failure.
-   * @param url a URL or `host:port`
+   * @param url a URL, `host:port`, or the id of a peer that `removePeer` has removed
    */
   addPeer(
     url: string,

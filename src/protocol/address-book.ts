@@ -176,9 +176,14 @@ export class AddressBook {
     }
   }
 
-  /** Whether the address or the peer was removed manually. */
-  isRemoved(url: string | null, id: PeerId): boolean {
-    if (url !== null && this.#addresses.get(url)?.record.removed) return true;
+  /**
+   * Whether a peer was removed manually. A peer in memory restarts with a new id, so a removal also covers a
+   * peer that has the same name and advertises the same address.
+   */
+  isRemoved(advertisedUrl: string | null, id: PeerId, name?: string): boolean {
+    const atUrl = advertisedUrl === null ? undefined : this.#addresses.get(advertisedUrl)?.record;
+    // Without a name, the operator has removed an address at which no peer was known.
+    if (atUrl?.removed && (atUrl.name === undefined || atUrl.name === name)) return true;
     for (const { record } of this.#addresses.values()) {
       if (record.removed && record.id === id) return true;
     }
@@ -187,7 +192,7 @@ export class AddressBook {
 
   /**
    * Records which peer answered at an address. If the address was added manually, any earlier removal of that
-   * peer is cancelled. If the address was removed manually, the id of the answering peer is blocked as well.
+   * peer is cancelled. If the address was removed before its peer was known, the answering peer is blocked.
    * @returns whether the peer is readmitted, that is, whether any earlier removal is cancelled
    */
   identify(url: string, id: PeerId, name: string): boolean {
@@ -195,7 +200,7 @@ export class AddressBook {
     if (!address) return false;
     // If the address was added manually and then removed, the removal wins.
     if (address.record.removed) {
-      this.setIdentity(address, id, name);
+      if (address.record.id === undefined) this.setIdentity(address, id, name);
       return false;
     }
     const { readmits = false, ...withoutReadmits } = address.record;
@@ -376,20 +381,28 @@ export class AddressBook {
     this.#changed = true;
   }
 
+  /** Cancels the removal of a peer, which need not have an address that can be dialled. */
+  readmit(id: PeerId): void {
+    this.#addresses.delete(`id:${id}`);
+    for (const { record } of this.#addresses.values()) {
+      const { removed, ...readmitted } = record;
+      if (removed && record.id === id) this.#insert(readmitted);
+    }
+    this.#changed = true;
+  }
+
   /** Blocks a remote peer. The peer can be identified by its addresses, by its id, or by both. */
-  remove(urls: readonly string[], id: PeerId | undefined): void {
+  remove(urls: readonly string[], id: PeerId | undefined, name?: string): void {
     const ofPeer = [...this.#addresses.values()].filter(({ record }) => id !== undefined && record.id === id);
     // If the remote peer has only ever made incoming connections, its address is unknown. Block its id with a
     // placeholder record.
     const hasAddress = urls.length > 0 || ofPeer.length > 0;
     const targets = hasAddress ? urls : [`id:${id}`];
-    const identity = id ? { id } : {};
-    const named = targets.map(
-      (url) => this.#addresses.get(url) ?? this.#insert({ url, source: 'added', ...identity }),
-    );
+    const identity = { ...(id && { id }), ...(name !== undefined && { name }) };
+    const named = targets.map((url) => this.#addresses.get(url) ?? this.#insert({ url, source: 'added' }));
     const removed = new Set([...ofPeer, ...named]);
     for (const address of removed) {
-      address.record = { ...address.record, removed: true };
+      address.record = { ...address.record, ...identity, removed: true };
       // Reinserting the address keeps the removals ordered by age, also in the store.
       this.#addresses.delete(address.record.url);
       this.#addresses.set(address.record.url, address);
@@ -416,7 +429,7 @@ export class AddressBook {
    * address.
    */
   learn(url: string, id: PeerId, name: string, limit: SampleLimit = {}): boolean {
-    if (this.#addresses.has(url) || this.isRemoved(url, id)) return false;
+    if (this.#addresses.has(url) || this.isRemoved(null, id)) return false;
     const capacity = Math.min(this.#options.capacity, limit.capacity ?? Infinity);
     const isFull = this.#addresses.size >= capacity;
     if (isFull) {

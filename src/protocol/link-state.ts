@@ -21,6 +21,13 @@ export interface Link {
   identity: PeerIdentity | undefined;
   /** The remote peer's `hello`, once it has arrived. */
   hello: Hello | undefined;
+  /**
+   * The address that the remote peer states as its own. Unlike `hello.url`, it is never inferred from the
+   * source of the connection, and never a loopback address of another machine.
+   */
+  advertisedUrl: string | null;
+  /** Whether the remote peer hears from each peer that this peer cannot dial (see `UnlinkedProbes`). */
+  readonly hears: Map<PeerId, boolean>;
   /** The local zone that this peer's `hello` has announced. */
   zone: string | undefined;
   /** Whether the link was dialled outside the partial view, to reach a leader, a voter or a holder. */
@@ -213,6 +220,8 @@ export function openLink(
     openedAt: now,
     identity: undefined,
     hello: undefined,
+    advertisedUrl: null,
+    hears: new Map(),
     zone: undefined,
     isOnDemand: false,
     calledAt: -Infinity,

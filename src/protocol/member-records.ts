@@ -198,30 +198,8 @@ function describeState(record: MemberRecord): string {
 }
 
 /**
- * The address and name of a peer. `url` is `null` if the peer listens on all interfaces and does not
- * advertise an address.
- */
-interface Location {
-  readonly url: string | null;
-  readonly name: string;
-}
-
-/**
- * Whether one of the `running` peers is in fact the peer `former`, restarted with a new identity. A peer gets
- * a new identity when it restarts with an empty or restored data directory. Peers are matched by address. If
- * either address is unknown, they are matched by name, provided that only one running peer has that name.
- */
-export function isReplaced(former: Location, running: readonly Location[]): boolean {
-  if (former.url !== null && running.some(({ url }) => url === former.url)) return true;
-  const namesakes = running.filter(({ name }) => name === former.name);
-  const [namesake] = namesakes;
-  if (!namesake || namesakes.length > 1) return false;
-  return namesake.url === null || former.url === null;
-}
-
-/**
  * Whether `running` has another id than `former`, but the same name and the same address. Automatic
- * replacement requires this match, which is stricter than `isReplaced`.
+ * replacement requires this match, which is stricter than `seemsReplaced`.
  */
 export const isSuccessor = (former: Identity, running: Identity): boolean =>
   former.peer !== running.peer &&
@@ -229,4 +207,4 @@ export const isSuccessor = (former: Identity, running: Identity): boolean =>
   former.url !== null &&
   former.url === running.url;
 
-type Identity = Location & { readonly peer: PeerId };
+type Identity = Pick<MemberRecord, 'peer' | 'name' | 'url'>;

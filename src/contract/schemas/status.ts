@@ -26,9 +26,9 @@ const peerState = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']
  * - `connecting`: the remote peer has never been reached.
  * - `suspect`: the remote peer does not respond, or its link has closed.
  * - `down`: the local peer and its neighbours have suspected the remote peer for a long time. A peer that has
- *   never been connected is marked down after three failed connection attempts.
- * - `alive`: the remote peer is not directly connected, and no peer reports it as down. Occurs only in
- *   clusters that are too large for a full mesh.
+ *   never been connected is marked down after three failed connection attempts, unless it is `alive`.
+ * - `alive`: the remote peer is not directly connected, but a neighbour hears from it. In a cluster that is
+ *   too large for a full mesh, it is enough that no peer reports it as down.
  */
 export type PeerState = Infer<typeof peerState>;
 

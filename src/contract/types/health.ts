@@ -26,7 +26,8 @@ export function toWriteError({ code: warningCode, message, hint }: BucketWarning
  */
 export const describeReplacedMember = ({ id, name }: ReplacedMember): string =>
   `the former identity of ${name} still counts towards write quorums: ` +
-  `run \`rumeur <config> removePeer --evict -- ${id}\``;
+  `run \`rumeur <config> removePeer --evict -- ${id}\`` +
+  `, unless that is a stopped peer on another machine`;
 
 const BACKUP_TOLERANCE_MS = 60_000;
 

@@ -45,6 +45,15 @@ export function isLoopbackUrl(url: string): boolean {
   return isLoopbackHost(hostname.replace(IPV6_BRACKETS, ''));
 }
 
+/**
+ * Returns the address to print for the peer that a command has dialled. A peer that listens on all interfaces
+ * reports a loopback address, which is wrong on any other machine.
+ */
+export function chooseShownUrl(reported: string, dialled: string): string {
+  const isLocalOnly = isCanonicalUrl(reported) && isLoopbackUrl(reported);
+  return isLocalOnly && !isLoopbackUrl(dialled) ? dialled : reported;
+}
+
 /** Whether a server that listens on `host` listens on every address of this machine. */
 export const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::';
 

@@ -132,6 +132,12 @@ export const explainGenerationMismatch = (message: string): LinkFailure => ({
   fix: 'save any newer writes of the peer with the unwanted data, then start it with an empty data directory',
 });
 
+/** For a peer that cannot be dialled, but that a neighbour hears from. */
+export const explainIndirectPeer = (failure: LinkFailure): LinkFailure => ({
+  ...failure,
+  fix: 'that peer is running, and replicates through other peers. For a direct link, set its "advertise" to a reachable address, and open its port',
+});
+
 /** Each of the remaining refusals states its own reason. */
 const explainRefusal = (message: string): LinkFailure => ({
   cause: 'PEER_REFUSED',

@@ -7,9 +7,10 @@ import type { PeerId } from '../../model/base/ids.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
 import type { BootstrapPollResult } from '../../protocol/messages.js';
-import { activeLinks, findLink, type ReplicaCore, resolvePeerId } from '../core/replica-core.js';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
+import { resolvePeerId } from '../core/peer-addresses.js';
 
 const STILL_CONNECTING = 'this peer is still connecting to other peers';
 

@@ -10,6 +10,7 @@ import type { GroupContext } from './group-context.js';
 import type { LeaderRecord } from './system-keys.js';
 import { countFailureTolerance, describeMissingVoters, getVoterState } from './voter-health.js';
 import { toUserName } from '../../model/placement/stored-names.js';
+import { findPeerUrl } from '../core/peer-addresses.js';
 
 const IN_MEMORY_VOTER_WARNING =
   'this voter keeps its data in memory: after a restart it has a new peer id and cannot vote';
@@ -28,7 +29,7 @@ export function buildLeadership(
   const toVoterInfo = (voter: Voter): VoterInfo => ({
     id: voter.peer,
     name: peers.getName(voter),
-    url: peers.findUrl(voter.peer),
+    url: findVoterUrl(context, voter),
     linked: peers.isConnected(voter),
     state: getVoterState(context, voter),
     ...(voter.replaces !== undefined && { replaces: voter.replaces }),
@@ -65,12 +66,18 @@ function findWarning(context: GroupContext, voters: readonly VoterInfo[]): strin
   return isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined;
 }
 
+function findVoterUrl(context: GroupContext, voter: Voter): string | null {
+  // The address of a replaced voter names its successor in the advice.
+  if (getVoterState(context, voter) === 'replaced') return context.peers.findUrl(voter.peer);
+  return findPeerUrl(context.core, voter.peer);
+}
+
 function describeLeader(
   { core, peers }: GroupContext,
   record: LeaderRecord | undefined,
 ): Pick<Leadership, 'leader' | 'presumedLeader'> {
   if (!record) return { leader: null };
-  const leader = { id: record.peer, name: record.name, url: peers.findUrl(record.peer) };
+  const leader = { id: record.peer, name: record.name, url: findPeerUrl(core, record.peer) };
   if (record.peer === core.self.peer || peers.findLink(record.peer)) return { leader };
   // A leader that steps down notifies only its neighbours.
   return { leader: null, presumedLeader: leader };

@@ -5,8 +5,8 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { VoterInfo, VoterState } from '../../model/consensus/leadership.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
-import { activeLinks } from '../core/replica-core.js';
-import { isReplaced } from '../../protocol/member-records.js';
+import { activeLinks, isHeardByNeighbour } from '../core/replica-core.js';
+import { seemsReplaced } from '../core/peer-addresses.js';
 import type { GroupContext } from './group-context.js';
 import { countQuorum } from './raft-log.js';
 import type { LeaderRecord } from './system-keys.js';
@@ -18,6 +18,8 @@ export function getVoterState(context: GroupContext, voter: Voter): VoterState {
   if (peers.findVoterLink(voter)) return context.isSuspect(voter.peer) ? 'down' : 'up';
   // If the peer id is the same but the voter id has changed, the peer's store was corrupted.
   if (peers.toVoter(voter.peer) || hasSuccessor(context, voter)) return 'replaced';
+  // Only the voters need links to each other.
+  if (isHeardByNeighbour(core, voter.peer) && !context.log.voters.some(peers.isSelf)) return 'up';
   if (expectsLink(context, voter.peer)) return 'down';
   const isGone = core.members.isDown(voter.peer) || core.members.isBanned(voter.peer);
   return isGone ? 'down' : 'up';
@@ -40,16 +42,20 @@ function expectsLink({ core, log, peers }: GroupContext, peer: PeerId): boolean 
 }
 
 function hasSuccessor({ core, log, peers }: GroupContext, voter: Voter): boolean {
-  const neighbours = activeLinks(core).flatMap(({ hello }) => hello?.peer ?? []);
-  const ids = new Set([core.self.peer, ...neighbours]);
-  const running = [...ids].flatMap((peer) => peers.toVoter(peer) ?? []);
   // If a running peer has this voter's name or address, it has normally replaced the voter. However, the
   // match proves nothing if another voter has the same name or address.
   const otherVoters = log.voters.filter(({ voterId }) => voterId !== voter.voterId);
-  const sharesNameOrAddress = (other: Voter): boolean => isReplaced(voter, [other]);
+  const sharesNameOrAddress = (other: Voter): boolean => {
+    if (voter.url === null || other.url === null) return voter.name === other.name;
+    return voter.url === other.url;
+  };
   const isAmbiguous = otherVoters.some((other) => peers.isConnected(other) && sharesNameOrAddress(other));
   if (isAmbiguous) return false;
-  return isReplaced({ name: peers.getName(voter), url: peers.findUrl(voter.peer) }, running);
+  return seemsReplaced(core, {
+    peer: voter.peer,
+    name: peers.getName(voter),
+    url: peers.findUrl(voter.peer),
+  });
 }
 
 /** Used by non-voters. Returns whether the peer named in the stored leader record is still the leader. */

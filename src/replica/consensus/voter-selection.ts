@@ -1,10 +1,11 @@
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
-import { type ReplicaCore, resolvePeerId } from '../core/replica-core.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { isAbsent, listUnmetHolders } from './bootstrap-checks.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
 import type { PeerId } from '../../model/base/ids.js';
+import { resolvePeerId } from '../core/peer-addresses.js';
 
 const toSortKey = ({ name, peer }: VoterCandidate): string => `${name} ${peer}`;
 

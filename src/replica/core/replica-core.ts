@@ -1,4 +1,4 @@
-import { type BucketName, isId, type LinkId, type WriterId, type PeerId } from '../../model/base/ids.js';
+import { type BucketName, type LinkId, type WriterId, type PeerId } from '../../model/base/ids.js';
 import type { Random } from '../../model/base/random.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import { type Link, type LocalIdentity, pickNewerLink, findNewestLink } from '../../protocol/link-state.js';
@@ -299,15 +299,9 @@ export function findLink(core: ReplicaCore, id: PeerId): Link | undefined {
   return findNewestLink(links);
 }
 
-/** Resolves a peer id or canonical URL to a peer id, using the address book and the open links. */
-export function resolvePeerId(core: ReplicaCore, target: string): PeerId | undefined {
-  if (isId(target)) return target as PeerId;
-  const storedId = core.addresses.get(target)?.record.id;
-  if (storedId !== undefined) return storedId;
-  const links = [...core.links.values()];
-  const link = links.find(({ url, hello }) => url === target || hello?.url === target);
-  return link?.hello?.peer;
-}
+/** Whether a neighbour hears from a peer of a full mesh that this peer cannot dial. */
+export const isHeardByNeighbour = (core: ReplicaCore, peer: PeerId): boolean =>
+  [...core.links.values()].some(({ hears }) => hears.get(peer));
 
 /** Returns the named bucket, or `undefined` if the link does not replicate that bucket. */
 export const getSharedBucket = (core: ReplicaCore, link: Link, name: BucketName): BucketState | undefined =>

@@ -19,12 +19,13 @@ import { nextStamp, type Stamp, STAMP_ZERO, createStamp } from '../../model/time
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import { getClockOffset } from '../core/clock-offset.js';
-import { type ReplicaCore, findLink, resolvePeerId } from '../core/replica-core.js';
+import { type ReplicaCore, findLink } from '../core/replica-core.js';
 import { MembershipLog } from './membership-log.js';
 import type { Turn } from '../core/turn.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.js';
 import { RowPool } from './row-pool.js';
+import { resolvePeerId } from '../core/peer-addresses.js';
 
 export const MAX_KEPT_MEMBERS = 1024;
 /**

@@ -4,7 +4,6 @@ import { isSuccessor } from '../../protocol/member-records.js';
 import type { Hello } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { isReachableFrom } from '../core/remote-host.js';
 import type { MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
 
@@ -40,14 +39,8 @@ export class ReplacedMembers {
 
   /** Returns the `hello` of each neighbour whose name and address identify it. */
   #listCredibleHellos(): Hello[] {
-    const hellos: Hello[] = [];
-    for (const link of activeLinks(this.#core)) {
-      if (!link.hello?.url) continue;
-      // Peers on different machines may have the same default name and loopback address.
-      if (!isReachableFrom(link, link.hello.url)) continue;
-      hellos.push(link.hello);
-    }
-    return hellos;
+    const advertising = activeLinks(this.#core).filter(({ advertisedUrl }) => advertisedUrl !== null);
+    return advertising.flatMap(({ hello }) => hello ?? []);
   }
 
   wake(turn: Turn): void {

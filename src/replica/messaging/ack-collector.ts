@@ -351,6 +351,7 @@ function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
   const isPlaced = placement.isPlaced(bucket);
   let unreachedSeeds = addresses.awaitsDns && !members.hasOthers ? 1 : 0;
   for (const { record } of addresses.active()) {
+    if (record.source === 'gossip') continue;
     const countsOnlyWhileAlone = isPlaced || record.source === 'dns';
     if (countsOnlyWhileAlone && members.hasOthers) continue;
     if (record.id === undefined && !linkedAt.has(record.url)) unreachedSeeds++;

@@ -71,10 +71,10 @@ const wasEmptyAfter = (emptyAt: number | null | undefined, time: number): boolea
 export function checkGeneration(core: ReplicaCore, turn: Turn, link: Link, hello: Hello): string | undefined {
   const { generation, peer, name, url } = hello;
   const dialled = link.url ?? url;
-  // This handshake replaces any earlier refusal of the same peer or address.
+  // This handshake replaces any earlier refusal of the same peer, which may have restarted with a new id.
   core.refusedPeers = core.refusedPeers.filter((refused) => {
-    const hasSameUrl = refused.url !== null && [dialled, url].includes(refused.url);
-    return refused.id !== peer && !hasSameUrl;
+    if (refused.id === peer || refused.url === link.url) return false;
+    return url === null || refused.url !== url || refused.name !== name;
   });
   if (generation && mayAdopt(core, generation)) adopt(core, turn, link, generation);
   if (generation?.id === core.generation?.id) return undefined;

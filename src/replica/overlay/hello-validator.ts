@@ -17,9 +17,9 @@ export interface LinkRejection {
   readonly level?: 'debug' | 'warn';
 }
 
-const rejectRemoved = (name: string): LinkRejection => ({
+const rejectRemoved = (name: string, command = 'addPeer'): LinkRejection => ({
   code: 'PEER_REFUSED',
-  reason: `this peer was removed at ${name}. To readmit it, call addPeer on ${name}`,
+  reason: `this peer was removed at ${name}. To readmit it, call ${command} on ${name}`,
   level: 'debug',
 });
 
@@ -106,7 +106,9 @@ export class HelloValidator {
       turn.emit({ kind: 'banEnforced', peer: hello.peer });
       return { ...rejectRemoved(this.#core.options.name), code: 'EVICTED' };
     }
-    if (addresses.isRemoved(hello.url, hello.peer)) return rejectRemoved(this.#core.options.name);
+    const { name } = this.#core.options;
+    if (addresses.isRemoved(null, hello.peer)) return rejectRemoved(name, `\`addPeer -- ${hello.peer}\``);
+    if (addresses.isRemoved(link.advertisedUrl, hello.peer, hello.name)) return rejectRemoved(name);
     const reason = checkGeneration(this.#core, turn, link, hello);
     return reason === undefined ? undefined : { code: 'GENERATION_MISMATCH', reason };
   }
@@ -127,11 +129,11 @@ export class HelloValidator {
   }
 
   /** Warns if two peers advertise the same URL, which an operator must fix. */
-  reportDuplicateUrl(turn: Turn, { url, peer, name }: Hello): void {
+  reportDuplicateUrl(turn: Turn, { advertisedUrl: url }: Link, { peer, name }: Hello): void {
     if (url === null) return;
     const isOwnUrl = url === this.#core.options.url;
     const linkWithSameUrl = activeLinks(this.#core).find(
-      ({ hello }) => hello?.url === url && hello.peer !== peer,
+      ({ advertisedUrl, hello }) => advertisedUrl === url && hello?.peer !== peer,
     );
     const duplicate = isOwnUrl ? 'this peer' : linkWithSameUrl?.hello?.name;
     if (duplicate === undefined) return;

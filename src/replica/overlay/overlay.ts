@@ -1,7 +1,7 @@
 import type { PinnedPeer } from '../../protocol/address-book.js';
 import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import { type LinkId, type PeerId, isId, type BucketName } from '../../model/base/ids.js';
+import { type LinkId, type PeerId, type BucketName } from '../../model/base/ids.js';
 import { isCanonicalUrl } from '../../model/base/address-checks.js';
 import type { FailedLink, LinkFailure } from '../../model/links/link-failure.js';
 import { hasCarriedCall, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
@@ -16,12 +16,12 @@ import {
   withReply,
 } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/replica-core.js';
+import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js';
 import { addToView, Dialer, explainLastFailure } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
 import { expireRefusedPeers, hasData } from './generation-check.js';
 import { HelloValidator, createDuplicateIdError } from './hello-validator.js';
-import { getRemoteHost } from '../core/remote-host.js';
+import { getRemoteHost, isReachableFrom } from '../core/remote-host.js';
 import { Shuffles } from './shuffles.js';
 import { RingLinks } from './ring-links.js';
 import { SuccessorCheck } from './successor-check.js';
@@ -29,7 +29,8 @@ import { Heartbeat } from './heartbeat.js';
 import { FailureDetector } from './failure-detector.js';
 import { PartialView } from './partial-view.js';
 import type { Turn } from '../core/turn.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { addPeer, removePeer } from './add-and-remove.js';
+import { UnlinkedProbes } from './unlinked-probes.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { isPresumedInSync, countUnconfirmed } from '../sync/remote-vectors.js';
 
@@ -75,6 +76,7 @@ export class Overlay implements Component {
   readonly #dialer: Dialer;
   readonly #ringLinks: RingLinks;
   readonly #successorCheck: SuccessorCheck;
+  readonly #unlinkedProbes: UnlinkedProbes;
   readonly #logThrottle = new LogThrottle();
   readonly #validator: HelloValidator;
   readonly #connectLogBudget = new TokenBucket(0, CONNECT_LOG_RATE);
@@ -101,6 +103,7 @@ export class Overlay implements Component {
     this.#dialer = new Dialer(core, view, failureDetector);
     this.#ringLinks = new RingLinks(core);
     this.#successorCheck = new SuccessorCheck(core, view);
+    this.#unlinkedProbes = new UnlinkedProbes(core, failureDetector);
     this.#validator = new HelloValidator(core, view);
     this.handlers = {
       // Pings and pongs do not clear the cached wake time, because they schedule nothing.
@@ -110,7 +113,10 @@ export class Overlay implements Component {
         hello: (turn, link, message) => this.#onHello(turn, link, message),
         goodbye: (turn, link, message) => this.#onGoodbye(turn, link, message),
         probe: (turn, link, message) => failureDetector.onProbe(turn, link, message),
-        probed: (turn, link, message) => failureDetector.onProbeResponse(turn, link, message),
+        probed: (turn, link, message) => {
+          failureDetector.onProbeResponse(turn, link, message);
+          this.#unlinkedProbes.onProbeResponse(link, message);
+        },
         joinView: (turn, link) => addToView(turn, link),
         peers: (_, link, { addresses }) => discovery.learn(link, addresses),
         shuffle: (turn, link, message) => shuffles.onShuffle(turn, link, message),
@@ -210,7 +216,9 @@ export class Overlay implements Component {
   #onHello(turn: Turn, link: Link, received: Hello): void {
     if (link.hello) throw new MalformedMessage('duplicate hello');
     const hello = { ...received, url: getUsableUrl(link, received) };
-    if (link.url !== undefined) this.#successorCheck.onDialEnded(turn, link.url, 'answered');
+    const claimedUrl = hello.url !== null && isReachableFrom(link, hello.url) ? hello.url : null;
+    if (received.url !== null) link.advertisedUrl = claimedUrl;
+    if (link.url !== undefined) this.#successorCheck.onDialEnded(turn, link.url, hello.peer);
     const rejection = this.#validator.checkHello(turn, link, hello);
     if (rejection) {
       const level = rejection.level ?? this.#logThrottle.level(hello.peer, rejection.code, turn.now);
@@ -219,7 +227,7 @@ export class Overlay implements Component {
     }
     this.failureDetector.onHello(hello.peer);
     if (link.url !== undefined) this.#core.addresses.dialAnswered(link.url);
-    if (hello.url !== null) this.#core.addresses.onClaimed(hello.url, hello.peer, hello.name);
+    if (claimedUrl !== null) this.#core.addresses.onClaimed(claimedUrl, hello.peer, hello.name);
     this.#discovery.learn(link, toAddresses(hello.url, hello.peer, hello.name));
     const existingLinks = [...this.#core.links.values()].filter(
       (existing) => existing.hello?.peer === hello.peer && !existing.closing,
@@ -229,7 +237,7 @@ export class Overlay implements Component {
     if (existingLinks.length === 0 && !this.#ensureSlot(turn, link, hello)) return;
     link.hello = hello;
     link.partialViewPeers = hello.partialViewPeers;
-    this.#validator.reportDuplicateUrl(turn, hello);
+    this.#validator.reportDuplicateUrl(turn, link, hello);
     link.clock = { lead: hello.clock - turn.now, gap: turn.wall - turn.now };
     if (link.url !== undefined) {
       this.#core.addresses.dialSucceeded(link.url, hello.peer, hello.name, hello.session);
@@ -385,7 +393,7 @@ export class Overlay implements Component {
 
   #onDialFailed(turn: Turn, url: string, failed: FailedLink): void {
     this.failureDetector.dialFailed(url);
-    this.#successorCheck.onDialEnded(turn, url, 'failed');
+    this.#successorCheck.onDialEnded(turn, url, undefined);
     this.#dialer.failed(url, turn.now);
     const address = this.#core.addresses.get(url);
     const previous = address && explainLastFailure(this.#core, address);
@@ -451,6 +459,7 @@ export class Overlay implements Component {
       this.failureDetector.wake(turn),
       expireRefusedPeers(this.#core, turn.now),
     );
+    this.#unlinkedProbes.wake(turn);
     for (const link of this.#core.links.values()) {
       if (link.hello || link.closing) continue;
       const lateAt = link.openedAt + HELLO_TIMEOUT_MS;
@@ -475,52 +484,6 @@ const describeRemote = (link: Link): string => link.hello?.peer ?? link.url ?? g
 function pinLinks({ addresses, self }: ReplicaCore, group: string, peers: readonly PinnedPeer[]): void {
   const others = peers.filter(({ peer }) => peer !== self.peer);
   addresses.pin(group, others);
-}
-
-/** @throws RumeurError `LIMIT_REACHED` if the address book is full */
-function addPeer({ addresses }: ReplicaCore, turn: Turn, url: string): void {
-  if (addresses.isFull && !addresses.get(url)) {
-    const hint = 'evict peers that are gone';
-    throw new RumeurError('LIMIT_REACHED', 'the address book is full', { hint });
-  }
-  addresses.add(url);
-  turn.log('info', 'peer-added', `added ${url}`);
-}
-
-/**
- * Removes a peer from the address book, and blocks it by address and by id.
- * @returns the peer's links, which the caller must close. Links that are still in the handshake are not
- *   included, and are rejected when their `hello` arrives.
- * @throws RumeurError `NOT_FOUND`
- */
-function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[] {
-  const { addresses } = core;
-  const id = resolvePeerId(core, target);
-  const links = [...core.links.values()].filter(({ hello }) => hello && hello.peer === id);
-  const isKnown = [...addresses.active()].some(({ record }) => {
-    if (record.url === target) return true;
-    return id !== undefined && record.id === id;
-  });
-  // The peer list shows an address without an id under the peer that has claimed it.
-  const claimed = [...addresses.active()].filter(
-    ({ record, claimedBy }) => record.id === undefined && claimedBy?.peer === target,
-  );
-  if (!isKnown && claimed.length === 0 && links.length === 0) {
-    const hint = 'getPeers lists the known peers';
-    throw new RumeurError('NOT_FOUND', `unknown peer '${target}'`, { hint });
-  }
-  const urls = new Set<string>(isId(target) ? [] : [target]);
-  for (const { record } of claimed) urls.add(record.url);
-  for (const { url, hello } of links) {
-    if (url !== undefined) urls.add(url);
-    // Also block the URL that the removed peer advertises, unless another peer is known at that URL.
-    if (!hello?.url) continue;
-    const owner = addresses.get(hello.url)?.record.id;
-    if (owner === undefined || owner === id) urls.add(hello.url);
-  }
-  addresses.remove([...urls], id);
-  turn.log('info', 'peer-removed', `removed ${target}`, { id });
-  return links;
 }
 
 /**

@@ -50,12 +50,12 @@ export class SuccessorCheck {
     return live.find(({ peer }) => peer > self.peer) ?? live[0];
   }
 
-  /** Call it when a dial has ended, with an answer or without. */
-  onDialEnded(turn: Turn, url: string, outcome: 'answered' | 'failed'): void {
+  /** Call it when a dial has ended, with the peer that has answered, if any. */
+  onDialEnded(turn: Turn, url: string, answering: PeerId | undefined): void {
     const last = this.#last;
     if (!last?.isPending || last.successor.url !== url) return;
     last.isPending = false;
     this.#core.addresses.pin(PINS, []);
-    if (outcome === 'failed') turn.emit({ kind: 'down', peer: last.successor.peer });
+    if (answering !== last.successor.peer) turn.emit({ kind: 'down', peer: last.successor.peer });
   }
 }

@@ -3,15 +3,10 @@ import { type BucketName, CATALOG_BUCKET, type PeerId, WRITERS_BUCKET } from '..
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { VerifyResult, RepairReport } from '../core/repair-result.js';
-import {
-  activeLinks,
-  type ReplicaCore,
-  findLink,
-  getSharedBucket,
-  resolvePeerId,
-} from '../core/replica-core.js';
+import { activeLinks, type ReplicaCore, findLink, getSharedBucket } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { RepairInitiator } from './initiator.js';
+import { resolvePeerId } from '../core/peer-addresses.js';
 
 const UNVERIFIED: ReadonlySet<BucketName> = new Set([WRITERS_BUCKET, CATALOG_BUCKET]);
 

@@ -1,13 +1,20 @@
-import type { PeerId } from '../../model/base/ids.js';
-import { explainGenerationMismatch, isRefusal } from '../../model/links/link-failure.js';
+import { isId, type PeerId } from '../../model/base/ids.js';
+import {
+  explainGenerationMismatch,
+  explainIndirectPeer,
+  isRefusal,
+  type LinkFailure,
+} from '../../model/links/link-failure.js';
 import { explainLastFailure } from '../../replica/overlay/dialer.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { ReplicaCore } from '../../replica/core/replica-core.js';
+import { isHeardByNeighbour, type ReplicaCore } from '../../replica/core/replica-core.js';
 import type { Liveness } from '../../replica/overlay/failure-detector.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
-import { isReplaced, type MemberRecord } from '../../protocol/member-records.js';
+import type { MemberRecord } from '../../protocol/member-records.js';
 import type { LinkOutcome, PeerInfo, PeerState, Status } from '../../contract/schemas/status.js';
+import { findLinkUrl, findPeerUrl, seemsReplaced } from '../../replica/core/peer-addresses.js';
+import { isReachableFrom } from '../../replica/core/remote-host.js';
 
 /** A peer is reported as down after this many failed connection attempts. */
 export const MAX_DIAL_FAILURES = 3;
@@ -32,7 +39,7 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   // Collect the URLs of connected peers. If a remote peer opened the connection, its address record may have
   // no peer id yet. The loop below skips address records that have one of these URLs but no id, so that no
   // peer is listed twice.
-  const linkedAt = new Set<string | null | undefined>(links.flatMap(({ url, hello }) => [url, hello?.url]));
+  const linkedAt = new Set(links.flatMap(listLinkUrls));
   const ranked = Array.from(core.addresses.active(), (stored) => ({
     stored,
     rank: rankAddress(stored, byId, membership.members),
@@ -47,29 +54,39 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     if (record.id === undefined && linkedAt.has(record.url)) continue;
     const address = withPresumedPeer(core, stored, membersByUrl, byId);
     const { id } = address.record;
+    // Several peers have claimed the address. It is not a seed, so it implies no further peer.
+    if (id === undefined && record.source === 'gossip') continue;
     if (id !== undefined) {
       if (listed.has(id) || core.members.isBanned(id)) continue;
       listed.add(id);
     }
     const link = id === undefined ? undefined : byId.get(id);
-    const row = describeAddress(address, link, membership);
-    const failure = link ? undefined : explainLastFailure(core, address);
-    // A live peer may have restarted since the attempt, but a restart does not end a refusal.
-    const isCurrent = failure && (row.state !== 'alive' || isRefusal(failure));
-    rows.push(isCurrent ? { ...row, failure } : row);
+    const row = describeAddress(core, address, link, membership);
+    const failure = link ? undefined : findCurrentFailure(core, address, row);
+    rows.push(failure ? { ...row, failure } : row);
   }
   for (const link of links) {
     if (!link.hello || listed.has(link.hello.peer)) continue;
     listed.add(link.hello.peer);
-    rows.push(describeInboundLink(link, membership));
+    rows.push(describeInboundLink(core, link, membership));
   }
-  // In a cluster too large for a full mesh, or with DNS discovery, the address book lacks the peers that are
-  // down. Add them from the member table. The small side of a partition may have returned to a full mesh.
-  const isLarge = membership.isPartialView || membersByUrl.size > core.options.fullMeshMaxPeers;
-  if (isLarge || core.options.usesDns) {
-    rows.push(...listUnaddressedMembers(core, listed, membership));
-  }
-  return rows;
+  return [...rows, ...listUnaddressedMembers(core, links, listed, membership)];
+}
+
+function listLinkUrls(link: Link): (string | undefined)[] {
+  const claimed = link.hello?.url;
+  return claimed && isReachableFrom(link, claimed) ? [link.url, claimed] : [link.url];
+}
+
+function findCurrentFailure(
+  core: ReplicaCore,
+  address: KnownAddress,
+  { state }: PeerInfo,
+): LinkFailure | undefined {
+  const failure = explainLastFailure(core, address);
+  if (!failure || state !== 'alive' || isRefusal(failure)) return failure;
+  // A partial view does not repeat the dial, and the peer may have restarted since.
+  return core.isPartialView ? undefined : explainIndirectPeer(failure);
 }
 
 /** Whether the peer of a gossiped address announces another one. */
@@ -98,7 +115,7 @@ function withPresumedPeer(
   return { ...address, record: { ...record, id: owner.peer, name: owner.name } };
 }
 
-/** Returns the result of the last attempt to link to an address, or `undefined` while there is none. */
+/** Returns the result of the last attempt to link to an address or id, or `undefined` while there is none. */
 export function findLinkOutcome(
   core: ReplicaCore,
   links: readonly Link[],
@@ -107,8 +124,8 @@ export function findLinkOutcome(
   const address = core.addresses.get(url);
   // The other peer can still reject a link after its `hello`. Only its first pong shows that it has not.
   const confirmed = links.filter(({ rttMs }) => rttMs !== null);
-  const peer = address?.record.id;
-  const isConnected = confirmed.some(({ hello }) => hello?.peer === peer || hello?.url === url);
+  const peer = isId(url) ? url : address?.record.id;
+  const isConnected = confirmed.some((link) => link.hello?.peer === peer || findLinkUrl(core, link) === url);
   if (isConnected) return { connected: true };
   const failure = address && explainLastFailure(core, address);
   return failure && { connected: false, failure };
@@ -142,6 +159,7 @@ function rankAddress(
 }
 
 function describeAddress(
+  core: ReplicaCore,
   address: KnownAddress,
   link: Link | undefined,
   membership: MembershipView,
@@ -152,7 +170,7 @@ function describeAddress(
     url: record.url,
     id: record.id ?? null,
     name: link?.hello?.name ?? member?.name ?? record.name ?? null,
-    state: link ? getLinkedState(link, membership) : getUnlinkedState(address, membership),
+    state: link ? getLinkedState(link, membership) : getUnlinkedState(core, address, membership),
     rttMs: getRoundTripMs(link),
     direction: link?.direction ?? null,
     discoveredVia: record.source,
@@ -161,14 +179,16 @@ function describeAddress(
 
 /**
  * Returns the state of a peer that is not connected. The state comes from the failure detector's verdict if
- * there is one, and otherwise from the number of failed connection attempts.
+ * there is one, then from the neighbours, and otherwise from the number of failed connection attempts.
  */
 function getUnlinkedState(
+  core: ReplicaCore,
   { record: { id }, failures }: KnownAddress,
   { liveness, isPartialView, members }: MembershipView,
 ): PeerState {
   const suspicion = id === undefined ? undefined : getSuspicion(id, liveness);
   if (suspicion) return suspicion;
+  if (id !== undefined && isHeardByNeighbour(core, id)) return 'alive';
   // A peer with a full view need not dial a restarted seed again, so its failed attempts may be outdated.
   const isMember = id !== undefined && members.get(id) !== undefined;
   if (isPartialView && isMember) return 'alive';
@@ -185,8 +205,8 @@ function getSuspicion(peer: PeerId, liveness: Liveness): 'down' | 'suspect' | un
 const getLinkedState = ({ hello }: Link, { liveness }: MembershipView): PeerState =>
   hello && liveness.isSuspect(hello.peer) ? 'suspect' : 'connected';
 
-const describeInboundLink = (link: Link, membership: MembershipView): PeerInfo => ({
-  url: link.hello?.url ?? null,
+const describeInboundLink = (core: ReplicaCore, link: Link, membership: MembershipView): PeerInfo => ({
+  url: findLinkUrl(core, link),
   id: link.hello?.peer ?? null,
   name: link.hello?.name ?? null,
   state: getLinkedState(link, membership),
@@ -199,13 +219,27 @@ const describeInboundLink = (link: Link, membership: MembershipView): PeerInfo =
 /** Lists the cluster members that are disconnected and have no entry in the address book. */
 function listUnaddressedMembers(
   core: ReplicaCore,
+  links: readonly Link[],
   listed: ReadonlySet<PeerId>,
   { members, liveness, isPartialView }: MembershipView,
 ): PeerInfo[] {
-  return members.listActive().flatMap(({ peer, name, url }): PeerInfo[] => {
+  const { discovery, fullMeshMaxPeers, usesDns } = core.options;
+  const active = members.listActive();
+  // The small side of a partition may have returned to a full mesh.
+  const listsAll = isPartialView || active.length > fullMeshMaxPeers || usesDns;
+  // Without discovery, this peer is not meant to link to every member.
+  if (!listsAll && !discovery) return [];
+  const presumeState = (peer: PeerId): PeerState => {
+    if (isPartialView || isHeardByNeighbour(core, peer)) return 'alive';
+    return links.every(({ hears }) => hears.has(peer)) ? 'down' : 'suspect';
+  };
+  return active.flatMap((member): PeerInfo[] => {
+    const { peer, name } = member;
     if (peer === core.self.peer || listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
-    const presumedState = isPartialView ? 'alive' : 'suspect';
-    const state = getSuspicion(peer, liveness) ?? presumedState;
+    // `listReplacedMembers` reports it.
+    if (!listsAll && seemsReplaced(core, member)) return [];
+    const state = getSuspicion(peer, liveness) ?? presumeState(peer);
+    const url = findPeerUrl(core, peer);
     return [{ url, id: peer, name, state, rttMs: null, direction: null, discoveredVia: 'gossip' }];
   });
 }
@@ -229,27 +263,18 @@ export function describeOverlay(
   };
 }
 
-/**
- * Returns the cluster members that have been replaced: a running peer with a different id now uses their
- * address.
- */
-export function listReplacedMembers(
-  core: ReplicaCore,
-  links: readonly Link[],
-): Pick<Status, 'replacedMembers'> {
-  const { self, options, members } = core;
-  const running = new Map([[self.peer, { name: options.name, url: options.url }]]);
-  for (const { hello } of links) {
-    if (hello) running.set(hello.peer, hello);
-  }
+/** Returns the cluster members that seem to have restarted with a new id. */
+export function listReplacedMembers(core: ReplicaCore): Pick<Status, 'replacedMembers'> {
+  const { self, members } = core;
   // Do not report a member as replaced while the address book still has an address for it. Such a member
   // appears in the peer list instead.
   const addressed = new Set([...core.addresses.active()].map(({ record }) => record.id));
-  const locations = [...running.values()];
   const replacedMembers = members
     .listActive()
-    .filter((member) => !running.has(member.peer) && !addressed.has(member.peer))
-    .filter((member) => isReplaced(member, locations))
+    .filter((member) => member.peer !== self.peer && !addressed.has(member.peer))
+    // In a partial view, most live members have no link and no address here.
+    .filter((member) => !core.isPartialView || members.isDown(member.peer))
+    .filter((member) => seemsReplaced(core, member))
     .slice(0, MAX_REPLACED_MEMBERS)
     .map(({ peer: id, name }) => ({ id, name }));
   return replacedMembers.length > 0 ? { replacedMembers } : {};
@@ -270,7 +295,9 @@ export function addRefusedPeers({ refusedPeers }: ReplicaCore, rows: PeerInfo[])
       // A linked peer has not been refused.
       if (row.direction !== null) return false;
       if (row.id === id) return true;
-      return url !== null && row.url === url;
+      if (url === null || row.url !== url) return false;
+      // Peers behind one router have the same address.
+      return row.id === null || row.name === name;
     };
     const base = result.find(isSame) ?? { url, rttMs: null, direction: null, discoveredVia: 'inbound' };
     result = result.filter((row) => !isSame(row));

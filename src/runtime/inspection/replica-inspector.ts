@@ -59,6 +59,7 @@ import { describeCluster } from './describe-cluster.js';
 import { findWriteError } from './find-write-error.js';
 import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.js';
 import { MAX_ZONE_RTT_MS } from '../../contract/limits.js';
+import { findLinkUrl, findPeerUrl, mayBeRemoteLoopback } from '../../replica/core/peer-addresses.js';
 
 /** The parts of `Status` that describe replication. */
 export type ReplicationStatus = Pick<
@@ -309,7 +310,7 @@ export class ReplicaInspector {
   }
 
   replacedMembers(): Pick<Status, 'replacedMembers'> {
-    return listReplacedMembers(this.#replica.core, this.#links);
+    return listReplacedMembers(this.#replica.core);
   }
 
   /** Returns one row for each peer that is currently connected, or is disconnected but still known. */
@@ -328,7 +329,13 @@ export class ReplicaInspector {
     if (!link?.identity) return undefined;
     const isConfigured = discoveredVia === 'config' || discoveredVia === 'dns';
     if (isConfigured && url !== null) return url;
-    return link.hello?.url ?? link.identity.url ?? undefined;
+    return findLinkUrl(this.#replica.core, link) ?? undefined;
+  }
+
+  /** A peer that listens on all interfaces reports a loopback address, which is valid only on its own machine. */
+  correctReportedUrl(id: PeerId, url: string): string | null {
+    const { core } = this.#replica;
+    return mayBeRemoteLoopback(core, url) ? findPeerUrl(core, id) : url;
   }
 
   linkOutcome(url: string): LinkOutcome | undefined {
@@ -529,7 +536,7 @@ export class ReplicaInspector {
       peers: listPeerLags(core, links, replica),
       inSync:
         isReplicating && Object.values(buckets).every((bucket) => bucket.inSync) && links.every(isLinkInSync),
-      ...listReplacedMembers(core, links),
+      ...listReplacedMembers(core),
       ...describeOverlay(core, links, replica),
       ...describeGeneration(core),
       ...(Object.keys(deferredUntil).length > 0 && { deferredUntil }),

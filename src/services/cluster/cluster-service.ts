@@ -5,7 +5,7 @@ import type { InviteResult, LastCopyWarning } from '../../contract/schemas/lock-
 import type { BucketComparison, LinkOutcome, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
 import type { VerifyResult } from '../../replica/core/repair-result.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
+import { type BucketName, isId, type PeerId } from '../../model/base/ids.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { parseAddedPeer } from '../../config/dns-peers.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
@@ -77,8 +77,9 @@ export class ClusterService {
 
   /** @throws `ARGUMENT_INVALID` for an invalid url, or the url of this peer */
   async addPeer(url: string): Promise<void> {
-    const canonical = parseAddedPeer(url);
-    if (isSameAddress(canonical, this.#dependencies.address.url)) throw createSelfError(url);
+    const canonical = isId(url) ? url : parseAddedPeer(url);
+    const isSelf = !isId(url) && isSameAddress(canonical, this.#dependencies.address.url);
+    if (isSelf) throw createSelfError(url);
     await this.#engine.request({ kind: 'addPeer', url: canonical });
     // The change must survive a crash right after the reply.
     await this.#engine.whenFlushed();
@@ -86,7 +87,7 @@ export class ClusterService {
 
   /** Waits for the first attempt to link to an address that `addPeer` has just added. */
   async waitForLink(url: string): Promise<LinkOutcome> {
-    const canonical = parseAddedPeer(url);
+    const canonical = isId(url) ? url : parseAddedPeer(url);
     const findOutcome = (): LinkOutcome | undefined => {
       if (this.#engine.closedError) throw this.#engine.closedError;
       return this.#engine.inspector.linkOutcome(canonical);

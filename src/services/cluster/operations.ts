@@ -11,7 +11,7 @@ import type { ResolvedBucket } from '../placement/bucket-names.js';
 
 const ADDRESS = defineArgument({
   name: 'url',
-  description: 'a url, host:port, or the port of a peer on this machine',
+  description: 'a url, host:port, the port of a peer on this machine, or the id of a removed peer',
   example: 'localhost:3002',
   schema: () => z.union([z.string(), z.int()]),
   expected: 'a url, host:port, or the port of a peer on this machine',

@@ -12,7 +12,7 @@ import { toUserName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { Admissions } from './admissions.js';
 import { findLastCopies } from './last-copies.js';
-import { getPeerTarget } from './peer-target.js';
+import { checkUnique, getPeerTarget } from './peer-target.js';
 import { formatPeerNames, isVoter, type NamedPeer, type Survey } from './survey.js';
 
 /** What the peer list, the member table and the trust store together know about one peer. */
@@ -86,6 +86,8 @@ export class PeerRemoval {
   #findMember(keyOrUrl: string): PeerId | undefined {
     const { admissions } = this.#dependencies;
     const records = this.#engine.inspector.listMemberRecords();
+    const atUrl = records.filter(({ url, isEvicted }) => url === keyOrUrl && !isEvicted).map(({ id }) => id);
+    checkUnique(keyOrUrl, atUrl);
     const record = records.findLast(
       ({ id, url }) => url === keyOrUrl || admissions?.findKey(id) === keyOrUrl,
     );

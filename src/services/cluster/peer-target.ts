@@ -39,8 +39,9 @@ export function resolvePeerTarget(
     throw new RumeurError('NOT_FOUND', `no peer is known as ${quote(reference)}`, { hint });
   }
   const url = parsePeerUrl(reference);
-  const exactMatch = peers.find((peer) => peer.url === url);
-  if (exactMatch) return getPeerTarget(exactMatch);
+  const atUrl = peers.filter((peer) => peer.url === url).map(getPeerTarget);
+  checkUnique(reference, atUrl);
+  if (atUrl[0]) return atUrl[0];
   if (isSameAddress(url, self.url)) return self.id;
   const match = peers.find((peer) => peer.url !== null && isSameAddress(url, peer.url));
   return match ? getPeerTarget(match) : url;
@@ -55,7 +56,8 @@ function findMember(name: string, members: readonly MemberName[]): PeerId | unde
   return named.at(-1)?.id;
 }
 
-function checkUnique(name: string, targets: readonly string[]): void {
+/** @throws RumeurError `ARGUMENT_INVALID` if a name or address matches several peers */
+export function checkUnique(name: string, targets: readonly string[]): void {
   if (targets.length <= 1) return;
   throw invalidArgument(
     `several peers are called ${quote(name)}`,

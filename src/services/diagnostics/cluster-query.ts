@@ -81,6 +81,12 @@ export interface MonitorContext extends CheckupContext {
 const listAwaited = ({ awaited }: ResponseCollector): ExpectedPeer[] =>
   awaited.map((id) => ({ id, name: null, url: null, disconnectedMs: 0 }));
 
+function correctUrl(peer: ClusterPeer, { engine }: LocalState): ClusterPeer {
+  const { id, url, status } = peer;
+  if (!status || url === null || id === engine.peerId) return peer;
+  return { ...peer, url: engine.inspector.correctReportedUrl(id as PeerId, url) };
+}
+
 function addCheckup(peer: ClusterPeer, checkup: Checkup | undefined, local: LocalState): ClusterPeer {
   if (!checkup || !peer.status) return peer;
   // The checkup has measured the links and the event loop since the summary was built.
@@ -249,7 +255,9 @@ export class ClusterQuery {
     recorder.addClusterStatus(peers, convergenceTimes);
     const status = {
       self: (responses[0] as PeerResponse).id,
-      peers: peers.map((peer) => (peer.id === checkupFor ? addCheckup(peer, checkup, local) : peer)),
+      peers: peers.map((peer) =>
+        peer.id === checkupFor ? addCheckup(peer, checkup, local) : correctUrl(peer, local),
+      ),
       writes: this.#sampler.latest.map(({ propagation }) => propagation),
       writesPerSecond: recorder.writesPerSecond,
       ...(demo && { demo }),
@@ -291,7 +299,9 @@ export class ClusterQuery {
         return [{ ...peer, lastError: reason, ...code }];
       }
       const isValid = collector.add(fetched.text);
-      if (isValid) return [];
+      // Any peer may answer for a seed. If the expected peer has answered, `findMissing` omits it later.
+      if (isValid && peer.id === peer.url) return [];
+      if (isValid) return [{ ...peer, lastError: 'a different peer responds at this address' }];
       return [{ ...peer, lastError: 'the address responds, but not as a peer of this cluster' }];
     });
     const failedProbes = (await Promise.all(probes)).flat();

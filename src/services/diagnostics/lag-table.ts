@@ -115,20 +115,22 @@ export class LagTable {
 const BY_NAME = new Intl.Collator('en', { numeric: true });
 
 /**
- * Lists the expected peers that did not respond, without duplicates. A peer is omitted if a different peer
- * responded from the same url, because the responding peer has replaced the expected one.
+ * Lists the expected peers that did not respond, without duplicates. It omits the replaced members, which have
+ * their own report. A peer whose id is unknown has its url as its id, and matches any peer at that url.
  */
 export function findMissing(
   responses: readonly PeerResponse[],
   expected: readonly ExpectedPeer[],
 ): ExpectedPeer[] {
   const seen = new Set(responses.flatMap(({ id, url }) => [id, url]));
+  for (const { id } of responses[0]?.status.replacedMembers ?? []) seen.add(id);
   const missing: ExpectedPeer[] = [];
   for (const peer of expected) {
-    const address = peer.url ?? peer.id;
-    if (!seen.has(peer.id) && !seen.has(address)) missing.push(peer);
+    const isListedAsSeed = missing.some(({ id }) => id === peer.url);
+    const hasRestarted = responses.some(({ name, url }) => name === peer.name && url === peer.url);
+    if (!seen.has(peer.id) && !isListedAsSeed && !hasRestarted) missing.push(peer);
     seen.add(peer.id);
-    seen.add(address);
+    if (peer.url !== null) seen.add(peer.url);
   }
   return missing;
 }

@@ -154,6 +154,7 @@ async function planRemoval(
     throw new RumeurError('INVALID_STATE', `${name} is running, so it must hand over its own writes`, {
       hint: `run \`rumeur <its config> decommission\` at ${name}`,
       details: {
+        id,
         url: row?.url ?? null,
         authenticatedUrl: (row && engine.inspector.findAuthenticatedUrl(row)) ?? null,
       },

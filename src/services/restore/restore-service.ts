@@ -96,7 +96,8 @@ export class RestoreService {
 
   #countUnreachableHolders(bucket: BucketName): number {
     const { inspector, placement } = this.#peer.engine;
-    const unreachable = inspector.peers().filter(({ state }) => state !== 'connected' && state !== 'alive');
+    const compared = inspector.isPartialView ? ['connected', 'alive'] : ['connected'];
+    const unreachable = inspector.peers().filter(({ state }) => !compared.includes(state));
     // Every peer holds a bucket that is not placed.
     if (!placement.isPlaced(bucket)) return unreachable.length;
     const holders = new Set(placement.listCopies(bucket).map(({ peer }) => peer));

@@ -28,10 +28,12 @@ type Summary = Required<Pick<PeerReport, 'zone' | 'isServing' | 'known' | 'reach
  * Lists the peers that this peer reaches, for a report that may have room for only some. The neighbours come
  * first, because only they have authenticated addresses. The others start at a random peer.
  */
-function listReachable(rows: readonly PeerInfo[]): PeerInfo[] {
+function listReachable(rows: readonly PeerInfo[], isPartialView: boolean): PeerInfo[] {
   const neighbours = rows.filter(({ state }) => state === 'connected');
   // A peer reaches the others only through a neighbour. It receives no news of them while it has none.
   if (neighbours.length === 0) return [];
+  // In a full mesh, a live peer without a link cannot be dialled.
+  if (!isPartialView) return neighbours;
   const others = rows.filter(({ state }) => state === 'alive');
   const start = Math.floor(Math.random() * others.length);
   return [...neighbours, ...others.slice(start), ...others.slice(0, start)];
@@ -97,7 +99,7 @@ export class PeerReporter {
     // Without a bucket, this finds only the errors that affect the whole peer.
     const writeError = inspector.findWriteError('', undefined);
     const rows = inspector.peers().filter(({ temporary }) => !temporary);
-    const reachable = new Set(listReachable(rows));
+    const reachable = new Set(listReachable(rows, inspector.isPartialView));
     const unreachable = rows.filter((row) => !reachable.has(row));
     const peers = [...reachable, ...unreachable].flatMap((row) => {
       const { id, url } = row;

@@ -180,6 +180,16 @@ describeAsRoot('two machines (root only)', () => {
     expect((await here.cli(`addPeer ${THAT_URL}`)).stdout).toBe('OK\n');
   });
 
+  test('commands print no loopback address for a peer on another machine', async () => {
+    await Promise.all([here.start({ peers: [THAT_URL] }), there.start(INSECURE)]);
+    await expectLinked();
+    expect(await there.run('node cli.js two getPeers')).not.toContain('127.0.0.1');
+    expect(await here.run('node cli.js one status --cluster')).toContain(THAT_URL);
+    for (const command of ['status', 'status --cluster']) {
+      expect(await here.run(`node cli.js --url ${THAT_URL} ${command}`)).not.toContain('127.0.0.1');
+    }
+  });
+
   test('a peer whose packets are dropped is unreachable until they pass', async () => {
     await network.breakLink(1, 0, 'one-way');
     await Promise.all([here.start(INSECURE), there.start(INSECURE)]);

@@ -137,7 +137,8 @@ describe('removing a peer', () => {
     book.remove([url('a')], peer('a'));
     const next = restarted(book, ['a', 'alias']);
     expect(activeUrls(next)).toEqual([]);
-    expect(next.isRemoved(url('a'), peer('z'))).toBe(true);
+    expect(next.isRemoved(url('a'), peer('z'), 'a')).toBe(true);
+    expect(next.isRemoved(url('a'), peer('z'), 'z')).toBe(false);
     expect(next.isRemoved(url('elsewhere'), peer('a'))).toBe(true);
     expect(next.isRemoved(null, peer('z'))).toBe(false);
     next.add(url('a'));

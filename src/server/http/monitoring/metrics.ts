@@ -190,13 +190,14 @@ export const GAUGES: readonly GaugeDefinition[] = [
     name: 'peer_round_trip_seconds',
     help: 'Round-trip time of a ping to another peer.',
     labelNames: ['peer'],
-    read: ({ knownPeers }) => knownPeers.flatMap((peer) => sampleDuration(peer.rttMs, label(peer))),
+    read: ({ knownPeers }) =>
+      knownPeers.flatMap((peer) => sampleDuration(peer.rttMs, label(peer, knownPeers))),
   },
   {
     name: 'replication_lag_writes',
     help: 'Writes that this peer has yet to receive from another peer (in), or has yet to deliver to it (out).',
     labelNames: ['peer', 'direction'],
-    read: ({ peers }) => peers.flatMap(sampleLag),
+    read: ({ peers }) => peers.flatMap((peer) => sampleLag(peer, peers)),
   },
   {
     name: 'disk_file_bytes',
@@ -409,17 +410,20 @@ const byConsensusBucket = (
  * Returns the lag samples for one peer. Live peers without a link are skipped, because there may be thousands
  * of them and their lag is unknown.
  */
-function sampleLag(peer: PeerSync): Sample[] {
+function sampleLag(peer: PeerSync, all: readonly PeerSync[]): Sample[] {
   const hasNoLink = peer.state === 'alive';
   if (hasNoLink) return [];
-  return [sample(peer.behind, label(peer), 'in'), sample(peer.ahead, label(peer), 'out')];
+  const name = label(peer, all);
+  return [sample(peer.behind, name, 'in'), sample(peer.ahead, name, 'out')];
 }
 
 /**
  * Returns the metric label for a peer. The address is preferred, because names are not unique and Prometheus
- * identifies targets by address.
+ * identifies targets by address. Peers that would have the same label get their ids.
  */
-function label({ url, name, id }: PeerInfo | PeerSync): string {
+function label({ url, name, id }: PeerInfo | PeerSync, all: readonly (PeerInfo | PeerSync)[]): string {
+  const isAmbiguous = all.some((other) => other.id !== id && (other.url ?? other.name) === (url ?? name));
+  if (isAmbiguous && id !== null) return id;
   const address = url?.replace(/^https?:\/\//, '');
   return address ?? name ?? id ?? '';
 }

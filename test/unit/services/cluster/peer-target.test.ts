@@ -46,6 +46,11 @@ describe('resolvePeerTarget', () => {
     expect(resolvePeerTarget(target, self, knownPeers)).toBe(expected);
   });
 
+  test('refuses an address that several peers have', () => {
+    const two = ['ann', 'cid'].map((name) => peer('http://router:1', name.repeat(7), name));
+    expect(() => resolvePeerTarget('router:1', self, two)).toThrow('several peers');
+  });
+
   test('prefers an exact url match to an equivalent address', () => {
     const two = [peer('http://127.0.0.1:3002'), peer('http://localhost:3002')];
     expect(resolvePeerTarget('localhost:3002', self, two)).toBe('http://localhost:3002');

@@ -62,6 +62,12 @@ describe('LagTable', () => {
     expect(rounds.at(-1)).toMatchObject([{ behindMs: 0 }, { behindMs }]);
   });
 
+  test('lists each silent peer, also if other peers have its address', () => {
+    const expected = ['b', 'c'].map((name) => ({ id: toId(name), name, url: 'http://a', disconnectedMs: 0 }));
+    const peers = new LagTable().update([respond('a', 1)], expected, 0);
+    expect(peers.map(({ name }) => name)).toEqual(['a', 'b', 'c']);
+  });
+
   test('detects that the local clock is the one that is wrong', () => {
     const peers = new LagTable().update(
       [respond('a', 1), respond('b', 1, { clock: -60_000 }), respond('c', 1, { clock: -60_000 })],

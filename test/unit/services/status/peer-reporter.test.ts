@@ -13,6 +13,7 @@ function createReport(neighbourState: PeerState): PeerReport {
   const ignore = (): undefined => undefined;
   const engine = {
     inspector: {
+      isPartialView: true,
       peers: () => rows,
       findWriteError: ignore,
       findAuthenticatedUrl: ignore,
