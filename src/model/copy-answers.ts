@@ -5,5 +5,5 @@ export type CopyAnswer = (typeof COPY_ANSWERS)[number];
 export const COPY_HINT = `nothing was changed. Say what the copy is:
   moved (it is current, and the original never runs again): \`rumeur <config> start --if-copied moved\`
   restored (it may be old, and rejoins its cluster as a new peer): \`rumeur <config> start --if-copied restored\`
-  A test cluster is neither. Run \`rumeur <its config> backup create test.backup\` at the original cluster, and then, with an empty data directory, \`rumeur <config> start --restore-from test.backup --generation test\`.
+  A test cluster is neither. At a peer of the original cluster, run \`rumeur <its config> backup create test.backup\`. Give each test peer a new config and an empty data directory, and run \`rumeur <its config> start --restore-from test.backup --generation test\`.
   In a container, set RUMEUR_IF_COPIED. In an application, set "ifCopied" in the config. See docs/guides/move-peer.md`;

@@ -25,6 +25,7 @@ import { checkManifest, recordManifest, type Manifest } from './manifest.js';
 import { rejectPartialRestore } from './restore-marker.js';
 import { chooseIds, rejectUnexplainedCopy } from './choose-ids.js';
 import type { CopyAnswer } from '../model/copy-answers.js';
+import { replaceInodeMarker } from './inode-marker.js';
 
 export interface StoreOptions {
   /** The data directory. It is created if missing, and locked while the store is open. */
@@ -185,7 +186,10 @@ class ReadableLog implements ReadableStore {
       const reusable = isUnreliable ? undefined : this.stored;
       const stored = reusable ?? (await runCooperatively(loadStoredState(this.#found, ids)));
       const initial = { ...stored, peerId: ids.peer, writerId: ids.writerId };
-      return await this.#begin(ids, initial, provenance);
+      const store = await this.#begin(ids, initial, provenance);
+      // A disk that is too full for the marker must not stop the peer. The segments still reveal most copies.
+      if (this.#setup.directory !== undefined) await replaceInodeMarker(directory).catch(() => undefined);
+      return store;
     } catch (thrown) {
       const error = toDiskError(thrown, directory);
       onFailure?.(error);

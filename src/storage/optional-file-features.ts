@@ -66,12 +66,16 @@ export async function flushDirectory(directory: string): Promise<void> {
   }
 }
 
+/** Returns `FileIdentity.inode` for a file in `directory`. */
+export const formatInode = (stats: BigIntStats, directory: string): string =>
+  hasBirthTime(stats, directory) ? `${stats.ino}@${stats.birthtimeNs}` : String(stats.ino);
+
 /**
  * Whether the birth time of a file is real. It is 0 if the file system stores none. Where a container forbids
  * `statx`, Node.js reports the ctime instead, for every file. A new file also has two equal times, so older
  * inodes then decide.
  */
-export function hasBirthTime(stats: BigIntStats, directory: string): boolean {
+function hasBirthTime(stats: BigIntStats, directory: string): boolean {
   if (stats.birthtimeNs === 0n) return false;
   if (stats.birthtimeNs !== stats.ctimeNs) return true;
   return [directory, '/'].some((path) => {

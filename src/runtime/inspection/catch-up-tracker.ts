@@ -9,7 +9,7 @@ import { findMissingDots } from '../../replica/sync/remote-vectors.js';
 import { listUserBuckets } from './bucket-status.js';
 import { listPeers } from './peer-list.js';
 
-/** How far a starting peer has caught up. Temporary neighbours count only in a cluster of temporary peers. */
+/** How far a starting peer has caught up. Temporary neighbours count only if it knows no permanent peer. */
 export interface CatchUpProgress {
   /** The name of a responsive neighbour whose writes this peer is still fetching. */
   readonly source: string | undefined;
@@ -33,7 +33,8 @@ export class CatchUpTracker {
   measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
     const { core, liveness } = replica;
     const known = listPeers(core, allLinks, replica);
-    const countsTemporary = core.options.temporary && known.every(({ temporary }) => temporary);
+    const dialsOthers = core.options.temporary || core.addresses.expectsOthers;
+    const countsTemporary = dialsOthers && known.every(({ temporary }) => temporary);
     const others = known.filter(({ temporary }) => countsTemporary || !temporary);
     const links = allLinks.filter(({ hello }) => countsTemporary || !hello?.temporary);
     const buckets = [...core.buckets.values()];

@@ -56,8 +56,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     },
     uses: ['cluster', 'catchUp'],
     handler: async ({ services }, [url], { wait = false }) => {
-      await services.cluster.addPeer(String(url));
-      services.catchUp.check();
+      await services.catchUp.addSeed(() => services.cluster.addPeer(String(url)));
       if (!wait) return { value: null };
       return { value: await services.cluster.waitForLink(String(url)) };
     },
@@ -186,8 +185,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/join' },
     uses: ['cluster', 'catchUp'],
     handler: async ({ services }, [invitation]) => {
-      const value = await services.cluster.join(invitation);
-      services.catchUp.check();
+      const value = await services.catchUp.addSeed(() => services.cluster.join(invitation));
       return { value };
     },
   }),

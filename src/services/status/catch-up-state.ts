@@ -14,7 +14,7 @@ import type { Engine, EngineListener } from '../../runtime/engine.js';
 
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
 export const MAX_UNREACHABLE_WAIT_MS = 10_000;
-export const CATCHING_UP = 'the peer is still catching up';
+export const CATCHING_UP_TEXT = 'the peer is still catching up';
 const POLL_MS = 20;
 /** This file exists until the first catch-up of a peer that started empty and has seeds. */
 const NEW_PEER_MARKER = 'joining';
@@ -46,10 +46,10 @@ export class CatchUpState implements EngineListener {
     this.#markerPath = config.storage === 'memory' ? undefined : join(config.dataDir, NEW_PEER_MARKER);
     this.#isNew = this.#markerPath !== undefined && existsSync(this.#markerPath);
     // A peer without seeds is checked later, because its first call may be `addPeer` or `join`.
-    if (engine.inspector.measureCatchUp().expectsOthers) this.check();
+    if (engine.inspector.measureCatchUp().expectsOthers) this.update();
   }
 
-  /** Whether this peer has not caught up yet. It is cheap enough for the path of a request. */
+  /** Whether this peer is waiting for its catch-up. It is cheap enough for the path of a request. */
   get isPending(): boolean {
     return this.#timer !== undefined;
   }
@@ -67,7 +67,7 @@ export class CatchUpState implements EngineListener {
   }
 
   /** Measures the progress, and returns why this peer has not caught up. */
-  check(): string | undefined {
+  update(): string | undefined {
     if (this.#isDone) return undefined;
     const problem = this.#findProblem();
     if (problem === undefined) {
@@ -76,9 +76,20 @@ export class CatchUpState implements EngineListener {
     }
     if (this.#dependencies.engine.closedError) return problem;
     // The catch-up must count even if the links are lost before the next question.
-
-    this.#timer ??= setInterval(() => this.check(), POLL_MS).unref();
+    this.#timer ??= setInterval(() => this.update(), POLL_MS).unref();
     return problem;
+  }
+
+  /** Runs `addPeer` or `join`. A peer that was empty and alone has had nothing to serve, so it starts over as new. */
+  async addSeed<T>(add: () => Promise<T>): Promise<T> {
+    const { isEmpty, expectsOthers } = this.#dependencies.engine.inspector.measureCatchUp();
+    const result = await add();
+    if (isEmpty && !expectsOthers) {
+      this.#isDone = false;
+      this.#markNew();
+    }
+    this.update();
+    return result;
   }
 
   onClose(): void {
@@ -92,17 +103,17 @@ export class CatchUpState implements EngineListener {
     if (needsSync && isEmpty && !this.#isNew) this.#markNew();
     if (source !== undefined) {
       this.lastBehindAt = wallClock();
-      return `${CATCHING_UP} with ${source}`;
+      return `${CATCHING_UP_TEXT} with ${source}`;
     }
     if (needsSync && this.#isNew) {
       this.lastBehindAt = wallClock();
-      return `${CATCHING_UP}: it is new, and reaches none of its peers`;
+      return `${CATCHING_UP_TEXT}: it is new, and reaches none of its peers`;
     }
     // The remaining problems depend on other peers, so the wait for them is bounded.
     if (wallClock() - this.lastBehindAt >= MAX_UNREACHABLE_WAIT_MS) return undefined;
     const isResolving = dns?.status.some(({ resolvedAt }) => resolvedAt === null);
     return isWaiting || needsSync || isResolving
-      ? `${CATCHING_UP}: it is waiting for other peers`
+      ? `${CATCHING_UP_TEXT}: it is waiting for other peers`
       : undefined;
   }
 

@@ -4,7 +4,7 @@ import type { Engine } from '../../runtime/engine.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
-import { CATCHING_UP, type CatchUpState, MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.js';
+import { CATCHING_UP_TEXT, type CatchUpState, MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.js';
 
 /**
  * The time that a peer has to recover from an internal error, in milliseconds. After that, its liveness check
@@ -39,12 +39,12 @@ export class HealthChecker {
   }
 
   check(): Readiness {
-    const { engine, wallClock } = this.#dependencies;
+    const { engine, catchUp, wallClock } = this.#dependencies;
     const { inspector, state, writeRefusal } = engine;
     const { failure } = inspector.resources();
     const isBroken = failure?.code === 'INTERNAL' && wallClock() - failure.since > MAX_RECOVERY_MS;
     let startupProblem: string | undefined;
-    if (!this.#hasStarted) {
+    if (!this.#hasStarted || catchUp.isPending) {
       startupProblem = this.#findStartupProblem(wallClock());
       this.#hasStarted = startupProblem === undefined;
     }
@@ -62,13 +62,13 @@ export class HealthChecker {
 
   #findStartupProblem(now: number): string | undefined {
     const { catchUp, consensus } = this.#dependencies;
-    const problem = catchUp.check();
+    const problem = catchUp.update();
     if (problem !== undefined) return problem;
     const groups = [...consensus.buckets.values()];
     const group = groups.find(({ state }) => state.leaderName !== undefined && state.isCatchingUp);
     if (group) {
       this.#voterBehindAt = now;
-      return `${CATCHING_UP} as a voter of '${toUserName(group.name)}'`;
+      return `${CATCHING_UP_TEXT} as a voter of '${toUserName(group.name)}'`;
     }
     // An election depends on other peers, so the wait for it is bounded.
     const waitingSince = Math.max(catchUp.lastBehindAt, this.#voterBehindAt);

@@ -17,7 +17,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { getErrorCode, ShortWriteError } from '../disk-errors.js';
-import { hasBirthTime, isUndeletable, isUnsupported } from '../optional-file-features.js';
+import { formatInode, isUndeletable, isUnsupported } from '../optional-file-features.js';
 import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
 import { FlushTimes, startDiskTimer } from '../flush-times.js';
 
@@ -75,9 +75,8 @@ export class DiskFileSystem implements FileSystem {
 
   identify(name: string): FileIdentity {
     const stats = fstatSync(this.#fd(name), { bigint: true });
-    const { ino, size, ctimeNs, birthtimeNs } = stats;
-    const inode = hasBirthTime(stats, this.#directory) ? `${ino}@${birthtimeNs}` : String(ino);
-    return { inode, size: Number(size), changed: String(ctimeNs) };
+    const inode = formatInode(stats, this.#directory);
+    return { inode, size: Number(stats.size), changed: String(stats.ctimeNs) };
   }
 
   create(name: string): void {

@@ -20,10 +20,8 @@ export interface FileIdentity {
   readonly changed: string;
 }
 
-/** The content of a close marker: the identity of its segment, and the inode of the marker itself. */
-export interface CloseMarker extends FileIdentity {
-  readonly markerInode?: string;
-}
+/** See `replaceInodeMarker`. */
+export const INODE_MARKER_PREFIX = 'inode-';
 
 /** File systems reuse inode numbers, so the birth times must match too. Not every mount reports them. */
 export function isSameInode(recorded: string, found: string): boolean {

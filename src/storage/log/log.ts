@@ -9,7 +9,7 @@ import { encodeRemovals } from '../metadata/stored-removals.js';
 import type { CorruptionHandler } from './corruption-error.js';
 import { applyChange, commitBatch } from './change-records.js';
 import { type CompactionLimits, Compactor } from './compactor.js';
-import { type CloseMarker, type IoCallback, FileRemovedError, type FileSystem } from './file-system.js';
+import { type IoCallback, FileRemovedError, type FileSystem } from './file-system.js';
 import type { LogContents } from './replay.js';
 import { closeMarkerFileName, segmentFileName } from './segment-frame-source.js';
 import { LogWriter } from './log-writer.js';
@@ -334,9 +334,8 @@ export class Log {
     try {
       this.#fs.trim?.();
       const identity = this.#fs.identify(segmentFileName(this.#segment));
+      const metadata = Buffer.from(JSON.stringify(identity));
       this.#fs.create(name);
-      const marker: CloseMarker = { ...identity, markerInode: this.#fs.identify(name).inode };
-      const metadata = Buffer.from(JSON.stringify(marker));
       // Append the marker, flush its file, then flush the directory. The callbacks are in reverse order.
       const flushDirectory = onSuccess(() => this.#fs.flushDirectory(done));
       const flush = onSuccess(() => this.#fs.flush(name, flushDirectory));

@@ -7,7 +7,7 @@ import { StoreMetadata } from '../metadata/store-metadata.js';
 import { decodeRemovals } from '../metadata/stored-removals.js';
 import { applyChange } from './change-records.js';
 import { CorruptionError, CorruptionHandler } from './corruption-error.js';
-import { type CloseMarker, type FileSystem, isSameInode } from './file-system.js';
+import { type FileIdentity, type FileSystem, INODE_MARKER_PREFIX, isSameInode } from './file-system.js';
 import { type LogRecord, RecordReader } from './record-codec.js';
 import {
   closeMarkerFileName,
@@ -285,10 +285,11 @@ export class Replay {
 
   #isCopy({ segment, checkpoint }: { segment: number; checkpoint: Checkpoint }): boolean {
     if (!isSameInode(checkpoint.inode, this.#fs.identify(segmentFileName(segment)).inode)) return true;
-    // A restore can leave an unchanged segment in place, as rsync does. But each later run has deleted the marker.
-    const markerInode = this.#readCloseMarker(segment)?.markerInode;
-    if (typeof markerInode !== 'string') return false;
-    return !isSameInode(markerInode, this.#fs.identify(closeMarkerFileName(segment)).inode);
+    const markers = this.#fs.list().filter((name) => name.startsWith(INODE_MARKER_PREFIX));
+    return markers.some((name) => {
+      const recorded = name.slice(INODE_MARKER_PREFIX.length);
+      return !isSameInode(recorded, this.#fs.identify(name).inode);
+    });
   }
 
   #wasClosed(segment: number, end: number): boolean {
@@ -308,12 +309,12 @@ export class Replay {
    * Returns the segment's file identity as recorded at a clean shutdown, or `undefined` if there is no
    * readable close marker.
    */
-  #readCloseMarker(segment: number): CloseMarker | undefined {
+  #readCloseMarker(segment: number): FileIdentity | undefined {
     const name = closeMarkerFileName(segment);
     if (!this.#fs.list().includes(name)) return undefined;
     try {
       const marker = this.#fs.read(name, 0, MAX_CLOSE_MARKER_BYTES);
-      return JSON.parse(marker.toString()) as CloseMarker;
+      return JSON.parse(marker.toString()) as FileIdentity;
     } catch (error) {
       if (error instanceof SyntaxError) return undefined;
       throw error;

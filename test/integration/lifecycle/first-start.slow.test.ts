@@ -76,6 +76,26 @@ describe.each<[string, Partial<ConfigInput>]>([
   });
 });
 
+test('a peer whose seed is temporary waits for the data', async () => {
+  const seed = await openSeed();
+  const temporary = fixture.track(await fixture.openWith({ temporary: true, peers: [seed.url] }));
+  await temporary.whenSynced();
+  const proxy = fixture.track(await Proxy.to(temporary.port));
+  proxy.delayMs = 100;
+  const peer = await fixture.open('new', { peers: [proxy.port] });
+  await peer.whenSynced();
+  expect(await peer.get('flag')).toBe(true);
+});
+
+test('an empty peer that was ready alone catches up after addPeer', async () => {
+  const seed = await openSeed();
+  const peer = await fixture.open('new');
+  await peer.whenSynced();
+  await peer.addPeer(seed.url);
+  await peer.whenSynced();
+  expect(await peer.get('flag')).toBe(true);
+});
+
 test('half a transfer does not make a peer ready, also after a restart', async () => {
   const [port = 0] = await findFreePorts(1);
   const proxy = fixture.track(await Proxy.to(port));

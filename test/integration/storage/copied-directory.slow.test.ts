@@ -87,11 +87,13 @@ test('a restored cluster links again under new ids, and recovers its quorum', as
   await eventuallyPasses('the recovery succeeds', () => a.recoverQuorum({ ...SEATS, acceptDataLoss: true }));
   await eventuallyPasses('the bucket has a leader', () => b.set('other', 'Bob', SEATS));
   expect(await b.get('seat', SEATS)).toBe('Ada');
+  await eventuallyPasses('both peers vote again', () => a.setVoters(['a', 'b'], SEATS));
 });
 
 test('a restore that leaves unchanged files in place, as rsync does, is detected', async () => {
   await prepare();
-  cpSync(getPath('b'), getPath('backup'), { recursive: true });
+  // A copy that was taken after a crash has no close marker.
+  cpSync(getPath('b'), getPath('backup'), { recursive: true, filter: (path) => !path.endsWith('.closed') });
   await reopen('b');
   await fixture.closePeers();
   const kept = readdirSync(getPath('backup'));
@@ -102,7 +104,7 @@ test('a restore that leaves unchanged files in place, as rsync does, is detected
   await expect(reopen('b')).rejects.toMatchObject(REFUSAL);
 });
 
-test('a restore without a close marker is detected, whichever inode numbers it gets', async () => {
+test('a restore of only the segments is detected, whichever inode numbers it gets', async () => {
   await prepare();
   const dataDir = getPath('b');
   for (let round = 0; round < 5; round++) {

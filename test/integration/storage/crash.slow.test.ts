@@ -89,10 +89,10 @@ describe('crashes and lost, restored and copied stores', () => {
     await two.set('kept', 'old');
     await two.kill('SIGTERM');
     const snapshot = join(cluster.folder, 'snapshot');
-    // Hard links keep the inode of the close marker. The segments stay in place.
+    // Hard links keep the inode of the inode marker. The segments stay in place.
     mkdirSync(snapshot);
     for (const name of readdirSync(two.dataDir)) {
-      if (name.endsWith('.closed')) linkSync(join(two.dataDir, name), join(snapshot, name));
+      if (name.startsWith('inode-')) linkSync(join(two.dataDir, name), join(snapshot, name));
       else cpSync(join(two.dataDir, name), join(snapshot, name), { recursive: true });
     }
     await two.start();

@@ -1,0 +1,21 @@
+/*
+ * A restore can leave unchanged segments in place, as rsync does, so their inodes do not reveal it. Each run
+ * therefore replaces an empty file that is named after its own inode. A restore brings back a marker that a later
+ * run has deleted, and `Replay` finds that it has another inode.
+ */
+import { readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { INODE_MARKER_PREFIX } from './log/file-system.js';
+import { formatInode } from './optional-file-features.js';
+
+/** Call it with the lock held, once the ids of this run are on disk. */
+export async function replaceInodeMarker(directory: string): Promise<void> {
+  const names = await readdir(directory);
+  const draft = join(directory, 'inode.tmp');
+  await writeFile(draft, '');
+  const marker = INODE_MARKER_PREFIX + formatInode(await stat(draft, { bigint: true }), directory);
+  await rename(draft, join(directory, marker));
+  for (const name of names) {
+    if (name.startsWith(INODE_MARKER_PREFIX) && name !== marker) await rm(join(directory, name));
+  }
+}
