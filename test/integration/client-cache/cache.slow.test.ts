@@ -74,6 +74,7 @@ describe.each(['default', 'led', 'sharded'])('in the bucket %s', (bucket) => {
   test.each<[string, () => Promise<unknown>]>([
     ['getMany', () => db.getMany([key], options)],
     ['a scan', () => db.entries(options).toArray()],
+    ['a scan of keys', () => db.keys(options).toArray()],
     ['a session', () => db.session().get(key, options)],
     ['a read with a consistency', () => db.get(key, { bucket, consistency: 'stale' })],
     ['a feed', () => readFirst(db.changes({ bucket, prefix: key, since: 'start' }))],
@@ -130,6 +131,15 @@ test('the cache works again after its bucket was deleted and created again', asy
   await peer.deleteBucket(bucket);
   await peer.createBucket(bucket);
   await readUntilCached(db, 'k', undefined);
+});
+
+test('a scan leaves the keys that it does not return in the cache', async () => {
+  await peer.setMany(Object.entries({ 'scan:1': 'one', 'scan:2': 'two' }));
+  const db = fixture.track(await connect(peer.url, { cache: [{ prefix: 'scan:' }] }));
+  await readUntilCached(db, 'scan:2', 'two');
+  await db.entries({ prefix: 'scan:', limit: 1 }).toArray();
+  await db.keys({ to: 'scan:2' }).toArray();
+  expect(getStats(db).entries).toBe(1);
 });
 
 test('the feed of a cache carries no values', async () => {

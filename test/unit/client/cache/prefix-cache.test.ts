@@ -92,3 +92,17 @@ test('evicts the least recently used entries, but none for a value that could ne
   expect(cache.getStats()).toMatchObject({ entries: 19, evictions: 82 });
   expect(cache.getStats().bytes).toBeLessThanOrEqual(10_000);
 });
+
+test('removes the keys of a prefix without a walk through the other keys', async () => {
+  const cache = createCache(Infinity);
+  for (let i = 0; i < 5000; i++) await startRead(cache, `user:${i}:name`)(null);
+  cache.invalidatePrefix('user:1:');
+  await startRead(cache, 'user:2:age')(null);
+  const startsWith = jest.spyOn(String.prototype, 'startsWith');
+  cache.invalidatePrefix('user:2:');
+  const comparisons = startsWith.mock.calls.length;
+  startsWith.mockRestore();
+  expect(comparisons).toBeLessThan(1000);
+  expect(cache.lookUp('user:2:age')).toBeUndefined();
+  expect(cache.getStats().entries).toBe(4998);
+});

@@ -1,12 +1,14 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { raiseFloor, splitFloor } from '../../../../src/contract/cursor-floor.js';
 import { streamChanges } from '../../../../src/services/watch/stream-changes.js';
+import { mergeFeeds } from '../../../../src/services/watch/sharded-feed.js';
 import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
 import { ChangeBuffer, type StartWatch } from '../../../../src/services/watch/change-buffer.js';
 import type { Watcher } from '../../../../src/services/watch/watchers.js';
 import { FeedProgress } from '../../../../src/services/watch/feed-progress.js';
 import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
-import type { RowChange } from '../../../../src/contract/types/watch-and-topic-events.js';
+import type { FeedBatch, RowChange } from '../../../../src/contract/types/watch-and-topic-events.js';
 import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { STAMP_ZERO } from '../../../../src/model/timestamp.js';
@@ -245,7 +247,30 @@ describe('a feed that was up to date', () => {
     expect(kinds).toEqual(['rows', 'rows', 'interrupted', 'rows', 'up to date']);
   });
 
-  test('does not report short backlogs', async () => {
-    expect(await follow(['more', 'last', 'more', 'last'], 600)).toEqual(['rows', 'rows', 'rows', 'rows']);
+  test('reports only the end of a short backlog', async () => {
+    const kinds = await follow(['more', 'last', 'more', 'last', 'last'], 600);
+    expect(kinds).toEqual(['rows', 'up to date', 'rows', 'up to date', 'rows']);
   });
+
+  test('reports a lasting backlog also inside a batch', async () => {
+    jest.spyOn(FeedReader.prototype, 'isPartial', 'get').mockReturnValueOnce(false).mockReturnValue(true);
+    expect(await follow(['more', 'more', 'more'], 600)).toEqual(['rows', 'rows', 'interrupted', 'rows']);
+  });
+});
+
+test('the merged feed of a view reaches a state, although its shards take turns at having a backlog', async () => {
+  const rows = [{ bucket: 'b', key: 'p', value: null, version: `${A}.1`, timestamp: '' }];
+  async function* readShard(firstPage: number): AsyncGenerator<FeedBatch> {
+    for (let page = firstPage; page < 40; page++) {
+      await nextTurn();
+      const isLast = page % 4 === 0;
+      yield { rows, cursor: isLast ? 'last' : 'more', isUpToDate: isLast, hasMore: !isLast };
+    }
+  }
+  const cursors = ['start', 'start'];
+  const states = new Set<string>();
+  for await (const { hasMore } of mergeFeeds('b', cursors, [readShard(1), readShard(3)], 'view')) {
+    if (!hasMore) states.add(cursors.join());
+  }
+  expect(states).toEqual(new Set(['last,last']));
 });
