@@ -30,7 +30,7 @@ interface Position {
 /** The changes between two cursors. */
 export interface ChangePage<Item> {
   readonly changes: readonly Exclude<Item, { readonly upToDate: true }>[];
-  /** The position after the changes. It is absent while the feed is catching up, or is inside an atomic batch. */
+  /** The position after the changes. It is absent while the feed is catching up, and at a `partialCursor`. */
   readonly liveCursor: string | undefined;
 }
 

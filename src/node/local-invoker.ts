@@ -8,7 +8,7 @@ import { StreamBuffer } from '../contract/stream-buffer.js';
 import {
   type RowChange,
   type FeedBatch,
-  toCursorField,
+  toBatchEnd,
   type TopicMessage,
 } from '../contract/types/watch-and-topic-events.js';
 import { createLocalRouter } from '../services/placement/local-router.js';
@@ -248,7 +248,7 @@ function openSubscription({ pubsub }: Services, pattern: string): StreamSource {
 /** Opens a change feed. It needs no buffer, because the reader pulls changes from the store on demand. */
 function readFeed(caller: FullCaller, scope: StreamScope, since: string, options: Options): StreamSource {
   const ending = new AbortController();
-  const items = flattenFeed(openFeed(caller, scope, since, ending.signal), options);
+  const items = flattenFeed(openFeed(caller, scope, since, ending.signal, options), options);
   return {
     next: () => items.next(),
     // Abort before calling `return`. Otherwise a generator that is waiting for a change would not finish
@@ -265,10 +265,11 @@ async function* flattenFeed(
   feed: AsyncIterable<FeedBatch>,
   { purpose }: Options,
 ): AsyncGenerator<StreamItem, undefined> {
-  for await (const { rows, cursor, isUpToDate, isInterrupted } of feed) {
+  for await (const batch of feed) {
+const { rows, cursor, isUpToDate, isInterrupted } = batch;
     for (const [i, row] of rows.entries()) {
       const isLastRow = i === rows.length - 1;
-      if (isLastRow) yield { ...toItem(row), ...toCursorField(cursor) };
+      if (isLastRow) yield { ...toItem(row), ...toBatchEnd(batch, purpose) };
       else yield toItem(row);
     }
     if (isInterrupted && purpose) yield { status: 'disconnected' };

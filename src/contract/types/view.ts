@@ -21,7 +21,7 @@ export interface ViewOptions extends BucketOption {
  */
 export type ViewStatus = 'loading' | 'live' | 'stale' | 'failed' | 'closed';
 
-/** The state of a view at one moment. It never changes, and never shows half a batch. */
+/** A state that the peer has had, or one such state for each shard. It never changes, and never shows half a batch. */
 export interface ViewSnapshot<T = Json> {
   /** In the UTF-8 byte order of their keys. An unchanged entry stays the same object, unless the feed repeats it. */
   readonly entries: readonly KeyValue<T>[];

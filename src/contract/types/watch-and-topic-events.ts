@@ -34,6 +34,11 @@ export interface FeedBatch {
    */
   readonly isUpToDate: boolean;
   /**
+   * Set if the batch ends inside a backlog. The feed skips replaced values, so the reader's copy is then not a state
+   * that the peer has had. A batch with `isUpToDate` ends the backlog.
+   */
+  readonly hasMore?: boolean;
+  /**
    * Set if the feed has just lost a holder, cannot read its copy, or has fallen behind. A batch with `isUpToDate`
    * follows the recovery.
    */
@@ -45,9 +50,16 @@ export const PARTIAL_MARK = 'p';
 
 export const isPartialCursor = (cursor: string): boolean => cursor.endsWith(`~${PARTIAL_MARK}`);
 
+type CursorField = { cursor: string } | { partialCursor: string };
+
 /** Returns the field of a feed item that carries a position. A `cursor` never points into an atomic batch. */
-export const toCursorField = (cursor: string): { cursor: string } | { partialCursor: string } =>
+export const toCursorField = (cursor: string): CursorField =>
   isPartialCursor(cursor) ? { partialCursor: cursor } : { cursor };
+
+/** Like `toCursorField`. A view shows its entries at each `cursor`, so it gets none inside a backlog. */
+export function toBatchEnd({ cursor, hasMore }: FeedBatch, purpose?: 'cache' | 'view'): CursorField {
+  return hasMore && purpose === 'view' ? { partialCursor: cursor } : toCursorField(cursor);
+}
 
 /** A message for the current subscribers of a topic. */
 export interface TopicMessage {

@@ -44,6 +44,8 @@ export interface ExpiryTimes {
   readonly emittedUpTo: number;
   /** Every stored value that expires after this time is still to be reported to the listeners. */
   readonly lastExpiredAt: number;
+  /** The time of the next queued expiry in any bucket. Default: none is queued. */
+  readonly nextAt?: number;
 }
 
 /**
@@ -343,6 +345,7 @@ export class TtlTracker implements EngineListener {
     return {
       emittedUpTo: Math.min(keys.emittedUpTo, windows.emittedUpTo),
       lastExpiredAt: Math.max(keys.lastExpiredAt, windows.lastExpiredAt),
+      nextAt: Math.min(this.#expiries.nextAt, this.#windows.nextAt),
     };
   }
 

@@ -5,7 +5,7 @@ import { CursorCache } from './cursor-cache.js';
 import {
   type RowChange,
   type FeedBatch,
-  toCursorField,
+  toBatchEnd,
   type TopicMessage,
 } from '../../contract/types/watch-and-topic-events.js';
 import { formatChange } from '../../contract/value-codec.js';
@@ -142,8 +142,8 @@ export class ConnectionWatches {
   follow(bucket: string, prefix: string, since: string, options: Options): string {
     return this.#add((id) => {
       const controller = new AbortController();
-      const waitsForLog = this.#client.isLibrary ?? false;
-      const feed = openFeed(this.#client, { bucket, prefix }, since, controller.signal, { waitsForLog });
+      const feedOptions = { waitsForLog: this.#client.isLibrary ?? false, purpose: options.purpose };
+      const feed = openFeed(this.#client, { bucket, prefix }, since, controller.signal, feedOptions);
       if (this.#client.isLibrary) {
         const isCursor = since !== 'now' && since !== 'start';
         const { watch } = this.#client.services;
@@ -168,11 +168,12 @@ export class ConnectionWatches {
     const maxBacklog = this.#client.limits.clientBufferBytes / 2;
     const { backlog } = this.#listener;
     const waitForDrain = () => unlessAborted(stopped, () => backlog.whenDrained()).catch(() => undefined);
-    for await (const { rows, cursor, isUpToDate, isInterrupted } of feed) {
+    for await (const batch of feed) {
+const { rows, cursor, isUpToDate, isInterrupted } = batch;
       if (!this.#stops.has(id)) return;
       rows.forEach((row, i) => {
         const isLastRow = i === rows.length - 1;
-        const cursorField = isLastRow ? toCursorField(cursor) : {};
+        const cursorField = isLastRow ? toBatchEnd(batch, purpose) : {};
         if (purpose === 'cache') this.#listener.emit('change', { id, key: row.key, ...cursorField });
         else this.#send(id, row, raw, cursorField);
       });

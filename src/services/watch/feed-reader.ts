@@ -60,6 +60,8 @@ export class FeedReader {
   readonly #isResumed: boolean;
   /** Whether the last read has left changes for a later page. */
   #hasMore = false;
+  /** The time of the last expiry that the buffer has passed on. */
+  #lastExpiredAt = 0;
   #vectorRollbacks: number | undefined;
   /** The `count` of the removal history at the last read. A reopened store has a new `BucketState`. */
   #lastRead: { readonly bucket: BucketState; readonly count: number } | undefined;
@@ -173,6 +175,8 @@ export class FeedReader {
     const { expiry } = this.#progress;
     const collected = this.#readHistory(bucket, buffered.hasGap);
     const collectedExpiries = collected.filter(({ expiredAt }) => expiredAt > expiry.position.upTo);
+    const lastExpiry = buffered.removals.findLast(({ expiredAt }) => expiredAt < Infinity);
+    if (lastExpiry) this.#lastExpiredAt = lastExpiry.expiredAt;
     const storedExpiries = expiry.take(state, buffered);
     const removed = this.#toRemovalRows(state, [
       ...buffered.removals,
@@ -199,9 +203,16 @@ export class FeedReader {
     }
     const { rows, end } = this.#scanWrites(state, buffered.keys);
     const deleted = this.#toRemovalRows(state, this.#takeDueDeletes(deletes, end));
-    const hasOtherChanges = expiry.hasMore || this.#visibility?.hasMore;
+    const hasOtherChanges = expiry.hasMore || this.#awaitsExpiries(state) || this.#visibility?.hasMore;
     const isLast = end === undefined && !hasOtherChanges;
     return { rows: [...removed.values(), ...deleted.values(), ...hiddenOrShown, ...rows], isLast };
+  }
+
+  /** The values of a batch can expire at the same moment, and the peer may need several turns to report them. */
+  #awaitsExpiries({ expiries, now }: FeedState): boolean {
+    const { nextAt = Infinity } = expiries;
+    // After the clock was set back, the next expiry may be far away.
+    return nextAt <= this.#lastExpiredAt && nextAt <= now();
   }
 
   /** Runs one step of listing the writes of the prefix. Returns whether more steps must follow. */

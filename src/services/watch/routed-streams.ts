@@ -6,7 +6,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { whenAborted } from '../../contract/abort.js';
 import type { Reply } from '../../contract/operation.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
+import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
 import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { CallRouter, Caller } from '../define-operation.js';
@@ -174,7 +174,7 @@ export function openFeed(
   scope: StreamScope,
   since: string,
   signal: AbortSignal,
-  { waitsForLog = false } = {},
+  { waitsForLog, purpose }: { waitsForLog?: boolean; purpose?: Options['purpose'] } = {},
 ): AsyncIterable<FeedBatch> {
   const { engine, watch } = caller.services;
   try {
@@ -183,7 +183,7 @@ export function openFeed(
     return continueAtHolders(local, startCursor);
   } catch (thrown) {
     if (!isUnavailable(thrown)) throw thrown;
-    return pullFeed(caller, scope, since, signal, { hasStarted: false });
+    return pullFeed(caller, scope, since, signal, { hasStarted: false, purpose });
   }
 
   async function* continueAtHolders(
@@ -199,7 +199,7 @@ export function openFeed(
       }
     } catch (thrown) {
       if (!isUnavailable(thrown)) throw thrown;
-      yield* pullFeed(caller, scope, cursor, signal);
+      yield* pullFeed(caller, scope, cursor, signal, { purpose });
     }
   }
 }
@@ -210,7 +210,7 @@ async function* pullFeed(
   { bucket, prefix }: StreamScope,
   since: string,
   signal: AbortSignal,
-  { hasStarted = true } = {},
+  { hasStarted = true, purpose }: { hasStarted?: boolean; purpose?: Options['purpose'] } = {},
 ): AsyncGenerator<FeedBatch> {
   const shards = listShards(caller, bucket);
   const { watch } = caller.services;
@@ -231,7 +231,7 @@ async function* pullFeed(
     const pullShards = (names: readonly string[]): AsyncGenerator<FeedBatch> => {
       const cursors = splitCursor(bucket, names.length, since);
       const feeds = names.map((stored, i) => pull(stored, cursors[i]));
-      return mergeFeeds(bucket, cursors, feeds);
+      return mergeFeeds(bucket, cursors, feeds, purpose);
     };
     const feed = shards ? pullShards(shards) : pull(bucket);
     for await (const batch of feed) {

@@ -11,6 +11,7 @@ import {
   isPartialCursor,
   PARTIAL_MARK,
 } from '../../contract/types/watch-and-topic-events.js';
+import type { Options } from '../../contract/shared-options.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { checkCursorBucket, createInvalidCursorError, toCursorBucket } from './cursor-codec.js';
 import { DrainSignal } from '../../contract/drain-signal.js';
@@ -93,14 +94,19 @@ class ShardReader {
  * @param cursors the position in each shard. The feed updates this array.
  * @param feeds the feed of each shard. The caller must end them. An empty batch that is not up to date means
  *   that the shard has a backlog, or is waiting for a holder.
+ * @param purpose a view needs a moment at which no shard has a backlog. Under load, that may never come by chance,
+ *   so the shards that are up to date wait for the others.
  */
 export async function* mergeFeeds(
   bucket: string,
   cursors: string[],
   feeds: readonly ShardFeed[],
+  purpose?: Options['purpose'],
 ): AsyncGenerator<FeedBatch> {
   const reader = new ShardReader(feeds);
+  const isView = purpose === 'view';
   const behind = new Set(feeds.keys());
+  const paused: number[] = [];
   for (const shard of feeds.keys()) void reader.pull(shard);
   let heartbeatAt = 0;
   for (;;) {
@@ -112,19 +118,25 @@ export async function* mergeFeeds(
       cursors[shard] = batch.cursor;
       const isWaiting = !batch.isUpToDate && batch.rows.length === 0;
       if (batch.isUpToDate) behind.delete(shard);
-      if (isWaiting || isPartialCursor(batch.cursor)) {
+      if (isWaiting || isPartialCursor(batch.cursor) || (isView && batch.hasMore)) {
         behind.add(shard);
         // The reader needs a cursor as soon as the shard has caught up, or has completed its atomic batch.
         heartbeatAt = 0;
       }
-      void reader.pull(shard);
+      if (isView && !behind.has(shard)) paused.push(shard);
+      else void reader.pull(shard);
+    }
+    const hasMore = behind.size > 0;
+    if (!hasMore) {
+      for (const shard of paused.splice(0)) void reader.pull(shard);
     }
     const rows = taken.flatMap(({ batch }) => batch.rows);
-    const isHeartbeatDue = behind.size === 0 && performance.now() >= heartbeatAt;
+    const isHeartbeatDue = !hasMore && performance.now() >= heartbeatAt;
     const isUpToDate = isHeartbeatDue && taken.some(({ batch }) => batch.isUpToDate);
     if (isUpToDate) heartbeatAt = performance.now() + HEARTBEAT_MS;
     const isInterrupted = !isUpToDate && taken.some(({ batch }) => batch.isInterrupted);
     if (!isUpToDate && !isInterrupted && rows.length === 0) continue;
-    yield { rows, cursor: joinCursors(bucket, cursors), isUpToDate, ...(isInterrupted && { isInterrupted }) };
+    const cursor = joinCursors(bucket, cursors);
+    yield { rows, cursor, isUpToDate, hasMore, ...(isInterrupted && { isInterrupted }) };
   }
 }

@@ -77,6 +77,8 @@ async function* streamPages(
   catchUpTimeoutMs: number,
 ): AsyncGenerator<FeedBatch> {
   let isBehind = true;
+  // An interruption is reported once, and needs the cursor of an earlier batch.
+  let mayInterrupt = false;
   let sentCursor = '';
   let sentAt = performance.now();
   let aheadSince: number | undefined;
@@ -93,8 +95,9 @@ async function* streamPages(
     aheadSince = undefined;
 
     const { isPartial } = reader;
-    // The page that completes a batch may have no change to carry its cursor, so `upToDate` must follow.
-    if (isPartial) isBehind = true;
+    const hasMore = page !== undefined && !page.isLast;
+    // The page that ends a batch or a backlog may have no change to carry its cursor, so `upToDate` must follow.
+    if (isPartial || (hasMore && page.rows.length > 0)) isBehind = true;
     const untilHeartbeatMs = HEARTBEAT_MS - (now - sentAt);
     const needsCursor = buffer.isCursorStale || untilHeartbeatMs <= 0;
     const needsMarker = page !== undefined && isMarkerDue(page, isBehind, needsCursor);
@@ -103,18 +106,16 @@ async function* streamPages(
     const isHeartbeat = needsCursor && page !== undefined && isIdle(page);
     if (!page) {
       // The bucket is temporarily unreadable.
-      if (!isBehind) yield buildInterruption(sentCursor);
+      if (mayInterrupt) yield buildInterruption(sentCursor);
+      mayInterrupt = false;
       isBehind = true;
       await waitForChange(source, POLL_MS, signal);
     } else if (page.rows.length > 0 || isUpToDate || isHeartbeat) {
       buffer.isCursorStale = false;
-      // A crash must not undo a write that a durable consumer has received.
-      if (reader.kind === 'consumer') await source.whenFlushed?.();
-      // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
-      // need them to decode the cursor.
-      if (reader.storing) await reader.storing;
+      await whenSendable(source, reader);
+      if (isUpToDate || sentCursor === '') mayInterrupt = true;
       sentCursor = reader.cursor;
-      yield { rows: page.rows, cursor: sentCursor, isUpToDate };
+      yield { rows: page.rows, cursor: sentCursor, isUpToDate, hasMore };
       if (isUpToDate) isBehind = false;
       sentAt = performance.now();
     } else if (isIdle(page)) {
@@ -122,17 +123,25 @@ async function* streamPages(
       // No change can be missed, because there is no `await` between the read and the start of this wait.
       await waitForChange(source, waitMs, signal);
     }
-    const hasMorePages = page !== undefined && !page.isLast;
-    backlogSince = hasMorePages ? (backlogSince ?? now) : undefined;
-    if (!isBehind && isLastingBacklog(reader, backlogSince)) {
+    backlogSince = hasMore ? (backlogSince ?? now) : undefined;
+    if (mayInterrupt && isLastingBacklog(reader, backlogSince)) {
       yield buildInterruption(sentCursor);
+      mayInterrupt = false;
       isBehind = true;
     }
-    const windowMs = hasMorePages ? 0 : BATCH_WINDOW_MS[reader.kind];
+    const windowMs = hasMore ? 0 : BATCH_WINDOW_MS[reader.kind];
     const remainingMs = windowMs - (performance.now() - now);
     if (remainingMs > 0) await sleep(remainingMs);
     else await nextTurn();
   }
+}
+
+async function whenSendable(source: FeedSource, reader: FeedReader): Promise<void> {
+  // A crash must not undo a write that a durable consumer has received.
+  if (reader.kind === 'consumer') await source.whenFlushed?.();
+  // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
+  // need them to decode the cursor.
+  if (reader.storing) await reader.storing;
 }
 
 /** Returns the batch by which a feed reports that its reader is no longer up to date. */
