@@ -41,7 +41,7 @@ import type {
   SiblingsReplyOf,
 } from '../contract/operations/operation-map.js';
 import { MAX_TIMER_MS } from '../contract/limits.js';
-import { observeProgress, writeEvent } from './platform/socket-internals.js';
+import { observeProgress, retryWebSocket, writeEvent } from './platform/socket-internals.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { isRecord } from '../model/base/is-json.js';
 
@@ -169,6 +169,7 @@ export class Connection {
           this.#socket.disconnect();
           reject(error);
         } else {
+          retryWebSocket(this.#socket.io);
           resolve();
         }
       };

@@ -5,7 +5,10 @@
 import type { Manager } from 'socket.io-client';
 import type { AttachedValues } from '../../contract/pipelining.js';
 import { PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
+import { getBackoffMs } from '../../model/base/backoff.js';
 import type { ErrorBody } from '../../model/base/errors.js';
+
+const UPGRADE_BACKOFF = { firstMs: 250, maxMs: 60_000 };
 
 /**
  * Writes an event in the wire format of Socket.IO. `emit` would serialize the argument a second time. It would
@@ -38,6 +41,25 @@ export function observeProgress({ engine }: Manager, listener: () => void): void
   engine.on('packet', ({ type, data }) => {
     if (type === 'message' || data === PROGRESS_PAYLOAD) listener();
   });
+}
+
+/**
+ * Tries to replace long polling with a WebSocket, until that works or the connection closes. After a failed dial,
+ * Engine.IO itself never tries a WebSocket again. The manager must be open.
+ */
+export function retryWebSocket(manager: Manager): void {
+  const { engine } = manager;
+  if (engine.transport.name !== 'polling') return;
+  const probe = (): void => (engine as unknown as { _probe(name: string): void })._probe('websocket');
+  let failures = 0;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const schedule = (): void => {
+    failures++;
+    if (engine.readyState === 'open') timer = setTimeout(probe, getBackoffMs(UPGRADE_BACKOFF, failures));
+  };
+  engine.on('upgradeError', schedule);
+  manager.once('close', () => clearTimeout(timer));
+  schedule();
 }
 
 /** Sets the HTTP agent of a manager that has not connected yet. */

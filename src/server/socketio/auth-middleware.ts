@@ -20,6 +20,9 @@ const MAX_UNAUTHENTICATED = 4096;
 const UPGRADE_TIMEOUT_MS = 500;
 /** A caller whose quota demands a longer pause may not open another connection. */
 const MAX_PAUSE_TO_CONNECT_MS = 1000;
+const HTTP_BAD_REQUEST = 400;
+
+const parseQuery = ({ url = '' }: IncomingMessage): URLSearchParams => new URL(url, 'http://peer').searchParams;
 
 interface AdmissionLimits {
   readonly clients: number;
@@ -82,6 +85,15 @@ export class SocketAuthMiddleware {
   }
 
   #request(inner: Server, request: IncomingMessage, response: ServerResponse): void {
+    const query = parseQuery(request);
+    // A proxy without WebSockets turns each attempt to upgrade into a plain request. That is not an attack.
+    if (query.get('transport') === 'websocket' && this.#bySid.has(query.get('sid') ?? '')) {
+      this.#throttle(request, 'websocket', ({ auth }) => {
+        charge(auth.principal.quota, request, response);
+        response.writeHead(HTTP_BAD_REQUEST, { connection: 'close' }).end();
+      });
+      return;
+    }
     this.#throttle(request, 'polling', (socketSession, isOpen) => {
       // Requests that belong to an open session are charged per packet. Other requests, such as downloads of
       // the client bundle, are charged here.
@@ -100,7 +112,7 @@ export class SocketAuthMiddleware {
     transport: string,
     next: (socketSession: ThrottledSocketSession, isOpen: boolean) => void,
   ): void {
-    const query = new URL(request.url ?? '', 'http://peer').searchParams;
+    const query = parseQuery(request);
     const existing = this.#bySid.get(query.get('sid') ?? '');
     const { auth } = existing ?? this.#authenticator.identify(request);
     const { quota } = auth.principal;

@@ -9,6 +9,7 @@ import {
   type FailedAttempt,
   injectProgress,
   observeProgress,
+  retryWebSocket,
   setAgent,
   toFailedAttempt,
   writeEvent,
@@ -93,4 +94,12 @@ test('polling reveals the status and the body of a refusal', async () => {
     status: 503,
     body: 'starting',
   });
+});
+
+test('a polling client can upgrade after its handshake', async () => {
+  client = createClient('polling');
+  const { conn } = await connect();
+  retryWebSocket(client.io);
+  await once(conn, 'upgrade');
+  expect(client.io.engine.transport.name).toBe('websocket');
 });
