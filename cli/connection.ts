@@ -2,6 +2,7 @@
 import { Connection } from '../src/client/connection.js';
 import type { Hints } from '../src/client/connection-errors.js';
 import { NODE_PLATFORM } from '../src/client/platform/node-platform.js';
+import { COMMAND_HANDSHAKE } from '../src/contract/client-handshake.js';
 import { io } from '../src/net/socket-io-client.cjs';
 import type { SecureAccess } from './security/secure-access.js';
 
@@ -32,7 +33,7 @@ export function createConnection(
 ): Connection {
   // The cast is needed because the socket.io-client typings describe only the browser form of `agent`.
   const socket = access ? { agent: access.agent as never } : {};
-  const getCredentials = () => ({ token: access?.token });
+  const getCredentials = () => ({ token: access?.token, ...(!isLibrary && COMMAND_HANDSHAKE) });
   // The cast is needed because socket.io-client has two builds, whose classes TypeScript treats as different
   // types.
   return new Connection(io as never, url, {

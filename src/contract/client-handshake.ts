@@ -15,6 +15,9 @@ export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.js';
  */
 export const LIBRARY_HANDSHAKE = { values: 'stored', protocol: 2 } as const;
 
+/** A one-shot command of the CLI adds this to its `auth`. It asks for a spare slot if the peer is full. */
+export const COMMAND_HANDSHAKE = { command: true } as const;
+
 export const createClientMismatchError = (): RumeurError =>
   new RumeurError(
     'PROTOCOL_MISMATCH',

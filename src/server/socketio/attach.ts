@@ -2,6 +2,8 @@ import type { Server as HttpServer } from 'node:http';
 import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
+import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.js';
+import { COMMAND_HANDSHAKE } from '../../contract/client-handshake.js';
 import { coalesceWrites, createWebSocketEngine, whenWebSocket } from '../../net/engine-internals.js';
 import { rejectUpgradeAsNotReady } from '../../net/http/http-mux.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
@@ -135,6 +137,14 @@ async function whenIdle(shared: ServerState): Promise<void> {
   }
 }
 
+/** Any client can claim to be a command, so it must also have the grant that `doctor` needs. */
+function isOperator({ handshake }: Socket, auth: AuthContext): boolean {
+  if (handshake.auth['command'] !== COMMAND_HANDSHAKE.command) return false;
+  // A stranger must not fill the spare slots of a peer that anonymous clients may read.
+  const isPublic = auth.quota !== undefined && (auth.identity.name === null || auth.subjectGrants !== undefined);
+  return !isPublic && auth.isAllowed('read', EVERYWHERE, ALL_KEYS);
+}
+
 function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMiddleware | undefined): void {
   const { connectionLimiter } = shared;
   io.engine.on('connection', (connection: Socket['conn']) => {
@@ -143,12 +153,12 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     coalesceWrites(connection);
   });
   const admit = async (socket: Socket): Promise<AuthContext> => {
-    const takeSlot = (): void => {
+    const takeSlot = (auth: AuthContext): void => {
       checkProtocol(socket);
-      connectionLimiter.enter(socket.conn);
+      connectionLimiter.enter(socket.conn, isOperator(socket, auth));
     };
     if (socketAuth) return socketAuth.admit(socket, takeSlot);
-    takeSlot();
+    takeSlot(ALLOW_ALL);
     return ALLOW_ALL;
   };
   io.use((socket, next) => {

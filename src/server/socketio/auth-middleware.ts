@@ -153,7 +153,7 @@ export class SocketAuthMiddleware {
    * @param takeSlot reserves a client slot after successful authentication
    * @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED`
    */
-  async admit(client: Socket, takeSlot: () => void): Promise<Authorizer> {
+  async admit(client: Socket, takeSlot: (auth: Authorizer) => void): Promise<Authorizer> {
     const socketSession = this.#getSocketSession(client.conn);
     try {
       if (!socketSession.beginAuthentication()) {
@@ -171,7 +171,7 @@ export class SocketAuthMiddleware {
       const release = this.#authenticator.admit(authResult, (reason) => socketSession.end(reason));
       client.conn.once('close', release);
       this.#checkAdmission(authResult, client);
-      takeSlot();
+      takeSlot(auth);
       socketSession.onAuthenticated(client, auth);
       this.#unauthenticated.delete(socketSession);
       if (!auth.isAnonymous) auth.record('logins', { act: 'connect' });

@@ -9,6 +9,8 @@ type Connection = Socket['conn'];
  * message.
  */
 const MAX_HANDSHAKES = 100;
+/** The slots beyond the client limit, so that an operator can find out which clients have filled the peer. */
+const MAX_SPARE_SLOTS = 8;
 
 /**
  * Limits the number of clients. A client counts against the limit from admission until its connection closes.
@@ -44,18 +46,21 @@ export class ConnectionLimiter {
    * Reserves a slot for a client.
    * @throws `OVERLOADED`
    */
-  enter(connection: Connection): void {
-    this.#handshaking.delete(connection);
-    let hasRoom = this.#taken < this.#maxClients;
+  enter(connection: Connection, isOperator: boolean): void {
+    const spareSlots = isOperator ? MAX_SPARE_SLOTS : 0;
+    let hasRoom = this.#taken < this.#maxClients + spareSlots;
     if (!hasRoom) hasRoom = evictOldest(this.#connected);
     if (!hasRoom) {
       throw overloaded(
         `this peer has reached its limit of ${this.#maxClients} clients`,
-        'connect to another peer',
+        'connect to another peer, or raise limits.clients. The command `clients` lists the connected clients',
       );
     }
+    // A refused connection stays in this list, so that it cannot keep an operator out.
+    this.#handshaking.delete(connection);
     this.#taken++;
-    this.#connected.add(connection);
+    // A client that evicted an operator would keep the spare slot.
+    if (!isOperator) this.#connected.add(connection);
     connection.once('close', () => this.#taken--);
   }
 
