@@ -10,7 +10,7 @@ import {
   type StoreView,
   wipesBucket,
 } from '../src/replica/state/store-interface.js';
-import { toKeyBounds, type IndexRange } from '../src/model/key-range.js';
+import { toKeyBounds, type IndexRange } from '../src/model/base/key-range.js';
 import type { SimStore } from './sim-store.js';
 
 /** The current writes, indexed by key (`cells`) and by version (`dots`). */

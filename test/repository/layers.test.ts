@@ -51,7 +51,6 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'replica/core/frame-update',
     'replica/core/rate-limits',
     'replica/core/repair-result',
-    'replica/state/sorted-keys',
     'replica/state/store-interface',
     'runtime/js-heap',
     'storage/flush-times',

@@ -5,7 +5,8 @@
  * 2. A read that fills the cache carries the cursor of that feed. If the peer is behind that cursor, its reply is
  *    not stored, because the feed may already have reported a newer write.
  * 3. Any other call or stream that may change a key, or show a newer state of it, invalidates that key. The client
- *    therefore reads its own writes, and no read returns an older value than an earlier read did.
+ *    therefore reads its own writes, and no read returns an older value than an earlier read did. A scan
+ *    invalidates only the keys that it returns.
  */
 import { waitAtMost } from '../../contract/abort.js';
 import { type FeedFollower, followFeed, isTemporaryFailure } from '../../contract/follow-feed.js';
@@ -19,7 +20,7 @@ import type {
   ReplyOf,
   StreamName,
 } from '../../contract/operations/operation-map.js';
-import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
+import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation-table.js';
 import type { CacheStats } from '../../contract/types/cache.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isRecord } from '../../model/base/is-json.js';
@@ -146,6 +147,14 @@ export class CachingInvoker implements Invoker {
     options: unknown,
     context?: CallContext,
   ): MaybePromise<Reply> {
+    const { subject, isWrite } = OPERATION_TABLE[name];
+    if (subject === 'range' && !isWrite) {
+      const scanned: MaybePromise<Reply> = this.#base.call(name, args, options, context);
+      return andThen(scanned, (page) => {
+        this.#invalidateRows(getBucketOption(options), page.value as unknown[]);
+        return page;
+      });
+    }
     const invalidations = this.#listInvalidations(name, args[0], options);
     if (invalidations.length === 0) return this.#base.call(name, args, options, context);
     const invalidate = (): void => invalidations.forEach((run) => run());
@@ -153,6 +162,12 @@ export class CachingInvoker implements Invoker {
     // concurrent read may have cached the old value.
     invalidate();
     return Promise.resolve(this.#base.call(name, args, options, context)).finally(invalidate);
+  }
+
+  #invalidateRows(bucket: string, rows: readonly unknown[]): void {
+    for (const cache of this.#listCaches(bucket)) {
+      for (const row of rows) cache.invalidate(getItemKey(row));
+    }
   }
 
   #listInvalidations(name: OperationName, argument: unknown, options: unknown): (() => void)[] {

@@ -7,6 +7,7 @@
 import { type CacheEntry, LruMap } from 'toad-cache';
 import type { CacheStats } from '../../contract/types/cache.js';
 import type { KeyValue } from '../../contract/types/options.js';
+import { SortedKeys } from '../../model/base/sorted-keys.js';
 import { measureEntry } from '../entry-size.js';
 import type { ParsedCacheRule } from './cache-rules.js';
 
@@ -32,6 +33,8 @@ export class PrefixCache {
   readonly rule: ParsedCacheRule;
   #cursor: string | undefined;
   readonly #slots = new LruMap<Slot>(UNLIMITED);
+  /** The keys of `#slots`. Only a client that clears a part of the prefix pays for this index. */
+  #sortedKeys: SortedKeys | undefined;
   readonly #reservations = new Map<string, Reservation>();
   readonly #counts = { hits: 0, misses: 0, evictions: 0, bytes: 0 };
 
@@ -85,10 +88,19 @@ export class PrefixCache {
   invalidatePrefix(prefix: string): void {
     const overlaps = prefix.startsWith(this.rule.prefix) || this.rule.prefix.startsWith(prefix);
     if (!overlaps) return;
-    const keys = [...(this.#slots.keys() as Iterable<string>), ...this.#reservations.keys()];
+    const keys = [...this.#findKeys(prefix), ...this.#reservations.keys()];
     for (const key of keys) {
       if (key.startsWith(prefix)) this.invalidate(key);
     }
+  }
+
+  #findKeys(prefix: string): Iterable<string> {
+    if (this.rule.prefix.startsWith(prefix)) return this.#slots.keys() as Iterable<string>;
+    if (!this.#sortedKeys) {
+      this.#sortedKeys = new SortedKeys();
+      for (const key of this.#slots.keys()) this.#sortedKeys.add(key as string);
+    }
+    return this.#sortedKeys.within({ prefix });
   }
 
   getStats(): CacheStats {
@@ -114,11 +126,15 @@ export class PrefixCache {
       this.#counts.evictions++;
     }
     this.#slots.set(key, { row, bytes, storedAt: Date.now() });
+    this.#sortedKeys?.add(key);
     this.#counts.bytes += bytes;
   }
 
   #remove(key: string): void {
-    this.#counts.bytes -= this.#slots.get(key)?.bytes ?? 0;
+    const slot = this.#slots.get(key);
+    if (!slot) return;
+    this.#counts.bytes -= slot.bytes;
+    this.#sortedKeys?.remove(key);
     this.#slots.delete(key);
   }
 }

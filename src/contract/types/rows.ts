@@ -1,4 +1,4 @@
-import type { IndexRange } from '../../model/key-range.js';
+import type { IndexRange } from '../../model/base/key-range.js';
 import type { MaybePromise } from '../maybe-promise.js';
 import type { KeyValue, MutationResult } from './options.js';
 

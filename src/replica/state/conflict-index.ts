@@ -1,8 +1,8 @@
 import { copyString } from '../../model/base/bytes.js';
 import { type Cell, EMPTY_CELL, isLive, getCellKey } from '../../model/cell.js';
 import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.js';
-import { SortedKeys } from './sorted-keys.js';
-import type { IndexRange } from '../../model/key-range.js';
+import { SortedKeys } from '../../model/base/sorted-keys.js';
+import type { IndexRange } from '../../model/base/key-range.js';
 
 function isConflict(cell: Cell): boolean {
   if (cell.length <= 1) return false;

@@ -1,7 +1,7 @@
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
-import type { IndexRange } from '../../model/key-range.js';
+import type { IndexRange } from '../../model/base/key-range.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import type { PolicyName } from '../../model/policies/policy.js';
 import type { ForgottenRemovals, Removal, RemovalList } from '../../model/removal.js';

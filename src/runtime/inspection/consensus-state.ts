@@ -1,4 +1,4 @@
-import { type ReadSet, readsAnyOf } from '../../model/key-range.js';
+import { type ReadSet, readsAnyOf } from '../../model/base/key-range.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Leadership, Role } from '../../model/consensus/leadership.js';
 import type { PendingTransaction } from '../../model/transactions/transaction-types.js';

@@ -1,7 +1,7 @@
 import { nanoid } from 'nanoid';
 import { RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import type { ReadSet } from '../../model/key-range.js';
+import type { ReadSet } from '../../model/base/key-range.js';
 import type { Reads } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Options } from '../../contract/shared-options.js';

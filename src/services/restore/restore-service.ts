@@ -8,7 +8,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import { getCellKey } from '../../model/cell.js';
 import type { LeaderOp } from '../../model/consensus/leader-command-types.js';
 import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
-import type { IndexRange } from '../../model/key-range.js';
+import type { IndexRange } from '../../model/base/key-range.js';
 import { MAX_RESET_TOTALS } from '../../model/policies/counter.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';

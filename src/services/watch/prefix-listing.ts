@@ -1,7 +1,7 @@
 import TinyQueue from 'tinyqueue';
 import { findByDot, getCellKey } from '../../model/cell.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
-import type { IndexRange } from '../../model/key-range.js';
+import type { IndexRange } from '../../model/base/key-range.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MissingEntries } from '../../replica/anti-entropy/missing-entries.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';

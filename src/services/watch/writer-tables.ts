@@ -20,7 +20,7 @@ import type { PutOp } from '../../model/write-op.js';
 import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import { encodeVector, RADIX, WriterTable } from './vector-codec.js';
-import type { IndexRange } from '../../model/key-range.js';
+import type { IndexRange } from '../../model/base/key-range.js';
 
 /** The maximum length of one encoded vector in a cursor. A cursor holds at most three vectors. */
 const MAX_VECTOR_CHARACTERS = 550;

@@ -1,9 +1,9 @@
 import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
 import type { WriterId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
-import type { IndexRange } from '../../model/key-range.js';
+import type { IndexRange } from '../../model/base/key-range.js';
 import { RESERVED_PREFIX } from '../../model/policies/leader.js';
-import { SortedKeys } from '../../replica/state/sorted-keys.js';
+import { SortedKeys } from '../../model/base/sorted-keys.js';
 import { type FrameLocation, WriterFrames } from './writer-frames.js';
 
 /** The slots of the current writes of a key. Most keys have exactly one. */

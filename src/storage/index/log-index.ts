@@ -6,7 +6,7 @@ import { isValueChecksum } from '../../model/entry-checksum.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
-import type { IndexRange } from '../../model/key-range.js';
+import type { IndexRange } from '../../model/base/key-range.js';
 import type { StampRange, StoreSnapshot, StoreView } from '../../replica/state/store-interface.js';
 import { BucketIndex, type Slots } from './bucket-index.js';
 import type { FrameLocation } from './writer-frames.js';

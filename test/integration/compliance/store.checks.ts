@@ -1,6 +1,6 @@
 import { expect } from '@jest/globals';
 import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../src/model/base/ids.js';
-import type { IndexRange } from '../../../src/model/key-range.js';
+import type { IndexRange } from '../../../src/model/base/key-range.js';
 import type { StoreView } from '../../../src/replica/state/store-interface.js';
 import { WRITER_IDS, plain, plainRow, type StoreModel } from './store.model.js';
 

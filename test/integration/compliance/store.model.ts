@@ -16,7 +16,7 @@ import type {
   DotOrder,
 } from '../../../src/replica/state/store-interface.js';
 import { type BlockHash, RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
-import type { IndexRange } from '../../../src/model/key-range.js';
+import type { IndexRange } from '../../../src/model/base/key-range.js';
 
 export const WRITER_IDS = ['A', 'B', 'C'].map((letter) => letter.repeat(21) as WriterId);
 

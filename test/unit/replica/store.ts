@@ -8,7 +8,7 @@ import type {
   DotOrder,
   StoreView,
 } from '../../../src/replica/state/store-interface.js';
-import type { IndexRange } from '../../../src/model/key-range.js';
+import type { IndexRange } from '../../../src/model/base/key-range.js';
 import { LogIndex } from '../../../src/storage/index/log-index.js';
 import { ReplayTotals } from '../../../src/storage/index/replay-totals.js';
 import { applyChange, buildChange, commitBatch } from '../../../src/storage/log/change-records.js';

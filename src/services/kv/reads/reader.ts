@@ -7,7 +7,7 @@ import { FrameEntry } from '../../../protocol/frame/frame.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
-import type { IndexRange } from '../../../model/key-range.js';
+import type { IndexRange } from '../../../model/base/key-range.js';
 import { EPHEMERAL_EXPIRY, getOwner, isRelease } from '../../../model/ephemeral-keys.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.js';
 import { type ReadClock, findLastExpiry, filterVisible, getExpiry } from '../../../model/ttl.js';

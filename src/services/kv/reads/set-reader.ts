@@ -4,7 +4,7 @@ import { type Cell, isLive, getCellKey } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
 import { toSetMemberKey, splitSetMemberKey } from '../../../model/policies/set.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { IndexRange } from '../../../model/key-range.js';
+import type { IndexRange } from '../../../model/base/key-range.js';
 import { PageBuilder } from './page-builder.js';
 import { measureCell, measureRow, toRow } from './rows.js';
 import type { KeySize } from '../../../contract/schemas/kv-replies.js';

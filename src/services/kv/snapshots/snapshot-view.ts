@@ -5,10 +5,10 @@ import { compareUtf8 } from '../../../model/base/compare-utf8.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import { type Entry, sealEntry } from '../../../model/entry.js';
-import type { IndexRange } from '../../../model/key-range.js';
+import type { IndexRange } from '../../../model/base/key-range.js';
 import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
-import { SortedKeys } from '../../../replica/state/sorted-keys.js';
+import { SortedKeys } from '../../../model/base/sorted-keys.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 
 /** The size limit for the saved entries of changed keys, in MiB. */

@@ -8,7 +8,7 @@ import { processHeap } from '../../../runtime/js-heap.js';
 import { PrefixIndex } from '../../../model/base/prefix-index.js';
 import { type InvalidateFilter, createMatcher, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
 import { compareUtf8 } from '../../../model/base/compare-utf8.js';
-import type { IndexRange } from '../../../model/key-range.js';
+import type { IndexRange } from '../../../model/base/key-range.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 import { RuleHistory } from './rule-history.js';
 

@@ -3,7 +3,7 @@ import { withoutShadowed } from '../../../model/renewals-and-invalidations.js';
 import { copyString } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
-import type { IndexRange } from '../../../model/key-range.js';
+import type { IndexRange } from '../../../model/base/key-range.js';
 import { processHeap } from '../../../runtime/js-heap.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 

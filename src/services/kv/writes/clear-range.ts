@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import * as z from 'zod';
 import { defineOption } from '../../../contract/parameter-builders.js';
-import type { IndexRange } from '../../../model/key-range.js';
+import type { IndexRange } from '../../../model/base/key-range.js';
 import type { AbortOption, ClearOptions } from '../../../contract/types/options.js';
 import { checkSelectors } from './bulk-delete-checks.js';
 import type { WriteOp } from '../../../model/write-op.js';

@@ -8,7 +8,7 @@ import { toSetMemberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import { openBucket } from '../../../../src/replica/core/bucket-state.js';
-import type { IndexRange } from '../../../../src/model/key-range.js';
+import type { IndexRange } from '../../../../src/model/base/key-range.js';
 import type { StoreView } from '../../../../src/replica/state/store-interface.js';
 
 const WRITER_ID = 'writer-00000000000000' as WriterId;

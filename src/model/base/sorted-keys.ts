@@ -1,6 +1,6 @@
-import { compareUtf8 } from '../../model/base/compare-utf8.js';
-import { lowerBound } from '../../model/base/collections.js';
-import { toKeyBounds, type KeyBounds, type IndexRange } from '../../model/key-range.js';
+import { compareUtf8 } from './compare-utf8.js';
+import { lowerBound } from './collections.js';
+import { toKeyBounds, type KeyBounds, type IndexRange } from './key-range.js';
 
 const MAX_BLOCK_KEYS = 512;
 
@@ -15,7 +15,7 @@ interface Block {
 }
 
 /**
- * The keys of a bucket, ordered by their UTF-8 bytes and stored in blocks. An insert just appends the key to
+ * A set of keys, ordered by their UTF-8 bytes and stored in blocks. An insert just appends the key to
  * the right block. Each block is sorted lazily, when it is read or split.
  */
 export class SortedKeys {
