@@ -266,7 +266,7 @@ async function* flattenFeed(
   { purpose }: Options,
 ): AsyncGenerator<StreamItem, undefined> {
   for await (const batch of feed) {
-const { rows, cursor, isUpToDate, isInterrupted } = batch;
+    const { rows, cursor, isUpToDate, isInterrupted } = batch;
     for (const [i, row] of rows.entries()) {
       const isLastRow = i === rows.length - 1;
       if (isLastRow) yield { ...toItem(row), ...toBatchEnd(batch, purpose) };

@@ -141,7 +141,8 @@ async function whenIdle(shared: ServerState): Promise<void> {
 function isOperator({ handshake }: Socket, auth: AuthContext): boolean {
   if (handshake.auth['command'] !== COMMAND_HANDSHAKE.command) return false;
   // A stranger must not fill the spare slots of a peer that anonymous clients may read.
-  const isPublic = auth.quota !== undefined && (auth.identity.name === null || auth.subjectGrants !== undefined);
+  const isPublic =
+    auth.quota !== undefined && (auth.identity.name === null || auth.subjectGrants !== undefined);
   return !isPublic && auth.isAllowed('read', EVERYWHERE, ALL_KEYS);
 }
 

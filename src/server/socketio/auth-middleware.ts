@@ -3,6 +3,7 @@ import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { overloaded } from './limits.js';
 import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.js';
 import { runAfter, getBodyBytes, charge } from '../http/auth/bandwidth-throttle.js';
@@ -20,9 +21,9 @@ const MAX_UNAUTHENTICATED = 4096;
 const UPGRADE_TIMEOUT_MS = 500;
 /** A caller whose quota demands a longer pause may not open another connection. */
 const MAX_PAUSE_TO_CONNECT_MS = 1000;
-const HTTP_BAD_REQUEST = 400;
 
-const parseQuery = ({ url = '' }: IncomingMessage): URLSearchParams => new URL(url, 'http://peer').searchParams;
+const parseQuery = ({ url = '' }: IncomingMessage): URLSearchParams =>
+  new URL(url, 'http://peer').searchParams;
 
 interface AdmissionLimits {
   readonly clients: number;
@@ -90,7 +91,7 @@ export class SocketAuthMiddleware {
     if (query.get('transport') === 'websocket' && this.#bySid.has(query.get('sid') ?? '')) {
       this.#throttle(request, 'websocket', ({ auth }) => {
         charge(auth.principal.quota, request, response);
-        response.writeHead(HTTP_BAD_REQUEST, { connection: 'close' }).end();
+        response.writeHead(HTTP_STATUS.badRequest, { connection: 'close' }).end();
       });
       return;
     }

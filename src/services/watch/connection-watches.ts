@@ -169,7 +169,7 @@ export class ConnectionWatches {
     const { backlog } = this.#listener;
     const waitForDrain = () => unlessAborted(stopped, () => backlog.whenDrained()).catch(() => undefined);
     for await (const batch of feed) {
-const { rows, cursor, isUpToDate, isInterrupted } = batch;
+      const { rows, cursor, isUpToDate, isInterrupted } = batch;
       if (!this.#stops.has(id)) return;
       rows.forEach((row, i) => {
         const isLastRow = i === rows.length - 1;

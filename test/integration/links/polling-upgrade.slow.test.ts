@@ -38,22 +38,25 @@ async function openSecurePeer() {
   return { port: peer.port, token };
 }
 
-test.each([1, 3])('a client leaves long polling after %d failed dials, and keeps its streams', async (failures) => {
-  const { port, token } = await openSecurePeer();
-  const { url, counts } = await startRelay(port, failures);
-  const db = fixture.track(await connect(`http://${url}`, { token }));
-  const statuses: string[] = [];
-  const messages = db.subscribe('news', { onStatus: (status) => void statuses.push(status) });
-  await messages.ready;
-  await eventually('a call opens no connection', async () => {
-    const before = counts.connections;
-    await db.get('k');
-    return counts.connections === before;
-  });
-  await db.publish('news', 1);
-  expect((await messages.next()).value).toMatchObject({ message: 1 });
-  expect(statuses).toEqual([]);
-});
+test.each([1, 3])(
+  'a client leaves long polling after %d failed dials, and keeps its streams',
+  async (failures) => {
+    const { port, token } = await openSecurePeer();
+    const { url, counts } = await startRelay(port, failures);
+    const db = fixture.track(await connect(`http://${url}`, { token }));
+    const statuses: string[] = [];
+    const messages = db.subscribe('news', { onStatus: (status) => void statuses.push(status) });
+    await messages.ready;
+    await eventually('a call opens no connection', async () => {
+      const before = counts.connections;
+      await db.get('k');
+      return counts.connections === before;
+    });
+    await db.publish('news', 1);
+    expect((await messages.next()).value).toMatchObject({ message: 1 });
+    expect(statuses).toEqual([]);
+  },
+);
 
 test('a secure peer does not take it for an attack if a proxy strips the header of an upgrade', async () => {
   const { port, token } = await openSecurePeer();
