@@ -2,6 +2,7 @@ import type { Cell } from '../../model/cell.js';
 import { dotFromText, isSameDot } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
 import type { Removal } from '../../model/removal.js';
+import { getExpiry } from '../../model/ttl.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { buildClaims } from '../../replica/anti-entropy/delta-source.js';
@@ -60,7 +61,7 @@ export class FeedReader {
   readonly #isResumed: boolean;
   /** Whether the last read has left changes for a later page. */
   #hasMore = false;
-  /** The time of the last expiry that the buffer has passed on. */
+  /** The time of the latest expiry that a page reflects. */
   #lastExpiredAt = 0;
   #vectorRollbacks: number | undefined;
   /** The `count` of the removal history at the last read. A reopened store has a new `BucketState`. */
@@ -175,8 +176,7 @@ export class FeedReader {
     const { expiry } = this.#progress;
     const collected = this.#readHistory(bucket, buffered.hasGap);
     const collectedExpiries = collected.filter(({ expiredAt }) => expiredAt > expiry.position.upTo);
-    const lastExpiry = buffered.removals.findLast(({ expiredAt }) => expiredAt < Infinity);
-    if (lastExpiry) this.#lastExpiredAt = lastExpiry.expiredAt;
+    for (const { expiredAt } of buffered.removals) this.#recordExpiry(state, expiredAt);
     const storedExpiries = expiry.take(state, buffered);
     const removed = this.#toRemovalRows(state, [
       ...buffered.removals,
@@ -206,6 +206,10 @@ export class FeedReader {
     const hasOtherChanges = expiry.hasMore || this.#awaitsExpiries(state) || this.#visibility?.hasMore;
     const isLast = end === undefined && !hasOtherChanges;
     return { rows: [...removed.values(), ...deleted.values(), ...hiddenOrShown, ...rows], isLast };
+  }
+
+  #recordExpiry({ now }: FeedState, at: number): void {
+    if (at > this.#lastExpiredAt && at <= Math.ceil(now())) this.#lastExpiredAt = at;
   }
 
   /** The values of a batch can expire at the same moment, and the peer may need several turns to report them. */
@@ -251,6 +255,8 @@ export class FeedReader {
       if (!entry.key.startsWith(this.#scope.prefix)) continue;
       const stored = view.get(bucket.name, entry.key);
       const row = this.#toChange(state, entry, stored);
+      // A batch can expire during the scan, after some of its values have been delivered.
+      if (!row?.value) this.#recordExpiry(state, getExpiry(entry));
       if (!row) continue;
       rows.push(row);
       characters += measureChange(row);

@@ -11,6 +11,7 @@ import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-
 import type { FeedBatch, RowChange } from '../../../../src/contract/types/watch-and-topic-events.js';
 import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import { sealEntry } from '../../../../src/model/entry.js';
 import { STAMP_ZERO } from '../../../../src/model/timestamp.js';
 import type { StoredBucket, StoreView } from '../../../../src/replica/state/store-interface.js';
 import { openBucket } from '../../../../src/replica/core/bucket-state.js';
@@ -273,4 +274,20 @@ test('the merged feed of a view reaches a state, although its shards take turns 
     if (!hasMore) states.add(cursors.join());
   }
   expect(states).toEqual(new Set(['last,last']));
+});
+
+test('a reader that meets an expired value waits until the peer has reported all expiries of that time', () => {
+  const entry = sealEntry({
+    key: 'p1',
+    writerId: A,
+    seq: 1,
+    stamp: STAMP_ZERO,
+    value: '1',
+    meta: { expiresAt: 5 },
+  });
+  const view = { ...EMPTY, get: () => [entry], dots: () => [entry] };
+  const state = { ...buildFeedState(upTo(1)), view, now: () => 5 };
+  const reader = new FeedReader(state.bucket, SCOPE.prefix, 'start');
+  expect(reader.read({ ...state, expiries: { ...state.expiries, nextAt: 5 } }).isLast).toBe(false);
+  expect(reader.read(state).isLast).toBe(true);
 });
