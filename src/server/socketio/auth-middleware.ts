@@ -3,6 +3,7 @@ import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { overloaded } from './limits.js';
 import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.js';
 import { runAfter, getBodyBytes, charge } from '../http/auth/bandwidth-throttle.js';
@@ -20,6 +21,9 @@ const MAX_UNAUTHENTICATED = 4096;
 const UPGRADE_TIMEOUT_MS = 500;
 /** A caller whose quota demands a longer pause may not open another connection. */
 const MAX_PAUSE_TO_CONNECT_MS = 1000;
+
+const parseQuery = ({ url = '' }: IncomingMessage): URLSearchParams =>
+  new URL(url, 'http://peer').searchParams;
 
 interface AdmissionLimits {
   readonly clients: number;
@@ -82,6 +86,15 @@ export class SocketAuthMiddleware {
   }
 
   #request(inner: Server, request: IncomingMessage, response: ServerResponse): void {
+    const query = parseQuery(request);
+    // A proxy without WebSockets turns each attempt to upgrade into a plain request. That is not an attack.
+    if (query.get('transport') === 'websocket' && this.#bySid.has(query.get('sid') ?? '')) {
+      this.#throttle(request, 'websocket', ({ auth }) => {
+        charge(auth.principal.quota, request, response);
+        response.writeHead(HTTP_STATUS.badRequest, { connection: 'close' }).end();
+      });
+      return;
+    }
     this.#throttle(request, 'polling', (socketSession, isOpen) => {
       // Requests that belong to an open session are charged per packet. Other requests, such as downloads of
       // the client bundle, are charged here.
@@ -100,7 +113,7 @@ export class SocketAuthMiddleware {
     transport: string,
     next: (socketSession: ThrottledSocketSession, isOpen: boolean) => void,
   ): void {
-    const query = new URL(request.url ?? '', 'http://peer').searchParams;
+    const query = parseQuery(request);
     const existing = this.#bySid.get(query.get('sid') ?? '');
     const { auth } = existing ?? this.#authenticator.identify(request);
     const { quota } = auth.principal;
@@ -141,7 +154,7 @@ export class SocketAuthMiddleware {
    * @param takeSlot reserves a client slot after successful authentication
    * @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED`
    */
-  async admit(client: Socket, takeSlot: () => void): Promise<Authorizer> {
+  async admit(client: Socket, takeSlot: (auth: Authorizer) => void): Promise<Authorizer> {
     const socketSession = this.#getSocketSession(client.conn);
     try {
       if (!socketSession.beginAuthentication()) {
@@ -159,7 +172,7 @@ export class SocketAuthMiddleware {
       const release = this.#authenticator.admit(authResult, (reason) => socketSession.end(reason));
       client.conn.once('close', release);
       this.#checkAdmission(authResult, client);
-      takeSlot();
+      takeSlot(auth);
       socketSession.onAuthenticated(client, auth);
       this.#unauthenticated.delete(socketSession);
       if (!auth.isAnonymous) auth.record('logins', { act: 'connect' });
