@@ -3,6 +3,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Peer } from '../../../src/index.js';
 import { isLinked } from '../../tools/wait-until-linked.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
+import { Proxy } from '../../tools/proxy.js';
+import { eventually } from '../../tools/eventually.js';
 
 const ROWS = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, 'x'.repeat(1_000)] as const);
 const fixture = new PeerFixture();
@@ -37,3 +39,24 @@ test.each([1, 2, 3, 4, 5, 6])(
     }
   },
 );
+
+test('a check succeeds while all peers keep writing, once all have the earlier writes', async () => {
+  const config = { storage: 'memory', gossip: { discovery: false } } as const;
+  const hub = await fixture.openWith(config);
+  const proxy = fixture.track(await Proxy.to(Number(new URL(hub.url).port)));
+  proxy.delayMs = 30;
+  const left = await fixture.openWith({ ...config, peers: [proxy.port] });
+  const right = await fixture.openWith({ ...config, peers: [proxy.port] });
+  for (const peer of [left, right]) await eventually('the link opens', () => isLinked(hub, peer));
+  const peers = [hub, left, right];
+  for (const peer of peers) {
+    const timer = setInterval(() => void peer.set('busy', 1), 5);
+    fixture.track({ close: () => clearInterval(timer) });
+  }
+  const keys = ['hub', 'left', 'right'];
+  for (let round = 0; round < 5; round++) {
+    await Promise.all(peers.map((peer, i) => peer.set(keys[i] as string, round)));
+    expect(await hub.checkSync()).toEqual({ inSync: true });
+    for (const peer of peers) expect(await peer.getMany(keys)).toEqual([round, round, round]);
+  }
+});
