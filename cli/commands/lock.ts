@@ -7,6 +7,7 @@ import { MAX_GRACE_MS } from '../lock/process-tree.js';
 import type { Invoker } from '../../src/contract/invoker.js';
 import type { GlobalOptions } from '../cli-session.js';
 import type { EndpointPool } from '../../src/client/cluster/endpoint-pool.js';
+import { printDiagnostic } from '../output.js';
 
 /** The grace period between SIGTERM and SIGKILL is at most a fifth of the lock's TTL. */
 const GRACE_TTL_DIVISOR = 5;
@@ -89,6 +90,7 @@ const createLockClient = (
   { bucket, timeoutMs }: GlobalOptions,
 ): LockClient => ({
   retryMs: timeoutMs,
+  warn: ({ message, hint }) => printDiagnostic(hint === undefined ? message : `${message}: ${hint}`),
   async lock(request) {
     const { value } = await invoker.call('lock', [name], { bucket, ...request });
     return value.fencingToken;

@@ -53,7 +53,7 @@ export interface ConnectOptions {
    * for `timeoutMs`, so that the client continues without them. It is `PRECONDITION_FAILED` if the ephemeral key
    * in `details.key` was lost during a disconnection, and `UNAUTHENTICATED` if the `token` function failed
    * to refresh a token. It is `LIMIT_REACHED` if a session token has no room for a write. It also receives the error
-   * that stops a cache or a view. Default: `console.warn`.
+   * that stops a cache or a view, and `NOT_LEADER` while a lock request waits for a leader. Default: `console.warn`.
    */
   readonly onWarning?: ((error: RumeurError) => void) | undefined;
 }

@@ -180,7 +180,7 @@ export class Connection {
     const { getCredentials, isLibrary, timeoutMs } = this.#options;
     try {
       const credentials = await getCredentials?.();
-      const handshake = isLibrary ? { ...LIBRARY_HANDSHAKE, timeoutMs } : {};
+      const handshake = isLibrary ? { ...LIBRARY_HANDSHAKE, timeoutMs } : { timeoutMs };
       if (this.#settleOpen) send({ ...handshake, ...credentials });
     } catch (thrown) {
       this.#settleOpen?.(toRumeurError(thrown));

@@ -30,6 +30,7 @@ import type { Options } from '../contract/shared-options.js';
 import { getTextOption } from '../client/flow/call-keys.js';
 import { findPeerListener } from '../client/serving-peer.js';
 import { timed } from '../services/meter.js';
+import { DEFAULT_CALL_TIMEOUT_MS } from '../services/call-waits.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap
@@ -57,12 +58,15 @@ export function createLocalInvoker(
     maxPageBytes: MAX_LOCAL_PAGE_BYTES,
     getOwner: () => services.ephemeral.embeddedOwner,
   };
+  // The facade repeats a lock request, and needs the error of an attempt to say why the request waits.
+  const lockCaller: FullCaller = { ...caller, leaderWaitMs: DEFAULT_CALL_TIMEOUT_MS };
   return {
     limits: caller.limits,
     decode: (text) => defaultCaller.services.kv.decode(text),
     call(name, args, options, context) {
       const signal = context?.signal;
-      const abortableCaller = signal ? { ...caller, signal } : caller;
+      const baseCaller = name === 'lock' ? lockCaller : caller;
+const abortableCaller = signal ? { ...baseCaller, signal } : baseCaller;
       const withSession = addSession(options, context?.session?.getToken());
       return dispatcher.call<typeof name, 'stored'>(name, args, withSession, abortableCaller);
     },

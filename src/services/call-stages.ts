@@ -7,7 +7,8 @@
  * 4. `routeCall`, which is `Operation.run`, finds the copies of the bucket. The embedded library starts here.
  * 5. `executeCall`, which is `Operation.execute`, parses the arguments and waits for the session. A call that
  *    another peer has forwarded starts here.
- * 6. `handleCall` applies the storage cap of a JWT, and runs the handler.
+ * 6. `awaitLeader` waits for a leader, if the call needs one and its client has a deadline.
+ * 7. `handleCall` applies the storage cap of a JWT, and runs the handler.
  *
  * Before that, the transport has applied the rate limit and its back-pressure. A stage stays synchronous unless it
  * must wait, so that a read from memory needs no promise.
@@ -21,8 +22,12 @@ import type { CallAuthorizer, Caller, CallRouter, FullCaller, Operation } from '
 import { type Meter, timed } from './meter.js';
 import { CONNECTION_SESSION } from './sessions/session-request.js';
 import { routeByKey } from './placement/route-call.js';
+import { getLeaderWaitMs, isLibraryClient } from './call-waits.js';
+import { measureArguments } from '../contract/measure-arguments.js';
+import { OPERATION_TABLE, type OperationTraits } from '../contract/operations/operation-table.js';
+import type { OperationName } from '../contract/operations/operation-map.js';
 
-/** What the last three stages need from the definition of an operation. */
+/** What the last four stages need from the definition of an operation. */
 export interface Implementation<R> {
   readonly spec: OperationSpec;
   readonly needsLeader: boolean;
@@ -129,9 +134,40 @@ export function executeCall<R extends Reply>(
 ): MaybePromise<R> {
   const { spec, usesKeys } = implementation;
   const args = parseArguments(spec, rawArgs, caller, options);
-  if (options.session === undefined || !usesKeys) return handleCall(implementation, caller, args, options);
-  const handle = (): MaybePromise<R> => handleCall(implementation, caller, args, options);
+  if (options.session === undefined || !usesKeys) return awaitLeader(implementation, caller, args, options);
+  const handle = (): MaybePromise<R> => awaitLeader(implementation, caller, args, options);
   return caller.services.sessions.run(spec, caller, args, options, handle);
+}
+
+/** A proposal would wait beyond the client's deadline, and the client would then report an unknown outcome. */
+function awaitLeader<R extends Reply>(
+  implementation: Implementation<R>,
+  caller: FullCaller,
+  args: readonly unknown[],
+  options: Options,
+): MaybePromise<R> {
+  const waitMs = getLeaderWaitMs(caller, options);
+  if (waitMs === undefined || !mustAwaitLeader(implementation.spec, caller, options)) {
+    return handleCall(implementation, caller, args, options);
+  }
+  const { consensus } = caller.services;
+  const group = implementation.needsLeader ? consensus.bucket(options.bucket) : consensus.buckets.get(getBucket(options));
+  if (!group || group.isLeaderReady) return handleCall(implementation, caller, args, options);
+  const elected = caller.trackWrite(measureArguments(args), () => group.waitForLeader(waitMs));
+  return elected.then(() => handleCall(implementation, caller, args, options));
+}
+
+/** A lock request, a step of a transaction and a change of voters wait in their handlers instead. */
+function mustAwaitLeader({ name }: OperationSpec, caller: Caller, { consistency }: Options): boolean {
+  if (consistency === 'linearizable') return true;
+  // The table lacks the operations that only peers call.
+  const traits = OPERATION_TABLE[name as OperationName] as OperationTraits | undefined;
+  if (!traits) return false;
+  if (traits.subject === 'lock') return !traits.isBlocking;
+  if (!traits.isWrite) return false;
+  // A library client neither limits nor repeats a bulk delete.
+  if (traits.subject === 'prefix' || traits.subject === 'range') return !isLibraryClient(caller);
+  return traits.effect !== undefined;
 }
 
 function handleCall<R extends Reply>(

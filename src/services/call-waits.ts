@@ -10,11 +10,17 @@ export const DEFAULT_CALL_TIMEOUT_MS = 5_000;
 export const MAX_SESSION_WAIT_MS = 1_000;
 /** How long one attempt waits for a holder, in milliseconds. That is enough to dial one. */
 export const MAX_HOLDER_WAIT_MS = 3_000;
+/** A library client can ask this many peers for a leader within a call's own `timeoutMs`. */
+const LEADER_WAITS_PER_TIMEOUT = 4;
 
 export interface WaitingCaller {
   /** Present only for a library client, also at a holder: how long one attempt waits for its session. */
   readonly sessionWaitMs?: number | undefined;
+  /** Present if the caller needs its reply by a deadline, also at a holder: how long a call waits for a leader. */
+  readonly leaderWaitMs?: number | undefined;
 }
+
+export const isLibraryClient = (caller: WaitingCaller): boolean => caller.sessionWaitMs !== undefined;
 
 export const getSessionWaitMs = (
   caller: WaitingCaller,
@@ -25,6 +31,12 @@ export function getHolderWaitMs(
   caller: WaitingCaller,
   { timeoutMs = DEFAULT_CALL_TIMEOUT_MS }: Options,
 ): number {
-  const isLibraryClient = caller.sessionWaitMs !== undefined;
-  return isLibraryClient ? Math.min(timeoutMs, MAX_HOLDER_WAIT_MS) : timeoutMs;
+  return isLibraryClient(caller) ? Math.min(timeoutMs, MAX_HOLDER_WAIT_MS) : timeoutMs;
+}
+
+/** Returns `undefined` if only the timeout of the call's proposal limits the wait. */
+export function getLeaderWaitMs(caller: WaitingCaller, { timeoutMs = Infinity }: Options): number | undefined {
+  if (caller.leaderWaitMs === undefined) return undefined;
+  const waits = isLibraryClient(caller) ? LEADER_WAITS_PER_TIMEOUT : 1;
+  return Math.min(caller.leaderWaitMs, timeoutMs / waits);
 }

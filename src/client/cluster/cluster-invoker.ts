@@ -25,7 +25,7 @@ import {
   toUnknownOutcome,
 } from './retry-rules.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
-import { addJitter } from '../../contract/retry.js';
+import { addJitter, needsVoters } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.js';
 import { measureArguments } from '../../contract/measure-arguments.js';
@@ -259,7 +259,7 @@ export class ClusterInvoker implements Invoker {
   }
 
   /** @throws if the call is aborted or past its deadline, or if the client is closed */
-  #throwIfEnded<T>({ signal, deadline, failure }: PendingCall<T>): void {
+  #throwIfEnded<T>({ signal, startedAt, deadline, failure, options }: PendingCall<T>): void {
     signal?.throwIfAborted();
     if (this.#pool.isClosed) {
       throw new RumeurError('CLOSED', 'the database was closed before the call finished', {
@@ -267,6 +267,10 @@ export class ClusterInvoker implements Invoker {
       });
     }
     if (performance.now() >= deadline) throw failure?.error ?? this.#pool.explainOutage();
+    // A call's own `timeoutMs` limits its wait for a leader, as at an embedded peer.
+    if (failure?.error.code !== 'NOT_LEADER') return;
+    const { timeoutMs = Infinity } = options as { timeoutMs?: number };
+    if (performance.now() - startedAt >= timeoutMs) throw failure.error;
   }
 
   /** A wait that the deadline cuts short would turn the peer's error into `TIMEOUT` or `OUTCOME_UNKNOWN`. */
@@ -299,7 +303,11 @@ export class ClusterInvoker implements Invoker {
   /** Pauses a call that has tried all of its choices. */
   async #backOff<T>(call: PendingCall<T>): Promise<void> {
     const remainingMs = getRemainingMs(call.deadline);
-    if (call.failure?.verdict === 'elsewhere') throw call.failure.error;
+    if (call.failure?.verdict === 'elsewhere') {
+      // A peer that has just started may still learn the voters from a neighbour.
+      const isEarly = performance.now() - call.startedAt < this.#timeoutMs / 2;
+      if (!isEarly || !needsVoters(call.failure.error)) throw call.failure.error;
+    }
     call.rounds = (call.rounds ?? 0) + 1;
     const pauseMs = addJitter(getBackoffMs(RETRY_BACKOFF, call.rounds));
     await sleep(Math.min(pauseMs, remainingMs));

@@ -17,7 +17,7 @@ export type RetryVerdict = 'retry' | 'wait' | 'elsewhere' | 'unknown' | 'fail';
 
 /** Where to repeat a call that a peer refused. `ERROR_TABLE` confirms that these codes wrote nothing. */
 const NOT_EXECUTED: Partial<Record<ErrorCode, RetryVerdict>> = {
-  NOT_LEADER: 'retry',
+  NOT_LEADER: 'wait',
   KEY_LOCKED: 'retry',
   TRANSACTION_ABORTED: 'retry',
   BUCKET_UNAVAILABLE: 'wait',
@@ -54,6 +54,8 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   if (isNotStarted(error)) return 'retry';
   if (code === 'SESSION_BEHIND') return 'wait';
   if (needsVoters(error)) return 'elsewhere';
+  // The caller repeats a lock request, with the waiting time that remains.
+  if (code === 'NOT_LEADER' && route.traits.isBlocking) return 'elsewhere';
   // A closing peer rejects its pending requests with `PEER_UNREACHABLE`. In the reply to an admin call, that
   // code refers to some other peer.
   const isPeerClosing = code === 'PEER_UNREACHABLE' && !isAdminCall(route);

@@ -1,10 +1,11 @@
 import { unlessAborted, waitAtMost, whenAborted } from '../../contract/abort.js';
 import { LOCK_TTL_MS, lockLostError, retryWhile } from '../../contract/lock-retry.js';
 import type { Lock, LockMode, LockOptions } from '../../contract/types/locks.js';
-import { toRumeurError } from '../../model/base/errors.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { Lease, type Stopwatch, startStopwatch, RENEWALS_PER_TTL } from './lease.js';
 import type { LockClient } from './lock-client.js';
 import { createClosedError } from '../lifetime.js';
+import { needsVoters } from '../../contract/retry.js';
 
 /**
  * How long a single request waits at the leader. The client then sends another request, which keeps the same
@@ -12,8 +13,8 @@ import { createClosedError } from '../lifetime.js';
  */
 const POLL_MS = 30_000;
 /**
- * How long the caller waits for its release request to complete. If there is no leader, the release continues
- * in the background after this time.
+ * How long the caller waits for its release request to complete. The release continues in the background
+ * after this time, or at once if the request has just found no leader.
  */
 const RELEASE_MS = 1_000;
 /**
@@ -21,6 +22,8 @@ const RELEASE_MS = 1_000;
  * that the TTL is too short for this cluster.
  */
 const MAX_LATE_GRANTS = 5;
+/** A request warns once it has found no leader for this long. An ordinary election is shorter. */
+const WARN_AFTER_MS = 3_000;
 
 interface Grant {
   readonly fencingToken: number;
@@ -50,6 +53,8 @@ export class LockAcquisition {
   readonly #waiting = new AbortController();
   #lease: Lease | undefined;
   #isClosed = false;
+  /** Present while the attempts find no leader. */
+  #outage: { readonly age: Stopwatch; hasWarned: boolean } | undefined;
 
   constructor(client: LockClient, name: string, options: AcquisitionOptions) {
     const { mode = 'exclusive', ttlMs = LOCK_TTL_MS } = options;
@@ -115,7 +120,11 @@ export class LockAcquisition {
         ttlMs: this.ttlMs,
         timeoutMs: waitMs > 0 ? waitMs : undefined,
         waitedMs,
+      }).catch((thrown: unknown) => {
+        this.#recordFailure(toRumeurError(thrown), age, isWanted());
+        throw thrown;
       });
+      this.#outage = undefined;
       // The peer retries a request across leader elections, so the leader can grant the lock late. By then,
       // the caller may have aborted and the client may already have sent its release request. In that case,
       // release the lock again.
@@ -140,6 +149,21 @@ export class LockAcquisition {
     throw lockLostError(this.#name, 'its TTL is too short for the reply to arrive in time');
   }
 
+  /** Warns once in each outage, unless the caller gets the error itself. */
+  #recordFailure(cause: RumeurError, age: Stopwatch, willRetry: boolean): void {
+    const { code, hint } = cause;
+    if (code !== 'NOT_LEADER' && code !== 'BUCKET_UNAVAILABLE') {
+      this.#outage = undefined;
+      return;
+    }
+    this.#outage ??= { age, hasWarned: false };
+    if (!willRetry || needsVoters(cause) || this.#waiting.signal.aborted) return;
+    if (this.#outage.hasWarned || this.#outage.age() < WARN_AFTER_MS) return;
+    this.#outage.hasWarned = true;
+    const message = `the request for the lock ${JSON.stringify(this.#name)} is waiting for a leader`;
+    this.#client.warn(new RumeurError(code, message, { hint, cause }));
+  }
+
   #keep({ fencingToken, age }: Grant): Lock {
     const held = { name: this.#name, id: this.#id, ttlMs: this.ttlMs };
     const lease = new Lease(this.#client, held, age, this.#options.graceMs);
@@ -162,6 +186,6 @@ export class LockAcquisition {
       () => !this.#isClosed && age() < this.#client.retryMs,
     );
     // Ignore a failed release. The work is done, and the lock will expire.
-    return waitAtMost(Promise.allSettled([released]), RELEASE_MS);
+    return waitAtMost(Promise.allSettled([released]), this.#outage ? 0 : RELEASE_MS);
   }
 }

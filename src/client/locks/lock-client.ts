@@ -1,4 +1,5 @@
 import type { LockMode } from '../../contract/types/locks.js';
+import type { RumeurError } from '../../model/base/errors.js';
 
 interface LockRequest {
   /** Identifies the holder. A request may be repeated under the same id. */
@@ -20,4 +21,6 @@ export interface LockClient {
   /** @throws `LOCK_LOST` */
   renew(id: string): Promise<unknown>;
   unlock(id: string): Promise<unknown>;
+  /** Reports why a request keeps waiting. */
+  warn(warning: RumeurError): void;
 }

@@ -26,9 +26,8 @@ export interface LockOptions extends LeaderOption {
    * How long to wait for the lock, in milliseconds. Default: no limit. On timeout, the request fails with
    * `LOCKED`. If `ifAvailable` is set, the caller receives `null` instead.
    *
-   * If there is no leader, the request fails with `NOT_LEADER` or `OUTCOME_UNKNOWN`. That failure may be
-   * reported after `timeoutMs` has passed. The extra delay is at most the timeout of one request to the
-   * leader.
+   * Without a leader, the request fails with `NOT_LEADER` instead, and warns if it waits for several seconds.
+   * If a leader stops responding, it can fail with `OUTCOME_UNKNOWN`, up to one request timeout later.
    */
   readonly timeoutMs?: number | undefined;
   /**

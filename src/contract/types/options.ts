@@ -139,8 +139,8 @@ export interface CommitOptions {
   readonly acks?: number | 'majority' | 'all' | 'visible' | `zones:${number}` | undefined;
   /**
    * How long to wait for the acknowledgements that `acks` requires, in milliseconds. The default is 5,000. In
-   * a leader bucket, the default is the longer of 5,000 ms and four election timeouts. An embedded peer also
-   * waits this long for a leader, a holder or the writes of a session.
+   * a leader bucket, the default is the longer of 5,000 ms and four election timeouts. If set, it also limits the wait
+   * for a leader. An embedded peer also waits this long for a holder or the writes of a session.
    */
   readonly timeoutMs?: number | undefined;
 }

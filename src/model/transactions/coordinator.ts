@@ -59,12 +59,17 @@ function* commitInTwoPhases(plan: TransactionPlan, decider: BucketName, buckets:
   });
   const replies = yield { steps };
   const votes = buckets.map((bucket, i) => toVote(toResult(replies[i], bucket)));
+  // A bucket without a leader has prepared nothing, and its abort would only delay the error.
+  const mayBePrepared = buckets.filter((_, i) => !isLeaderMissing(votes[i]));
   const proposed = combineVotes(plan, buckets, votes);
   const result = yield* decide(id, decider, proposed, idempotent);
   // Rule "unknown outcome": the participants stay prepared until recovery has asked the decider.
   if (result === undefined) yield { steps: [], outcome: createUnknownError() };
-  else yield* finish(id, buckets, result);
+  else yield* finish(id, buckets, mayBePrepared, result);
 }
+
+const isLeaderMissing = (vote: StepResult | RumeurError | undefined): boolean =>
+  vote instanceof RumeurError && vote.code === 'NOT_LEADER';
 
 /** Returns the result to propose: a commit only if every bucket has prepared (rule "unanimous prepare"). */
 function combineVotes(
@@ -143,14 +148,14 @@ function* decide(
 }
 
 /** Applies or discards the prepared parts, replies to the client, and deletes the decision. */
-function* finish(id: string, buckets: readonly BucketName[], result: StepResult | RumeurError): StepMachine {
+function* finish(id: string, buckets: readonly BucketName[], mayBePrepared: readonly BucketName[], result: StepResult | RumeurError): StepMachine {
   const outcome = toOutcome(result);
   // The id of the attempt that has committed, if any. After a replay, that is an earlier attempt. Its
   // coordinator may have died, so this coordinator finishes that attempt and aborts its own.
   let committed: string | undefined;
   if ('rows' in outcome) committed = (result as StepResult).replayOf ?? id;
   const steps: TransactionStep[] = [];
-  if (committed !== id) steps.push(...toSteps(buckets, { do: 'finish', id, commit: false }));
+  if (committed !== id) steps.push(...toSteps(mayBePrepared, { do: 'finish', id, commit: false }));
   if (committed !== undefined) {
     // The decider has applied its part together with the decision.
     const otherBuckets = buckets.slice(1);

@@ -44,6 +44,14 @@ export class ConsensusState {
     return this.#hasFailed ? undefined : this.#group.confirmedLeader?.name;
   }
 
+  /** Whether this peer leads, or has a link to the leader. */
+  get hasLeader(): boolean {
+    if (this.#hasFailed) return false;
+    const { role, confirmedLeader, context } = this.#group;
+    if (role === 'leader') return true;
+    return confirmedLeader !== undefined && context.peers.findLink(confirmedLeader.peer) !== undefined;
+  }
+
   get isCatchingUp(): boolean {
     return !this.#hasFailed && this.#group.isCatchingUp;
   }

@@ -46,6 +46,7 @@ import { type EventLimits, maxMessageBytes } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
 import { trackClient } from './track-client.js';
 import type { TokenRefresher } from './token-refresher.js';
+import { MAX_TIMER_MS } from '../../contract/limits.js';
 
 /** The state that all connections of one server share. */
 export interface ServerState extends ServerLoad {
@@ -62,6 +63,8 @@ export interface ServerState extends ServerLoad {
 const MAX_FREE_UPDATES = 64;
 /** Errors and logs repeat at most this many characters of an event name, which the client chooses. */
 const MAX_EVENT_NAME_LENGTH = 64;
+/** A command of the CLI waits for a leader during this share of its timeout, so that the error arrives in time. */
+const LEADER_WAIT_SHARE = 0.8;
 
 type Ack = (body: object) => void;
 
@@ -85,6 +88,7 @@ export class ClientConnection implements FullCaller {
   /** Present if the client has asked for it in its handshake. */
   readonly session: ConnectionSession | undefined;
   readonly sessionWaitMs: number | undefined;
+  readonly leaderWaitMs: number | undefined;
   readonly #shared: ServerState;
   readonly #socket: Socket;
   readonly #outbox: Outbox;
@@ -138,11 +142,15 @@ export class ClientConnection implements FullCaller {
       this.#disconnected.abort();
       if (this.#owner) this.services.ephemeral.closeOwner(this.#owner);
     });
-    if (!isLibrary) return;
-    const timeoutMs: unknown = socket.handshake.auth['timeoutMs'];
-    if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) {
+    const timeoutMs = readClientTimeout(socket);
+    if (!isLibrary) {
+      this.leaderWaitMs = timeoutMs && Math.ceil(LEADER_WAIT_SHARE * timeoutMs);
+      return;
+    }
+    if (timeoutMs !== undefined) {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
       this.sessionWaitMs = this.session.waitMs;
+      this.leaderWaitMs = this.session.waitMs;
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
     this.expiry = new RequestExpiry();
@@ -347,6 +355,13 @@ export class ClientConnection implements FullCaller {
     const body = this.auth.redactError(error).toBody();
     return this.#flow.isBurstRefusal(error, event) ? { ...body, details: NOT_STARTED } : body;
   }
+}
+
+/** Returns how long the client waits for a reply, if its handshake states that. */
+function readClientTimeout({ handshake }: Socket): number | undefined {
+  const timeoutMs: unknown = handshake.auth['timeoutMs'];
+  if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs)) return undefined;
+  return Math.min(Math.max(1, timeoutMs), MAX_TIMER_MS);
 }
 
 function describeEvent(event: unknown): string {

@@ -19,8 +19,9 @@ type LockRequest = Omit<LockCommand, 'by'>;
 interface Proposer {
   readonly defaultTimeoutMs: number;
   readonly isClosed: boolean;
-  readonly isBootstrapped: boolean;
+  readonly isLeaderReady: boolean;
   readonly copyError: RumeurError | undefined;
+  waitForLeader(waitMs: number): Promise<void>;
   propose(command: LeaderCommand, withinMs?: number): Promise<CommandResult>;
 }
 
@@ -52,8 +53,9 @@ export class BucketLocks {
    * position in the queue.
    * @param disconnected when aborted, removes this request from the queue. It never releases a granted lock,
    *   because the client may have reconnected and may be using the lock under the same id.
+   * @param leaderWaitMs if set, the request fails after this time without a leader, and the client repeats it
    */
-  async wait(request: LockRequest, disconnected?: AbortSignal): Promise<Grant> {
+  async wait(request: LockRequest, disconnected?: AbortSignal, leaderWaitMs?: number): Promise<Grant> {
     const since = performance.now();
     const elapsedMs = (): number => performance.now() - since;
     const requestId = randomUUID();
@@ -63,17 +65,25 @@ export class BucketLocks {
       this.#proposer.propose({ do: 'cancelWait', name: request.name, requestId }).catch(() => undefined);
     };
     const removeListener = disconnected && whenAborted(disconnected, cancel);
+    // A request that does not wait for the lock still waits for a leader.
+    const limitMs = request.waitMs || this.#proposer.defaultTimeoutMs;
+    let isLeaderMissing = false;
     const attempt = async (): Promise<Grant> => {
-      // Before the bootstrap, a lock request would fail only after `waitMs`. A read fails sooner, and gives the
-      // reason.
-      if (!this.#proposer.isBootstrapped) await this.#proposer.propose({ do: 'read' });
+      if (!this.#proposer.isLeaderReady) {
+        const remainingMs = Math.max(0, limitMs - elapsedMs());
+        isLeaderMissing = true;
+        await this.#proposer.waitForLeader(Math.min(remainingMs, leaderWaitMs ?? Infinity));
+      }
+      isLeaderMissing = false;
       if (disconnected?.aborted) throw lockedError(request.name);
       const waitMs = Math.max(0, request.waitMs - elapsedMs());
       const waitedMs = request.waitedMs + elapsedMs();
       return this.lock({ ...request, requestId, waitMs, waitedMs });
     };
-    const retryForMs = Math.max(request.waitMs, this.#proposer.defaultTimeoutMs);
-    const mayRetry = (): boolean => !this.#proposer.isClosed && elapsedMs() < retryForMs;
+    const mayRetry = (): boolean => {
+      if (isLeaderMissing && leaderWaitMs !== undefined) return false;
+      return !this.#proposer.isClosed && elapsedMs() < limitMs;
+    };
     this.#waits.add(cancel);
     try {
       return await retryWhile(attempt, mayRetry);

@@ -19,6 +19,8 @@ export class ConsensusBucket {
   readonly locks: BucketLocks;
   readonly state: ConsensusState;
   readonly #engine: Engine;
+  /** Resumes each call that waits for a leader, oldest first. */
+  readonly #leaderWaits = new Set<() => void>();
 
   constructor(name: BucketName, engine: Engine, peerName: string, defaultTimeoutMs: number) {
     this.name = name;
@@ -33,13 +35,40 @@ export class ConsensusBucket {
     return this.#engine.closedError !== undefined || this.copyError !== undefined;
   }
 
-  get isBootstrapped(): boolean {
-    return this.state.position !== undefined;
-  }
-
   /** Set while this peer's copy does not serve. */
   get copyError(): RumeurError | undefined {
     return findCopyError(this.#engine, this.name);
+  }
+
+  /** Whether a call may skip `waitForLeader`. It must not overtake the calls that are still waiting. */
+  get isLeaderReady(): boolean {
+    return this.#leaderWaits.size === 0 && this.state.hasLeader;
+  }
+
+  /**
+   * Limits the wait for a leader, without limiting the time that the following proposal has to commit.
+   * @param waitMs it is capped at `defaultTimeoutMs`
+   * @throws `NOT_LEADER`, or another error of a read
+   */
+  waitForLeader(waitMs: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#leaderWaits.add(resolve);
+      void this.#findLeader(Math.min(waitMs, this.defaultTimeoutMs))
+        .catch(reject)
+        .finally(() => this.#leaderWaits.delete(resolve));
+    });
+  }
+
+  async #findLeader(waitMs: number): Promise<void> {
+    try {
+      // A read changes nothing, dials a leader that is not a neighbour, and fails with the reason.
+      await this.propose({ do: 'read', keys: [] }, waitMs);
+    } catch (thrown) {
+      // A leader may have appeared too late to answer the read.
+      if (this.isClosed || !this.state.hasLeader) throw thrown;
+    }
+    for (const resume of this.#leaderWaits) resume();
+    this.#leaderWaits.clear();
   }
 
   /**

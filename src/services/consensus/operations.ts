@@ -16,6 +16,7 @@ import { LOCK_TTL_MS } from '../../contract/lock-retry.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { parseLockIdentifier } from './bucket-locks.js';
 import { recoverQuorum, setVoters } from './voters.js';
+import { getLeaderWaitMs } from '../call-waits.js';
 
 const LOCK_NAME: Argument<string> = {
   name: 'name',
@@ -83,7 +84,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
       };
       const { locks } = caller.services.consensus.bucket(options.bucket);
       const disconnected = caller.disconnectSignal?.();
-      const grant = await locks.wait(request, disconnected);
+      const grant = await locks.wait(request, disconnected, getLeaderWaitMs(caller, options));
       // The client disconnected before it received the generated id, so it can neither use nor release the
       // lock. Release the lock on its behalf.
       if (disconnected?.aborted && options.id === undefined) await locks.unlock(name, id);

@@ -24,10 +24,10 @@ export interface SentStep {
 
 /** Returns a caller whose steps continue if the client disconnects. */
 export function withoutConnection<S extends ServiceName>(caller: Caller<S | 'kv'>): Caller<S | 'kv'> {
-  const { services, router, auth, limits, codec, session, sessionWaitMs } = caller;
+  const { services, router, auth, limits, codec, session, sessionWaitMs, leaderWaitMs } = caller;
   const write: Caller['write'] = (...args) => services.kv.write(...args);
   const trackWrite: Caller['trackWrite'] = (_bytes, run) => run();
-  return { services, router, auth, limits, codec, session, sessionWaitMs, write, trackWrite };
+  return { services, router, auth, limits, codec, session, sessionWaitMs, leaderWaitMs, write, trackWrite };
 }
 
 /**

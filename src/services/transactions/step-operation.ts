@@ -5,6 +5,7 @@ import type { CommandResult, LeaderCommand } from '../../model/consensus/leader-
 import { createTransactionCommandSchema } from '../../protocol/forwarded-command-codec.js';
 import type { Caller } from '../define-operation.js';
 import { definePeerOperation } from '../placement/peer-operation.js';
+import { getLeaderWaitMs } from '../call-waits.js';
 
 const STEP_ARGUMENT = defineArgument({
   name: 'command',
@@ -16,12 +17,17 @@ const STEP_OPTIONS = pickOptions('bucket', 'timeoutMs');
 
 /** Submits a step to the leader of a bucket that this peer serves. */
 export async function proposeStep(
-  { services }: Caller<'consensus'>,
-  [command]: readonly unknown[],
-  { bucket, timeoutMs }: Options,
+  caller: Caller<'consensus'>,
+  [step]: readonly unknown[],
+  options: Options,
 ): Promise<Reply<CommandResult>> {
-  const group = services.consensus.bucket(bucket);
-  return { value: await group.propose(command as LeaderCommand, timeoutMs) };
+  const command = step as LeaderCommand;
+  const group = caller.services.consensus.bucket(options.bucket);
+  // A later round must outlast an election, because the keys are locked by then.
+  const isFirstRound = command.do === 'commit' || command.do === 'prepare';
+  const waitMs = isFirstRound ? getLeaderWaitMs(caller, options) : undefined;
+  if (waitMs !== undefined && !group.isLeaderReady) await group.waitForLeader(waitMs);
+  return { value: await group.propose(command, options.timeoutMs) };
 }
 
 /** Runs a step for a peer that does not serve the bucket. */

@@ -60,6 +60,7 @@ const packet = z.discriminatedUnion('type', [
     /** The owner of an ephemeral write. Its host is the forwarding peer. */
     owner: ownerSchema.readonly().optional(),
     maxPageBytes: z.int().positive().optional(),
+    leaderWaitMs: z.int().positive().optional(),
     sessionWaitMs: z.int().positive().optional(),
   }),
   z.object({ type: z.literal('close'), channel: id }),
