@@ -14,7 +14,8 @@ export const command: CommandModule = {
   usage: {
     arguments: [],
     options: [['--synced', 'wait until the peer is in sync with all live peers (the default)']],
-    details: `Waits until all live peers hold the same data, then prints "in sync". After --timeout (10 s by
+    details: `Waits until all live peers have the writes from before the command, then prints "in sync".
+      After --timeout (10 s by
       default), reports the lag and exits with code 5. Also waits for the target peer to start. Does not wait
       for peers that are down, but prints their number on stderr. With discovery off, covers only linked peers.`,
     examples: ['config1 wait --synced', 'config1 wait --synced --timeout 60000'],
@@ -24,11 +25,11 @@ export const command: CommandModule = {
     const { timeoutMs } = cliSession.options;
     const deadline = performance.now() + timeoutMs;
     const client = await connectBefore(cliSession, deadline);
-    let check: SyncCheck = { inSync: false, timedOut: 1 };
+    let check: SyncCheck | undefined;
     const isInSync = async (): Promise<boolean> => {
       // If the deadline interrupts a check, the previous one explains the timeout.
       check = (await checkSyncBefore(client, deadline)) ?? check;
-      return check.inSync;
+      return check?.inSync === true;
     };
     // The last check must start before the deadline.
     const pollingMs = deadline - PAUSE_MS - performance.now();
@@ -76,7 +77,7 @@ const fetchStatus = async (client: Connection): Promise<Status> => (await client
 async function buildTimeoutError(
   client: Connection,
   timeoutMs: number,
-  { timedOut = 0 }: SyncCheck,
+  check: SyncCheck | undefined,
 ): Promise<RumeurError> {
   const { peers, buckets, activeView } = await fetchStatus(client);
   const unsynced = Object.keys(buckets).filter((name) => !buckets[name]?.inSync);
@@ -86,7 +87,9 @@ async function buildTimeoutError(
   const hasRefusedBuckets = linked.some(({ refused }) => refused !== undefined);
   const reasons: string[] = [];
   if (linked.length === 0) reasons.push('no other peer is connected');
-  if (timedOut > 0) reasons.push('a connected peer is not responding');
+  // If no check has ended, the first one is waiting either for writes or for a response.
+  const isPeerSilent = check ? check.timedOut !== undefined : diverged.length === 0;
+  if (isPeerSilent) reasons.push('a connected peer is not responding');
   for (const { name, url, refused = {} } of linked) {
     for (const [bucket, why] of Object.entries(refused)) {
       reasons.push(`bucket '${bucket}' is not replicated with ${name ?? url ?? '?'}, ${why}`);

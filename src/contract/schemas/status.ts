@@ -392,7 +392,7 @@ export const status = z.strictObject({
 export type Status = Infer<typeof status>;
 
 export const syncCheck = z.strictObject({
-  /** True if all live peers have responded, and all have seen the same writes. */
+  /** True if all live peers have responded, and all have the writes from before the call. */
   inSync: z.boolean(),
   /** The number of peers that did not respond within 5 seconds; absent if all responded. */
   timedOut: count.exactOptional(),

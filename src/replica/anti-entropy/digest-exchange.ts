@@ -188,8 +188,7 @@ export class DigestExchange {
     const common = this.#listSharedBuckets(link, names);
     // Skipping a rate-limited comparison loses nothing, because the next one sees the same differences.
     if (!this.#chargeComparison(turn, link, common)) {
-      const isConfirmed = false;
-      if (message.reply) this.#rounds.onVectorsResponse(turn, link, isConfirmed);
+      if (message.reply) this.#rounds.onVectorsResponse(turn, link, []);
       return;
     }
     for (const [name, vector] of message.buckets) {
@@ -199,7 +198,7 @@ export class DigestExchange {
     // Only a `vectors` message with `reply` set answers a digest. Peers also send their vectors unprompted on
     // a new link.
     if (message.reply) {
-      this.#rounds.onVectorsResponse(turn, link, areEqual(link, common));
+      this.#rounds.onVectorsResponse(turn, link, message.buckets);
       // The digest carried only hashes, so the remote peer still needs the local vectors.
       const needed = common.filter((bucket) => !isOnlyCatchingUp(link, bucket));
       if (needed.length > 0) this.#sendVectors(turn, link, needed, 'unprompted');
@@ -301,13 +300,6 @@ export class DigestExchange {
     return Math.min(this.#nextRoundAt, this.#scheduler.nextWakeAt());
   }
 }
-
-/**
- * Returns whether the received vectors equal the local vectors. An empty response returns `false`, because it
- * means that the remote peer skipped the comparison under its rate limit.
- */
-const areEqual = ({ differsSince }: Link, compared: readonly BucketState[]): boolean =>
-  compared.length > 0 && compared.every(({ name }) => !differsSince.has(name));
 
 /**
  * Whether this peer is fetching a bucket with many writers on this link, and has nothing to offer in return.

@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { BucketDigest } from '../../protocol/messages.js';
+import type { BucketDigest, Vectors } from '../../protocol/messages.js';
 import type { ReplicaReply } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
@@ -20,7 +20,7 @@ interface SentDigests {
   round: number;
   /** The number of the last digest that was answered. */
   answered: number;
-  /** The number of the last digest whose response showed that both peers have the same writes. */
+  /** The number of the last digest whose response showed which writes the neighbour has. */
   confirmed: number;
   buckets: readonly BucketDigest[];
 }
@@ -31,6 +31,8 @@ interface SharedRound {
   /** The number of the digest that each link must answer. */
   readonly awaited: ReadonlyMap<Link, number>;
   readonly dueAt: number;
+  /** The vectors in the responses so far. */
+  readonly differing: Vectors['buckets'][number][];
 }
 
 /** Sends digests to the neighbours and tracks their responses. */
@@ -73,12 +75,20 @@ export class DigestRounds {
   /**
    * Handles a `vectors` response, which carries no round number. Every digest gets exactly one response, in
    * order, so this response belongs to the oldest unanswered digest.
+   * @param vectors empty if either peer has skipped the comparison
    */
-  onVectorsResponse(turn: Turn, link: Link, areEqual: boolean): void {
+  onVectorsResponse(turn: Turn, link: Link, vectors: Vectors['buckets']): void {
     const sent = this.#sent.get(link);
     if (!sent || sent.answered >= sent.round) return;
     sent.answered++;
-    if (areEqual) sent.confirmed = sent.answered;
+    for (const { awaited, differing } of this.#running) {
+      const required = awaited.get(link) ?? Infinity;
+      // A round keeps only the first usable response of each link.
+      if (sent.answered < required || sent.confirmed >= required) continue;
+      // The link adds later writes to the received vectors.
+      for (const [name, vector] of vectors) differing.push([name, vector.clone()]);
+    }
+    if (vectors.length > 0) sent.confirmed = sent.answered;
     this.completeRounds(turn);
   }
 
@@ -123,7 +133,7 @@ export class DigestRounds {
     return silent;
   }
 
-  #buildOutcome({ awaited }: SharedRound, silent: readonly Link[]): ReplicaReply['outcome'] {
+  #buildOutcome({ awaited, differing }: SharedRound, silent: readonly Link[]): ReplicaReply['outcome'] {
     // A temporary peer that does not respond counts as gone.
     const timedOut = silent.filter(({ hello }) => !hello?.temporary).length;
     if (timedOut > 0) return { kind: 'done', timedOut };
@@ -134,7 +144,7 @@ export class DigestRounds {
       const confirmed = this.#sent.get(link)?.confirmed ?? 0;
       if (confirmed < required) return { kind: 'done', isUnconfirmed: true };
     }
-    return { kind: 'done' };
+    return differing.length > 0 ? { kind: 'done', differing } : { kind: 'done' };
   }
 
   wake(turn: Turn): void {
@@ -145,7 +155,7 @@ export class DigestRounds {
       for (const link of activeLinks(this.#core)) awaited.set(link, this.sendDigest(turn, link));
       const requests = this.#requests.splice(0);
       if (requests.length > 0) {
-        this.#running.push({ requests, awaited, dueAt: turn.now + RESPONSE_TIMEOUT_MS });
+        this.#running.push({ requests, awaited, differing: [], dueAt: turn.now + RESPONSE_TIMEOUT_MS });
       }
     }
     this.completeRounds(turn);

@@ -34,12 +34,13 @@ export function buildBucketStatuses(
   hasStopped: boolean,
   members: MemberTable,
   view: StoreView | undefined,
+  ignoresLag = false,
 ): Record<string, BucketStatus> {
   const isDisconnected = hasStopped || isCutOff(core, links);
   const isBucketInSync = (bucket: BucketState): boolean => {
     if (isDisconnected || bucket.copy === 'joining') return false;
     if (isCopyIsolated(core, links, bucket.name)) return false;
-    return links.every((link) => isInSync(core, bucket, link));
+    return links.every((link) => isInSync(core, bucket, link, ignoresLag));
   };
   const shortensAll = countBucketIntervals(core.buckets.values()) > MAX_SHOWN_INTERVALS;
   const buildStatus = (bucket: BucketState): BucketStatus => {

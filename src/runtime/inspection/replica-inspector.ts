@@ -499,11 +499,17 @@ export class ReplicaInspector {
     });
   }
 
+  /** Returns the version vector of each bucket, including the system buckets. */
+  listVectors(): [BucketName, VersionVector][] {
+    return Array.from(this.#replica.core.buckets.values(), ({ name, vector }) => [name, vector]);
+  }
+
   /**
    * Returns the replication part of the status. In this result, buckets have their stored names and no
    * `leadership` or `writeError` field, and values with a TTL are still counted as tombstones.
+   * With `ignoresLag`, `inSync` does not require equal version vectors.
    */
-  replication(): ReplicationStatus {
+  replication({ ignoresLag = false } = {}): ReplicationStatus {
     const { replica, failure, handle } = this.#supervisor.incarnation;
     const { core, members } = replica;
     const links = this.#links;
@@ -513,12 +519,12 @@ export class ReplicaInspector {
       links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
     const hasStopped = failure !== undefined || !core.isRecovered || isIsolated;
     const view = handle.closeReason ? undefined : core.view;
-    const buckets = buildBucketStatuses(core, links, hasStopped, members, view);
+    const buckets = buildBucketStatuses(core, links, hasStopped, members, view, ignoresLag);
     const isLinkInSync = (link: Link): boolean => {
       if (describeRefusedBuckets(link).refused) return false;
       return [TRUST_BUCKET, CATALOG_BUCKET].every((name) => {
         const bucket = core.buckets.get(name);
-        return !bucket || isInSync(core, bucket, link);
+        return !bucket || isInSync(core, bucket, link, ignoresLag);
       });
     };
     // A peer that holds no replicated bucket still replicates the catalog.

@@ -36,8 +36,9 @@ const isVectorPending = ({ name }: BucketState, { differsSince, completeVectors 
 /**
  * Returns whether both peers are known to have seen the same writes of a bucket, and all sent writes are
  * confirmed. A neighbour that neither holds the bucket nor is assigned to it counts as in sync.
+ * @param ignoresLag whether the vectors may differ, because the caller compares them itself
  */
-export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link): boolean {
+export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link, ignoresLag = false): boolean {
   const remoteCopy = link.shared.get(bucket.name);
   if (remoteCopy === undefined) {
     if (!mayShare(link, bucket)) return true;
@@ -48,11 +49,12 @@ export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link): bo
   if (remoteCopy === 'joining') return false;
   // The known vector of an on-demand link falls behind, although its peer does not.
   if (isOnDemand(core, link) && !carriesWrites(core, link, bucket.name)) return true;
+  if (countUnconfirmed(core, link) > 0) return false;
+  if (ignoresLag) return true;
   return (
     !isVectorPending(bucket, link) &&
     countBehind(bucket, link) === 0 &&
-    countAhead(bucket, link) === 0 &&
-    countUnconfirmed(core, link) === 0
+    countAhead(bucket, link) === 0
   );
 }
 

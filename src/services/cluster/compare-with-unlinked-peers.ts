@@ -2,6 +2,7 @@
  * In a partial view, a comparison with the neighbours misses most peers. A status query returns the version
  * vectors of the others, and needs no further links.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pollUntil } from '../../contract/poll-until.js';
 import type { SyncCheck } from '../../contract/schemas/status.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
@@ -9,6 +10,7 @@ import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
 
 /** As long as a neighbour may take. It allows for relays and a slow link. */
 const RESPONSE_TIMEOUT_MS = 5_000;
@@ -31,6 +33,15 @@ export async function compareWithUnlinkedPeers(dependencies: Dependencies): Prom
   const { engine } = dependencies;
   if (!engine.inspector.isPartialView) return { inSync: true };
   const copies = engine.buckets().map(({ name, vector }) => ({ name, vector: vector.clone() }));
+  const check = await compareCopies(dependencies, copies);
+  if (check.inSync || check.timedOut) return check;
+  // The query can overtake the latest writes. A new check would require newer ones, and fail in the same way.
+  await sleep(WAIT_FOR_WRITES.timeoutMs);
+  return compareCopies(dependencies, copies);
+}
+
+async function compareCopies(dependencies: Dependencies, copies: readonly { name: BucketName; vector: VersionVector }[]): Promise<SyncCheck> {
+  const { engine } = dependencies;
   const { peers, silent } = await queryLivePeers(dependencies);
   if (silent.length > 0) return { inSync: false, timedOut: silent.length };
   for (const { name, vector } of copies) {

@@ -13,7 +13,6 @@ import type { AppSettings, DatabaseSettings } from './app-protocol.js';
 import { Nginx } from './nginx.js';
 import type { Recorder } from './recorder.js';
 import { Service } from './service.js';
-import { waitUntilReady } from './wait-until-ready.js';
 
 /** The mean pauses between two requests of a user, and the duration of the shared job. */
 const NORMAL_PACE = { readerMs: 600, publisherMs: 600, jobMs: 500 };
@@ -122,7 +121,7 @@ export class Testbed {
 
   async startPeer(host: Host): Promise<void> {
     await host.standalonePeer?.start();
-    await waitUntilReady(host.port);
+    await this.#runCommand(host, 'wait', '--synced');
   }
 
   async removeApp(host: Host, app: Service): Promise<void> {

@@ -33,7 +33,7 @@ describe('the result of a requested comparison', () => {
     expect(answer(subject, b).replies).toEqual([{ request: 5, outcome: { kind: 'done' } }]);
   });
 
-  test('is unconfirmed if a response shows that a neighbour lacks a write', () => {
+  test('has the vector of a neighbour that lacks a write', () => {
     const subject = new TestReplica();
     const link = subject.connect('A');
     subject.write(['k', '1']);
@@ -41,7 +41,7 @@ describe('the result of a requested comparison', () => {
     const reply = { type: 'vectors', reply: true, buckets: [[BUCKET, new VersionVector()]] } as const;
     const responses = subject.sent('digest', link).map(() => reply);
     const { replies } = subject.receive(link, ...responses);
-    expect(replies).toEqual([{ request: 5, outcome: { kind: 'done', isUnconfirmed: true } }]);
+    expect(replies).toEqual([{ request: 5, outcome: { kind: 'done', differing: reply.buckets } }]);
   });
 
   test('is unconfirmed if a link came up during the round', () => {
