@@ -24,6 +24,7 @@ import { parsePemKeys } from '../../src/security/jwt/public-keys.js';
 import { fetchClusterStatus } from '../cluster-status.js';
 import type { CliSession } from '../cli-session.js';
 import { buildLocalUrl } from '../target-peer.js';
+import { createLookup } from '../../src/contract/host-lookup.js';
 
 const HTTP_PORT = 80;
 const HTTPS_PORT = 443;
@@ -197,7 +198,7 @@ async function dialSeed(url: string): Promise<StoppedFacts['seeds'][number]> {
   const defaultPort = protocol === 'https:' ? HTTPS_PORT : HTTP_PORT;
   // A URL has brackets around an IPv6 address.
   const address = hostname.replace(/^\[|\]$/g, '');
-  const socket = connect(Number(port) || defaultPort, address);
+  const socket = connect({ port: Number(port) || defaultPort, host: address, lookup: createLookup(signal) });
   try {
     await once(socket, 'connect', { signal });
     return { url };

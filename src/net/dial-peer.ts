@@ -15,6 +15,7 @@ import { describeDisconnect, describeDialFailure, describeRefusedUpgrade } from 
 import { Manager, type NodeWebSocket } from './socket-io-client.cjs';
 import type { SecureChannelProvider } from './secure-channel-provider.js';
 import { createBoundedWebSocket, type RawSocket } from './engine-internals.js';
+import { createLookup, isLookupPending } from '../contract/host-lookup.js';
 
 export interface DialOptions {
   /** The time limit for the whole dial, up to Socket.IO's `connect` event. */
@@ -64,9 +65,10 @@ export function dialPeer(
       closed: () => link?.closed(),
     });
   };
-  const webSocket = createBoundedWebSocket(options.maxMessageBytes, () => secureSocket, onCreated);
+  const lookup = createLookup(aborter.signal);
+  const webSocket = createBoundedWebSocket(options.maxMessageBytes, () => secureSocket, onCreated, lookup);
   const manager = createManager(url, webSocket);
-  const timer = setTimeout(() => fail(createDialFailure('timeout')), options.timeoutMs);
+  const timer = setTimeout(() => fail(describeTimeout(url)), options.timeoutMs);
   const socket = manager.socket('/');
 
   const fail = (failure: DialFailure): void => {
@@ -121,6 +123,11 @@ function createManager(url: string, webSocket: typeof NodeWebSocket): InstanceTy
   // The dial has its own timer, which also covers the Socket.IO handshake.
   manager.timeout(false);
   return manager;
+}
+
+function describeTimeout(url: string): DialFailure {
+  if (!isLookupPending(new URL(url).hostname)) return createDialFailure('timeout');
+  return { reason: 'the lookup of the host name timed out', dialCode: 'nameUnknown' };
 }
 
 function describeError(thrown: unknown): DialFailure {

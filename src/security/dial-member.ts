@@ -15,6 +15,7 @@ import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { describeDialFailure } from '../net/disconnect-reasons.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
 import type { Keyring } from './keyring.js';
+import { createLookup } from '../contract/host-lookup.js';
 
 export interface MemberDialOptions {
   readonly url: string;
@@ -64,7 +65,7 @@ export async function dialMember(
 function requestTlsUpgrade(url: string, signal: AbortSignal): Promise<Socket> {
   const headers = { connection: 'upgrade', upgrade: TLS_UPGRADE };
   // A proxy's certificate need not be verified, because the tunnelled traffic has its own TLS layer.
-  const options = { headers, signal, agent: false, rejectUnauthorized: false };
+  const options = { headers, signal, lookup: createLookup(signal), agent: false, rejectUnauthorized: false };
   const client = url.startsWith('https') ? https : http;
   return new Promise((resolve, reject) => {
     const request = client.get(url + PEERS_PATH, options);

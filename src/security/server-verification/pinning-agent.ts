@@ -5,6 +5,7 @@ import { addAbortSignal, type Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
 import { formatAuthority, stripBrackets } from '../../model/base/host-formats.js';
+import { createLookup } from '../../contract/host-lookup.js';
 
 /** The default time limit for connecting to a server and verifying it. */
 const VERIFY_TIMEOUT_MS = 10_000;
@@ -38,11 +39,13 @@ export async function connectVerified(
 ): Promise<TLSSocket> {
   const { hostname, port } = new URL(url);
   const host = stripBrackets(hostname);
+  const closed = new AbortController();
   // Turn off Node's own rejection of untrusted certificates, because a pinned public key must be accepted
   // regardless of CA, host name and validity dates. The verifier decides whether to use the result of
   // Node's check.
   const socket = connect({
     host,
+    lookup: createLookup(closed.signal),
     port: Number(port || HTTPS_PORT),
     servername: isIP(host) ? '' : host,
     ca: verifier.ca,
@@ -52,6 +55,7 @@ export async function connectVerified(
   // time limit.
   const deadline = setTimeout(() => socket.destroy(new Error('timeout')), timeoutMs).unref();
   socket.on('error', () => undefined);
+  socket.once('close', () => closed.abort());
   if (signal) addAbortSignal(signal, socket);
   try {
     socket.setNoDelay().unref();

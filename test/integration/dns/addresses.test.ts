@@ -6,7 +6,7 @@ import type { PeerSessionId } from '../../../src/model/base/ids.js';
 import { Random } from '../../../src/model/base/random.js';
 import type { Quorum } from '../../../src/model/quorum.js';
 import { AddressBook } from '../../../src/protocol/address-book.js';
-import { applySearchList } from '../../../src/net/resolve-dns-peers.js';
+import { applySearchList } from '../../../src/contract/host-lookup.js';
 import { id, listNeighbours, peerId, TestReplica } from '../../unit/replica/builders.js';
 
 const ONE = 'http://10.0.0.1:1';
