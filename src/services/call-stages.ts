@@ -151,8 +151,12 @@ function awaitLeader<R extends Reply>(
     return handleCall(implementation, caller, args, options);
   }
   const { consensus } = caller.services;
-  const group = implementation.needsLeader ? consensus.bucket(options.bucket) : consensus.buckets.get(getBucket(options));
+  const group = implementation.needsLeader
+    ? consensus.bucket(options.bucket)
+    : consensus.buckets.get(getBucket(options));
   if (!group || group.isLeaderReady) return handleCall(implementation, caller, args, options);
+  // The proposal itself ends in time.
+  if (waitMs >= group.defaultTimeoutMs) return handleCall(implementation, caller, args, options);
   const elected = caller.trackWrite(measureArguments(args), () => group.waitForLeader(waitMs));
   return elected.then(() => handleCall(implementation, caller, args, options));
 }

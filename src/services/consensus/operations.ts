@@ -180,7 +180,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ...ON_BUCKET,
     http: { method: 'PUT', path: '/voters' },
     uses: ['cluster', 'consensus'],
-    handler: async ({ services }, [peers], options) => ({ value: await setVoters(services, peers, options) }),
+    handler: async (caller, [peers], options) => ({ value: await setVoters(caller, peers, options) }),
   }),
   defineOperation({
     name: 'recoverQuorum',

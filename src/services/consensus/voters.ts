@@ -9,6 +9,8 @@ import type { Services } from '../services.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { ConsensusBucket } from './consensus-bucket.js';
 import { retry } from '../../contract/retry.js';
+import { isLibraryClient } from '../call-waits.js';
+import type { Caller } from '../caller.js';
 
 const RETRY_MS = 100;
 
@@ -18,10 +20,11 @@ const RETRY_MS = 100;
  * @returns the leader and the voters after the change is committed
  */
 export async function setVoters(
-  services: Pick<Services, 'cluster' | 'consensus'>,
+  caller: Caller<'cluster' | 'consensus'>,
   voters: unknown,
   { bucket }: { readonly bucket?: string | undefined },
 ): Promise<Leadership> {
+  const { services, leaderWaitMs } = caller;
   const names = parseList(voters, 'peers').map((peer) => String(PEER.parse(peer)));
   if (names.length === 0 || names.length > MAX_VOTERS) {
     throw invalidArgument(`a bucket must have 1 to ${MAX_VOTERS} voters, got ${names.length}`);
@@ -38,6 +41,9 @@ export async function setVoters(
     const isDuplicate = peers.indexOf(peer) < i;
     if (isDuplicate) throw invalidArgument(`${quote(names[i] as string)} is listed twice as a voter`);
   }
+  // A library client neither limits nor repeats this call.
+  const hasDeadline = leaderWaitMs !== undefined && !isLibraryClient(caller);
+  if (hasDeadline && !group.isLeaderReady) await group.waitForLeader(leaderWaitMs);
   await proposeVoters(group, peers);
   return group.whenReadable(() => group.state.leadership);
 }

@@ -15,8 +15,8 @@ import type * as Library from '../../../src/index.js';
 import type * as Adapter from '../../../src/integrations/socket-io/create-adapter.js';
 import type * as Tls from '../../../src/tls.js';
 import type { AppEvent, AppSettings, UserEvents } from './app-protocol.js';
-import { READY_TIMEOUT_MS } from './wait-until-ready.js';
 
+const READY_TIMEOUT_MS = 60_000;
 const PAUSE_MS = 250;
 
 const { name, port, checkout, jobMs, database } = JSON.parse(process.argv[2] ?? '') as AppSettings;
