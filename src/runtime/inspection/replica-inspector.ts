@@ -499,6 +499,10 @@ export class ReplicaInspector {
     });
   }
 
+  listLinkIds(): Link['id'][] {
+    return this.#links.map(({ id }) => id);
+  }
+
   /** Returns the version vector of each bucket, including the system buckets. */
   listVectors(): [BucketName, VersionVector][] {
     return Array.from(this.#replica.core.buckets.values(), ({ name, vector }) => [name, vector]);

@@ -28,11 +28,14 @@ export async function compareWithNeighbours(
     if (round > 0) await sleep(round * PAUSE_STEP_MS);
     // A neighbour omits the vectors that equal the digest, so the digest itself must cover the writes.
     const isDigestComplete = required !== undefined && coverAll(engine.inspector.listVectors(), required);
+    const links = new Set(engine.inspector.listLinkIds());
     const { timedOut = 0, isUnconfirmed, differing = [] } = await engine.request({ kind: 'compare' });
     if (timedOut > 0) return { inSync: false, timedOut };
     if (direction === 'incoming' && engine.inspector.isCaughtUp()) return { inSync: true };
     if (!engine.inspector.replication({ ignoresLag: true }).inSync) return { inSync: false };
-    if (isUnconfirmed) {
+    // A link can also open between the end of the round and its reply.
+    const hasNewLink = engine.inspector.listLinkIds().some((id) => !links.has(id));
+    if (isUnconfirmed || hasNewLink) {
       // A neighbour that was not compared may have further old writes.
       required = undefined;
       continue;

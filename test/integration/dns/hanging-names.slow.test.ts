@@ -71,7 +71,7 @@ test('a client reaches a healthy name while other names hang', async () => {
 });
 
 test('a client that pins a key blocks one thread', async () => {
-  const tls = trustFingerprint(`SHA256:${'A'.repeat(43)}`);
+  const tls = trustFingerprint('A'.repeat(43));
   const connecting = connect({ endpoints: DEAD.map((name) => `https://${name}`), tls, timeoutMs: 500 });
   await expect(connecting).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' });
   expect(hanging).toHaveLength(1);

@@ -40,7 +40,7 @@ const OTHER_CALLS: Calls<Database> = {
   keys: (db) => db.keys(LINEARIZABLE)[Symbol.asyncIterator]().next(),
   entries: (db) => db.entries(LINEARIZABLE)[Symbol.asyncIterator]().next(),
   take: (db) => db.take('take'),
-  touch: (db) => db.touch('touch', 60_000),
+  touch: (db) => db.touch('touch', { ttlMs: 60_000 }),
   sadd: (db) => db.sadd('sadd', ['a']),
   'a transaction that reads': (db) => db.transaction((tx) => tx.get('read')),
   'a transaction that writes': (db) => db.transaction((tx) => tx.set('write', 1)),
@@ -59,10 +59,12 @@ beforeAll(async () => {
   const [sharedPort = 0, ...ports] = await findFreePorts(4);
   const buckets = { default: { policy: 'leader', voters: ports } } as const;
   const common = { cluster: TEST_CLUSTER, peers: ports, buckets, log: { level: 'silent' } } as const;
-  const voters = await Promise.all(ports.map((port, i) => fixture.open(`voter${i}`, { ...common, port })));
+  const voters = await Promise.all(
+    ports.map((port, i) => fixture.open(`voter${i}`, { ...common, port, labels: { role: 'voter' } })),
+  );
   voter = voters[0] as Peer;
   await eventually('the peers are in sync', async () => (await voter.checkSync()).inSync);
-  await voter.createBucket('placed', { policy: 'leader', peers: voters.map(({ name }) => name) });
+  await voter.createBucket('placed', { policy: 'leader', on: ['role=voter'] });
   await eventually('all vote', async () => (await voter.voters({ bucket: 'placed' })).voters.length === 3);
   other = await fixture.open('other', common);
   sharedConfig = { ...common, port: sharedPort, dataDir: join(fixture.folder, 'shared') };
@@ -168,8 +170,8 @@ describe('the CLI', () => {
     ['delete k', ''],
     ['incr k', ''],
     ['sadd k a', ''],
-    ['touch k 1m', ''],
-    ['clear --prefix k', ''],
+    ['touch k --ttl 1m', ''],
+    ['clear k', ''],
     ['invalidate --tag a', ''],
     ['get k --consistency linearizable', ''],
     ['keys --consistency linearizable', ''],

@@ -3,7 +3,7 @@ import { Lease } from '../../../src/client/locks/lease.js';
 
 const TTL_MS = 3000;
 const reply = () => Promise.resolve(1);
-const client = { retryMs: 0, lock: reply, renew: reply, unlock: reply };
+const client = { warn: () => undefined, retryMs: 0, lock: reply, renew: reply, unlock: reply };
 
 describe('a signal that was taken before the event loop was blocked for a whole TTL', () => {
   let lease: Lease;
