@@ -50,7 +50,10 @@ export class ConnectorHost {
 
   constructor(dependencies: ConnectorHostDependencies) {
     this.#dependencies = dependencies;
-    const guard = new CallGuard(createInvoker(dependencies.dispatcher), new Lifetime());
+    const lifetime = new Lifetime(undefined, undefined, ({ code, message, hint }) =>
+      dependencies.logger.warn({ event: 'connector', code, hint }, message),
+    );
+    const guard = new CallGuard(createInvoker(dependencies.dispatcher), lifetime);
     this.#db = createDatabase(guard);
     const connectors = Object.entries(dependencies.config.connectors ?? {});
     this.#runs = connectors.map(([name, definition]) => this.#run(name, definition as ConnectorDefinition));

@@ -108,6 +108,7 @@ function logWarning({ logger, services }: PeerNode, warning: RumeurError): void 
   const { code, message, hint, details } = warning;
   if (code === 'MESSAGES_LOST') logger.warn({ event: 'messages-lost', hint }, message);
   else if (details?.['reason'] === 'view') logger.warn({ event: 'view-failed', hint }, message);
+  else if (details?.['reason'] === 'lock') logger.warn({ event: 'lock-waiting', code, hint }, message);
   else services.sessions.reportDrop(warning);
 }
 

@@ -114,16 +114,18 @@ export class LockAcquisition {
       const age = startStopwatch();
       const waitedMs = Math.floor(this.#waited());
       const waitMs = Math.min(POLL_MS, timeoutMs - waitedMs);
-      const fencingToken = await this.#client.lock({
-        id: this.#id,
-        mode: this.#mode,
-        ttlMs: this.ttlMs,
-        timeoutMs: waitMs > 0 ? waitMs : undefined,
-        waitedMs,
-      }).catch((thrown: unknown) => {
-        this.#recordFailure(toRumeurError(thrown), age, isWanted());
-        throw thrown;
-      });
+      const fencingToken = await this.#client
+        .lock({
+          id: this.#id,
+          mode: this.#mode,
+          ttlMs: this.ttlMs,
+          timeoutMs: waitMs > 0 ? waitMs : undefined,
+          waitedMs,
+        })
+        .catch((thrown: unknown) => {
+          this.#recordFailure(toRumeurError(thrown), age, isWanted());
+          throw thrown;
+        });
       this.#outage = undefined;
       // The peer retries a request across leader elections, so the leader can grant the lock late. By then,
       // the caller may have aborted and the client may already have sent its release request. In that case,
@@ -161,7 +163,7 @@ export class LockAcquisition {
     if (this.#outage.hasWarned || this.#outage.age() < WARN_AFTER_MS) return;
     this.#outage.hasWarned = true;
     const message = `the request for the lock ${JSON.stringify(this.#name)} is waiting for a leader`;
-    this.#client.warn(new RumeurError(code, message, { hint, cause }));
+    this.#client.warn(new RumeurError(code, message, { hint, cause, details: { reason: 'lock' } }));
   }
 
   #keep({ fencingToken, age }: Grant): Lock {

@@ -1,5 +1,6 @@
 /** Without a leader, each call and command ends at its time limit with `NOT_LEADER`. */
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import fs from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.js';
 import { type Database, openShared, type Peer, type RumeurError } from '../../../src/index.js';
@@ -53,12 +54,30 @@ let voter: Peer;
 /** It does not vote, and forwards the calls of the bucket `placed`. */
 let other: Peer;
 let sharedConfig: Parameters<typeof openShared>[0];
-const warn = jest.spyOn(console, 'warn').mockImplementation(() => undefined);
+/** The lock warnings of the clients, and those in the logs of the peers. */
+const warnings: Pick<RumeurError, 'code' | 'hint'>[] = [];
+
+function captureWarnings(): void {
+  jest.spyOn(console, 'warn').mockImplementation((warning: RumeurError) => void warnings.push(warning));
+  const { writeSync } = fs;
+  const capture = (fd: number, text: string, ...rest: []): number => {
+    if (fd !== process.stderr.fd) return writeSync(fd, text, ...rest);
+    if (text.includes('"lock-waiting"')) warnings.push(JSON.parse(text) as RumeurError);
+    return Buffer.byteLength(text);
+  };
+  jest.spyOn(fs, 'writeSync').mockImplementation(capture as never);
+}
 
 beforeAll(async () => {
+  captureWarnings();
   const [sharedPort = 0, ...ports] = await findFreePorts(4);
   const buckets = { default: { policy: 'leader', voters: ports } } as const;
-  const common = { cluster: TEST_CLUSTER, peers: ports, buckets, log: { level: 'silent' } } as const;
+  const common = {
+    cluster: TEST_CLUSTER,
+    peers: ports,
+    buckets,
+    log: { level: 'warn', format: 'json' },
+  } as const;
   const voters = await Promise.all(
     ports.map((port, i) => fixture.open(`voter${i}`, { ...common, port, labels: { role: 'voter' } })),
   );
@@ -80,7 +99,10 @@ beforeAll(async () => {
   }
 }, 60_000);
 
-afterAll(() => fixture.close(), 60_000);
+afterAll(async () => {
+  await fixture.close();
+  jest.restoreAllMocks();
+}, 60_000);
 
 /** Runs all calls at once, and lists those that end late or with another outcome. */
 async function findWrongEnds<T>(calls: Calls<T>, target: T, limitMs: number): Promise<string[]> {
@@ -95,16 +117,16 @@ async function findWrongEnds<T>(calls: Calls<T>, target: T, limitMs: number): Pr
 }
 
 async function expectLockWarning(db: Database): Promise<void> {
-  warn.mockClear();
+  warnings.length = 0;
   const aborter = new AbortController();
   const request = db.locks.request('patient', { signal: aborter.signal }, () => undefined);
   const ended = request.catch((reason: unknown) => reason);
   try {
-    await eventually('a warning', () => warn.mock.calls.length > 0, { withinMs: 10_000 });
+    await eventually('a warning', () => warnings.length > 0, { withinMs: 10_000 });
   } finally {
     aborter.abort('aborted');
   }
-  const warning = warn.mock.calls[0]?.[0] as RumeurError;
+  const warning = warnings[0] as RumeurError;
   expect(warning.code).toBe('NOT_LEADER');
   expect(warning.hint).toContain('voter1');
   expect(await ended).toBe('aborted');
@@ -178,7 +200,7 @@ describe('the CLI', () => {
     ['txn -', '[{"key":"k","value":1},{"bucket":"placed","key":"k","value":1}]'],
     ['import -', '{"key":"k","value":1}\n'],
     ['locks', ''],
-    ['force-unlock a', ''],
+    ['forceUnlock a', ''],
     ['lock a --wait 1s -- node -v', ''],
     ['lock a --if-available -- node -v', ''],
     ['voters default voter0', ''],

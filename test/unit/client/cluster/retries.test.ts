@@ -30,8 +30,8 @@ describe('the retry rules', () => {
 
   test('repeat a write only if it was certainly not executed', () => {
     expect(classifyAll(route('set'))).toEqual({
-      retry: 'KEY_LOCKED NOT_LEADER TRANSACTION_ABORTED',
-      wait: 'BUCKET_UNAVAILABLE SESSION_BEHIND',
+      retry: 'KEY_LOCKED TRANSACTION_ABORTED',
+      wait: 'BUCKET_UNAVAILABLE NOT_LEADER SESSION_BEHIND',
       elsewhere: 'CATCHING_UP CLOCK_DRIFT LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY',
       unknown: 'OUTCOME_UNKNOWN PEER_UNREACHABLE',
     });
@@ -46,8 +46,8 @@ describe('the retry rules', () => {
 
   test('repeat a read after every failure of a peer', () => {
     expect(classifyAll(route('get'))).toEqual({
-      retry: 'KEY_LOCKED NOT_LEADER OUTCOME_UNKNOWN PEER_UNREACHABLE TIMEOUT TRANSACTION_ABORTED',
-      wait: 'BUCKET_UNAVAILABLE SESSION_BEHIND',
+      retry: 'KEY_LOCKED OUTCOME_UNKNOWN PEER_UNREACHABLE TIMEOUT TRANSACTION_ABORTED',
+      wait: 'BUCKET_UNAVAILABLE NOT_LEADER SESSION_BEHIND',
       elsewhere:
         'CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY',
       unknown: '',
