@@ -66,7 +66,7 @@ export function createLocalInvoker(
     call(name, args, options, context) {
       const signal = context?.signal;
       const baseCaller = name === 'lock' ? lockCaller : caller;
-const abortableCaller = signal ? { ...baseCaller, signal } : baseCaller;
+      const abortableCaller = signal ? { ...baseCaller, signal } : baseCaller;
       const withSession = addSession(options, context?.session?.getToken());
       return dispatcher.call<typeof name, 'stored'>(name, args, withSession, abortableCaller);
     },

@@ -35,7 +35,10 @@ export function getHolderWaitMs(
 }
 
 /** Returns `undefined` if only the timeout of the call's proposal limits the wait. */
-export function getLeaderWaitMs(caller: WaitingCaller, { timeoutMs = Infinity }: Options): number | undefined {
+export function getLeaderWaitMs(
+  caller: WaitingCaller,
+  { timeoutMs = Infinity }: Options,
+): number | undefined {
   if (caller.leaderWaitMs === undefined) return undefined;
   const waits = isLibraryClient(caller) ? LEADER_WAITS_PER_TIMEOUT : 1;
   return Math.min(caller.leaderWaitMs, timeoutMs / waits);

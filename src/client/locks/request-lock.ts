@@ -32,7 +32,7 @@ export async function requestLock(
   const peerOptions = { ...options, signal: undefined, ifAvailable: undefined, timeoutMs: undefined };
   const client: LockClient = {
     retryMs: RETRY_MS,
-warn: (warning) => lifetime.onWarning(warning),
+    warn: (warning) => lifetime.onWarning(warning),
     lock: (request) => guard.call('lock', [name], peerOptions, ({ value }) => value.fencingToken, request),
     renew: (id) => guard.call('renewLock', [name], { bucket }, undefined, { id }),
     async unlock(id) {

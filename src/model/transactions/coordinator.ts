@@ -148,7 +148,12 @@ function* decide(
 }
 
 /** Applies or discards the prepared parts, replies to the client, and deletes the decision. */
-function* finish(id: string, buckets: readonly BucketName[], mayBePrepared: readonly BucketName[], result: StepResult | RumeurError): StepMachine {
+function* finish(
+  id: string,
+  buckets: readonly BucketName[],
+  mayBePrepared: readonly BucketName[],
+  result: StepResult | RumeurError,
+): StepMachine {
   const outcome = toOutcome(result);
   // The id of the attempt that has committed, if any. After a replay, that is an earlier attempt. Its
   // coordinator may have died, so this coordinator finishes that attempt and aborts its own.

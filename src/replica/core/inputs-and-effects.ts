@@ -9,7 +9,13 @@ import type { StoreBatch } from '../state/store-interface.js';
 import type { VerifyResult } from './repair-result.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import type { TracedWrite, Vectors, VectorSelection, StatusResponse, StatusRequest } from '../../protocol/messages.js';
+import type {
+  TracedWrite,
+  Vectors,
+  VectorSelection,
+  StatusResponse,
+  StatusRequest,
+} from '../../protocol/messages.js';
 import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
@@ -217,7 +223,12 @@ export type RequestOutcome =
    * during the round. `differing` has the vectors with which the neighbours responded. All their other vectors
    * were equal to those in the digest.
    */
-  | { readonly kind: 'done'; readonly timedOut?: number; readonly isUnconfirmed?: true; readonly differing?: Vectors['buckets'] };
+  | {
+      readonly kind: 'done';
+      readonly timedOut?: number;
+      readonly isUnconfirmed?: true;
+      readonly differing?: Vectors['buckets'];
+    };
 
 /** The outcome of a write: one result for each op, or the error that rejected all of them. */
 export type WriteOutcome = readonly OpResult[] | RumeurError;

@@ -51,11 +51,7 @@ export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link, ign
   if (isOnDemand(core, link) && !carriesWrites(core, link, bucket.name)) return true;
   if (countUnconfirmed(core, link) > 0) return false;
   if (ignoresLag) return true;
-  return (
-    !isVectorPending(bucket, link) &&
-    countBehind(bucket, link) === 0 &&
-    countAhead(bucket, link) === 0
-  );
+  return !isVectorPending(bucket, link) && countBehind(bucket, link) === 0 && countAhead(bucket, link) === 0;
 }
 
 /** Returns the user buckets that are not replicated over a link, with the reasons. */

@@ -40,7 +40,10 @@ export async function compareWithUnlinkedPeers(dependencies: Dependencies): Prom
   return compareCopies(dependencies, copies);
 }
 
-async function compareCopies(dependencies: Dependencies, copies: readonly { name: BucketName; vector: VersionVector }[]): Promise<SyncCheck> {
+async function compareCopies(
+  dependencies: Dependencies,
+  copies: readonly { name: BucketName; vector: VersionVector }[],
+): Promise<SyncCheck> {
   const { engine } = dependencies;
   const { peers, silent } = await queryLivePeers(dependencies);
   if (silent.length > 0) return { inSync: false, timedOut: silent.length };

@@ -88,7 +88,7 @@ export class HolderChannel {
       codec: MARKING_CODEC,
       maxPageBytes: Math.min(maxPageBytes, MAX_PAGE_BYTES),
       sessionWaitMs: call.sessionWaitMs,
-leaderWaitMs: call.leaderWaitMs,
+      leaderWaitMs: call.leaderWaitMs,
       disconnectSignal: () => this.#closed.signal,
       ...(owner && { getOwner: () => new LocalOwner(owner, undefined) }),
     };

@@ -75,7 +75,7 @@ export class OriginChannel implements Channel {
       owner: owner?.id,
       maxPageBytes: caller.maxPageBytes,
       sessionWaitMs: caller.sessionWaitMs,
-leaderWaitMs: caller.leaderWaitMs,
+      leaderWaitMs: caller.leaderWaitMs,
     });
     const sentAt = performance.now();
     const deadline = sentAt + Math.min(options.timeoutMs ?? Infinity, OVERDUE_MS);
