@@ -2,12 +2,8 @@ import { Buffer } from 'node:buffer';
 import * as z from 'zod';
 import { ERROR_CODES, type ErrorBody } from '../model/base/errors.js';
 import { type BucketName, isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.js';
-import type {
-  OpResultRow,
-  LeaderCommand,
-  LockMode,
-  CommandResult,
-} from '../model/consensus/leader-command-types.js';
+import type { OpResultRow, LeaderCommand, CommandResult } from '../model/consensus/leader-command-types.js';
+import type { LockMode } from '../model/consensus/lock-info.js';
 import { isStoredName } from '../model/placement/stored-names.js';
 import {
   MAX_PREPARE_PAUSE_MS,

@@ -1,5 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { LockMode, LockInfo } from '../../model/consensus/leader-command-types.js';
+import type { LockMode, LockInfo } from '../../model/consensus/lock-info.js';
 import type { AbortOption } from './options.js';
 
 export type { LockInfo, LockMode };

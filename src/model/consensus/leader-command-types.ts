@@ -2,6 +2,7 @@ import type { PeerId } from '../base/ids.js';
 import type { StepResult, TransactionCommand } from '../transactions/transaction-types.js';
 import type { IncrementOp, PutOp, TouchOp } from '../write-op.js';
 import type { OpResultRow } from './op-result-row.js';
+import type { LockInfo, LockMode } from './lock-info.js';
 
 export type { OpResultRow };
 
@@ -18,9 +19,6 @@ export type LeaderOp = Omit<PutOp, 'context'> | IncrementOp | TouchOp | SetMembe
 
 /** The maximum size of a lock name, and of a lock id. */
 export const MAX_LOCK_NAME_BYTES = 256;
-
-/** An `exclusive` lock has one holder. A `shared` lock can have several holders, all in shared mode. */
-export type LockMode = 'exclusive' | 'shared';
 
 export interface LockCommand {
   readonly name: string;
@@ -77,14 +75,6 @@ export type LeaderCommand =
   | { readonly do: 'forceUnlock'; readonly name: string }
   | { readonly do: 'locks' }
   | { readonly do: 'voters'; readonly peers: readonly PeerId[] };
-
-/** One holder or waiter of a lock. A waiter has no fencing token. */
-export interface LockInfo {
-  readonly name: string;
-  readonly mode: LockMode;
-  readonly by: string;
-  readonly fencingToken?: number;
-}
 
 /** The result of a `LeaderCommand`. Each kind of command sets its own fields. */
 export interface CommandResult extends StepResult {

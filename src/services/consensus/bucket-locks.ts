@@ -2,11 +2,11 @@ import { Buffer } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import {
   type LeaderCommand,
-  type LockInfo,
   MAX_LOCK_NAME_BYTES,
   type LockCommand,
   type CommandResult,
 } from '../../model/consensus/leader-command-types.js';
+import type { LockInfo } from '../../model/consensus/lock-info.js';
 import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { whenAborted } from '../../contract/abort.js';
 import { checkString } from '../../contract/key-value-validation.js';

@@ -5,8 +5,8 @@ import type {
   OpResultRow,
   LeaderCommand,
   LeaderOp,
-  LockMode,
 } from '../../../src/model/consensus/leader-command-types.js';
+import type { LockMode } from '../../../src/model/consensus/lock-info.js';
 import { dotFromText } from '../../../src/model/vector/dot.js';
 import { Violation } from '../violation.js';
 import { COUNTER, type CommitHistory, KEYS, MORE } from './history.js';

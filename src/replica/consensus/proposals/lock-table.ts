@@ -3,11 +3,11 @@ import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { Buffer } from 'node:buffer';
 import {
-  type LockInfo,
   type LockCommand,
   MAX_LOCK_NAME_BYTES,
   type CommandResult,
 } from '../../../model/consensus/leader-command-types.js';
+import type { LockInfo } from '../../../model/consensus/lock-info.js';
 import type { Turn } from '../../core/turn.js';
 import { MAX_LOCKS, MAX_LOCK_HOLDERS, MAX_LOCK_WAITERS, roundDeadline } from '../limits.js';
 import type { GroupContext } from '../group-context.js';
