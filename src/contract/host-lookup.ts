@@ -12,6 +12,8 @@ import type { LookupFunction } from 'node:net';
 export const QUERY_OPTIONS = { timeout: 2000, tries: 2 };
 /** The error codes with which a server states that a name has no such records. */
 export const NO_RECORDS: ReadonlySet<unknown> = new Set(['ENOTFOUND', 'ENODATA']);
+/** The error codes of a query to which no server has responded. */
+const NO_ANSWER: ReadonlySet<unknown> = new Set(['ETIMEOUT', 'ECANCELLED']);
 
 interface Lookup {
   readonly host: string;
@@ -40,7 +42,7 @@ export function createLookup(signal: AbortSignal): LookupFunction {
       return;
     }
     signal.addEventListener('abort', () => queued.delete(lookup));
-    void isPrompt(host, signal).then((maySkip) => {
+    void resolvesQuickly(host, signal).then((maySkip) => {
       if (maySkip && queued.delete(lookup)) start();
     });
   };
@@ -57,7 +59,7 @@ function startNext(): void {
 }
 
 /** Whether the hosts file or DNS has an address for the name. These queries block no thread. */
-async function isPrompt(host: string, signal: AbortSignal): Promise<boolean> {
+async function resolvesQuickly(host: string, signal: AbortSignal): Promise<boolean> {
   const { process } = globalThis;
   // Windows has neither file.
   const read = (path: string): Promise<string> =>
@@ -75,7 +77,7 @@ async function isPrompt(host: string, signal: AbortSignal): Promise<boolean> {
     if (signal.aborted) return false;
     const answers = await Promise.allSettled([resolver.resolve4(name), resolver.resolve6(name)]);
     const failures = answers.filter((answer) => answer.status === 'rejected');
-    if (failures.some(({ reason }) => !NO_RECORDS.has((reason as { code?: string }).code))) return false;
+    if (failures.some(({ reason }) => NO_ANSWER.has((reason as { code?: string }).code))) return false;
     if (failures.length < answers.length) return true;
   }
   return false;

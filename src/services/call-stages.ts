@@ -22,8 +22,6 @@ import type { CallAuthorizer, Caller, CallRouter, FullCaller, Operation } from '
 import { type Meter, timed } from './meter.js';
 import { CONNECTION_SESSION } from './sessions/session-request.js';
 import { routeByKey } from './placement/route-call.js';
-import { retryWhileCatchingUp } from './kv/retry-while-catching-up.js';
-import { isStartingError } from './status/catch-up-state.js';
 import { getLeaderWaitMs, isLibraryClient } from './call-waits.js';
 import { measureArguments } from '../contract/measure-arguments.js';
 import { OPERATION_TABLE, type OperationTraits } from '../contract/operations/operation-table.js';
@@ -113,10 +111,14 @@ function countCall(
 /** Makes a starting peer repeat a call that depends on a bucket whose definition may be on its way. */
 export function retryWhileStarting<R extends Reply>(run: Operation<R>['run']): Operation<R>['run'] {
   // This closure is outside the other one, so that an ordinary call allocates nothing.
-  const runWithRetries: typeof run = (...call) => retryWhileCatchingUp(() => run(...call), isStartingError);
+  const runWithRetry: typeof run = (caller, args, options) => {
+    const { catchUp, placement } = (caller as FullCaller).services;
+    const isPlain = placement.isPlain(getBucket(options));
+    return catchUp.calls.run(isPlain ? undefined : options.bucket, () => run(caller, args, options));
+  };
   return (caller, args, options) => {
     const { catchUp } = (caller as FullCaller).services;
-    return catchUp.isPending ? runWithRetries(caller, args, options) : run(caller, args, options);
+    return catchUp.calls.isActive ? runWithRetry(caller, args, options) : run(caller, args, options);
   };
 }
 
@@ -132,8 +134,8 @@ export function routeCall<R extends Reply>(
   const { placement, consensus, catchUp } = caller.services;
   const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
   if (bucket === undefined) {
-    const early = catchUp.findError('no default leader bucket is known');
-    if (early) throw early;
+    const startingError = catchUp.findError('no default leader bucket is known');
+    if (startingError) throw startingError;
     // The handler reports that there is no default leader bucket.
     return executeCall(implementation, caller, args, options);
   }
@@ -155,7 +157,7 @@ export function executeCall<R extends Reply>(
   return caller.services.sessions.run(spec, caller, args, options, handle);
 }
 
-/** A proposal would wait beyond the client's deadline, and the client would then report an unknown outcome. */
+/** Waits for a leader before proposing, so that the client gets `NOT_LEADER` instead of an unknown outcome. */
 function awaitLeader<R extends Reply>(
   implementation: Implementation<R>,
   caller: FullCaller,
@@ -171,7 +173,7 @@ function awaitLeader<R extends Reply>(
     ? consensus.bucket(options.bucket)
     : consensus.buckets.get(getBucket(options));
   if (!group || group.isLeaderReady) return handleCall(implementation, caller, args, options);
-  // The proposal itself ends in time.
+  // The proposal times out before the client's deadline.
   if (waitMs >= group.defaultTimeoutMs) return handleCall(implementation, caller, args, options);
   const elected = caller.trackWrite(measureArguments(args), () => group.waitForLeader(waitMs));
   return elected.then(() => handleCall(implementation, caller, args, options));
@@ -185,7 +187,7 @@ function mustAwaitLeader({ name }: OperationSpec, caller: Caller, { consistency 
   if (!traits) return false;
   if (traits.subject === 'lock') return !traits.isBlocking;
   if (!traits.isWrite) return false;
-  // A library client neither limits nor repeats a bulk delete.
+  // A library client sets no deadline for a bulk delete, and does not retry it.
   if (traits.subject === 'prefix' || traits.subject === 'range') return !isLibraryClient(caller);
   return traits.effect !== undefined;
 }

@@ -10,12 +10,11 @@ import { formatInode } from './optional-file-features.js';
 
 /** Call it with the lock held, once the ids of this run are on disk. */
 export async function replaceInodeMarker(directory: string): Promise<void> {
-  const names = await readdir(directory);
+  for (const name of await readdir(directory)) {
+    if (name.startsWith(INODE_MARKER_PREFIX)) await rm(join(directory, name));
+  }
   const draft = join(directory, 'inode.tmp');
   await writeFile(draft, '');
-  const marker = INODE_MARKER_PREFIX + formatInode(await stat(draft, { bigint: true }), directory);
-  await rename(draft, join(directory, marker));
-  for (const name of names) {
-    if (name.startsWith(INODE_MARKER_PREFIX) && name !== marker) await rm(join(directory, name));
-  }
+  const inode = formatInode(await stat(draft, { bigint: true }), directory);
+  await rename(draft, join(directory, INODE_MARKER_PREFIX + inode));
 }

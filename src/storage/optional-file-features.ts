@@ -72,8 +72,8 @@ export const formatInode = (stats: BigIntStats, directory: string): string =>
 
 /**
  * Whether the birth time of a file is real. It is 0 if the file system stores none. Where a container forbids
- * `statx`, Node.js reports the ctime instead, for every file. A new file also has two equal times, so older
- * inodes then decide.
+ * `statx`, Node.js reports the ctime instead, for every file. A new file also has two equal times, so check
+ * the directory and `/` instead.
  */
 function hasBirthTime(stats: BigIntStats, directory: string): boolean {
   if (stats.birthtimeNs === 0n) return false;

@@ -85,7 +85,7 @@ export class DigestRounds {
       const required = awaited.get(link) ?? Infinity;
       // A round keeps only the first usable response of each link.
       if (sent.answered < required || sent.confirmed >= required) continue;
-      // The link adds later writes to the received vectors.
+      // Clone each vector, because the link changes it later.
       for (const [name, vector] of vectors) differing.push([name, vector.clone()]);
     }
     if (vectors.length > 0) sent.confirmed = sent.answered;

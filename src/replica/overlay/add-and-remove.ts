@@ -54,8 +54,8 @@ export function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[
     if (url !== null && resolvePeerId(core, url) === id) urls.add(url);
   }
   // A removed address holds the id of an earlier removal, which must stay in force.
-  const unblocked = [...urls].filter((url) => !addresses.get(url)?.record.removed);
-  addresses.remove(unblocked, id, links[0]?.hello?.name ?? member?.name);
+  const urlsToBlock = [...urls].filter((url) => !addresses.get(url)?.record.removed);
+  addresses.remove(urlsToBlock, id, links[0]?.hello?.name ?? member?.name);
   turn.log('info', 'peer-removed', `removed ${target}`, { id });
   return links;
 }

@@ -43,7 +43,7 @@ export class UnlinkedProbes {
     if (id !== PROBE_ID || !this.#dueAt.has(peer)) return;
     // A live peer sends a message on each link at least once per ping interval.
     const isHeard = heardMsAgo !== null && heardMsAgo < 2 * this.#core.options.pingMs;
-    // Only the witness was asked lately, so the other answers are outdated.
+    // The neighbour that heard this peer no longer does, so ask all neighbours again.
     if (!isHeard && link.hears.get(peer)) this.#forget(peer);
     else link.hears.set(peer, isHeard);
   }

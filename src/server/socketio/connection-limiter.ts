@@ -56,10 +56,10 @@ export class ConnectionLimiter {
         'connect to another peer, or raise limits.clients. The command `clients` lists the connected clients',
       );
     }
-    // A refused connection stays in this list, so that it cannot keep an operator out.
+    // A refused connection stays evictable, so that it cannot keep an operator out.
     this.#handshaking.delete(connection);
     this.#taken++;
-    // A client that evicted an operator would keep the spare slot.
+    // Never evict an operator: an ordinary client would take its spare slot.
     if (!isOperator) this.#connected.add(connection);
     connection.once('close', () => this.#taken--);
   }

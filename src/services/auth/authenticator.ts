@@ -143,10 +143,10 @@ export class Authenticator {
     if (!principal) {
       const auth = this.createAuthorizer(address);
       if (isJwt(token)) return { auth, failure: JWT_NOT_CONFIGURED };
-      const early = token === undefined ? undefined : this.catchUp?.findError('the token is unknown');
+      const startingError = token === undefined ? undefined : this.catchUp?.findError('the token is unknown');
       return {
         auth,
-        failure: early ?? unauthenticatedError('the token is unknown to this peer, or was revoked'),
+        failure: startingError ?? unauthenticatedError('the token is unknown to this peer, or was revoked'),
       };
     }
     const endReason = principal.getEndReason?.();

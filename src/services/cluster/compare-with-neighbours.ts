@@ -16,7 +16,7 @@ type Writes = ReadonlyMap<BucketName, VersionVector>;
 /**
  * Checks that this peer and its neighbours have the writes that any of them had at the first comparison. Later
  * writes do not count, because the peers of a busy cluster may never be equal at one instant.
- * @param direction with `incoming`, it is enough that this peer has the writes of its neighbours
+ * @param direction with `incoming`, it is also enough that this peer has all current writes of its neighbours
  */
 export async function compareWithNeighbours(
   engine: Engine,
@@ -25,15 +25,15 @@ export async function compareWithNeighbours(
   const deadline = performance.now() + TRANSIT_MS;
   let required: Writes | undefined;
   for (let round = 0; round < MIN_ROUNDS || performance.now() < deadline; round++) {
+    const links = new Set(engine.inspector.listLinkIds());
     if (round > 0) await sleep(round * PAUSE_STEP_MS);
     // A neighbour omits the vectors that equal the digest, so the digest itself must cover the writes.
     const isDigestComplete = required !== undefined && coverAll(engine.inspector.listVectors(), required);
-    const links = new Set(engine.inspector.listLinkIds());
     const { timedOut = 0, isUnconfirmed, differing = [] } = await engine.request({ kind: 'compare' });
     if (timedOut > 0) return { inSync: false, timedOut };
     if (direction === 'incoming' && engine.inspector.isCaughtUp()) return { inSync: true };
     if (!engine.inspector.replication({ ignoresLag: true }).inSync) return { inSync: false };
-    // A link can also open between the end of the round and its reply.
+    // A link can also open during the pause, or between the end of the round and its reply.
     const hasNewLink = engine.inspector.listLinkIds().some((id) => !links.has(id));
     if (isUnconfirmed || hasNewLink) {
       // A neighbour that was not compared may have further old writes.

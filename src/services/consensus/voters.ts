@@ -41,7 +41,7 @@ export async function setVoters(
     const isDuplicate = peers.indexOf(peer) < i;
     if (isDuplicate) throw invalidArgument(`${quote(names[i] as string)} is listed twice as a voter`);
   }
-  // A library client neither limits nor repeats this call.
+  // A library client sets no deadline for this call, and does not retry it.
   const hasDeadline = leaderWaitMs !== undefined && !isLibraryClient(caller);
   if (hasDeadline && !group.isLeaderReady) await group.waitForLeader(leaderWaitMs);
   await proposeVoters(group, peers);

@@ -9,23 +9,14 @@ const RETRY_MS = 20;
 /**
  * Repeats `attempt` while it fails with `CATCHING_UP`, for at most `MAX_CATCH_UP_WAIT_MS`. The first attempt
  * is synchronous. A failed attempt must have no effect.
- * @param canRetry selects among those errors. Default: all
  */
-export function retryWhileCatchingUp<T>(
-  attempt: () => MaybePromise<T>,
-  canRetry: (error: RumeurError) => boolean = () => true,
-  deadline?: number,
-): MaybePromise<T> {
-  const repeat = async (error: RumeurError): Promise<T> => {
+export function retryWhileCatchingUp<T>(attempt: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
+  const retry = async (error: unknown): Promise<T> => {
+    if (!(error instanceof RumeurError) || error.code !== 'CATCHING_UP') throw error;
     const until = deadline ?? performance.now() + MAX_CATCH_UP_WAIT_MS;
     await sleep(RETRY_MS);
     if (performance.now() >= until) throw error;
-    return retryWhileCatchingUp(attempt, canRetry, until);
-  };
-  const retry = (error: unknown): Promise<T> => {
-    const isCatchingUp = error instanceof RumeurError && error.code === 'CATCHING_UP';
-    if (!isCatchingUp || !canRetry(error)) throw error;
-    return repeat(error);
+    return retryWhileCatchingUp(attempt, until);
   };
   try {
     const result = attempt();

@@ -134,8 +134,10 @@ export class BucketNames {
     const listed = names.slice(0, MAX_NAMES_IN_HINT).join(', ');
     const shownName = userName.slice(0, MAX_QUOTED_LENGTH);
     const mayArrive = isBucketName(name) && !isDeleted;
-    const early = mayArrive ? this.#catchUp.findError(`the bucket '${shownName}' is unknown`) : undefined;
-    if (early) return early;
+    const startingError = mayArrive
+      ? this.#catchUp.findError(`the bucket '${shownName}' is unknown`)
+      : undefined;
+    if (startingError) return startingError;
     const policies =
       'The policy is permanent: choose counter for counters, set for sets, or leader for locks';
     const creation = isBucketName(userName)

@@ -40,8 +40,8 @@ export async function createBucket(
     throw createExistsError(name);
   }
   // A second definition would make the name unusable at every peer.
-  const early = catchUp.findError(`the bucket '${name}' may already exist`);
-  if (early) throw early;
+  const startingError = catchUp.findError(`the bucket '${name}' may already exist`);
+  if (startingError) throw startingError;
   const sharding = shards === undefined ? {} : { shards, replicas };
   const voting = usesConsensus ? { voters, forward } : {};
   const change = { do: 'create' as const, name, policy, on: [...on], ...sharding, ...voting };

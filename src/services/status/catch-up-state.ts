@@ -11,13 +11,14 @@ import type { Config } from '../../config/config.js';
 import type { DnsStatus } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
+import { STARTING, StartingCalls } from './starting-calls.js';
 
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
 export const MAX_UNREACHABLE_WAIT_MS = 10_000;
 export const CATCHING_UP_TEXT = 'the peer is still catching up';
 const POLL_MS = 20;
 /** This file exists until the first catch-up of a peer that started empty and has seeds. */
-const NEW_PEER_MARKER = 'joining';
+const NEW_PEER_MARKER = 'new-peer';
 
 interface CatchUpDependencies {
   readonly engine: Engine;
@@ -31,6 +32,7 @@ interface CatchUpDependencies {
 export class CatchUpState implements EngineListener {
   /** The start of the peer, or the last time at which it was known to lack writes, in milliseconds since 1970. */
   lastBehindAt: number;
+  readonly calls = new StartingCalls(this);
   readonly #dependencies: CatchUpDependencies;
   readonly #markerPath: string | undefined;
   /** Whether this peer has never caught up. Its own writes, or half a transfer, do not make it a useful copy. */
@@ -62,7 +64,7 @@ export class CatchUpState implements EngineListener {
     if (!this.isPending) return undefined;
     return new RumeurError('CATCHING_UP', `${problem}, and this peer has not caught up with its cluster`, {
       hint: 'retry, or use another peer. If none of its "peers" is running, start one, or remove them from its config',
-      details: { reason: 'starting' },
+      details: STARTING,
     });
   }
 
@@ -75,7 +77,7 @@ export class CatchUpState implements EngineListener {
       return undefined;
     }
     if (this.#dependencies.engine.closedError) return problem;
-    // The catch-up must count even if the links are lost before the next question.
+    // Poll, so that a finished catch-up is recorded before its link closes.
     this.#timer ??= setInterval(() => this.update(), POLL_MS).unref();
     return problem;
   }
@@ -140,6 +142,3 @@ export class CatchUpState implements EngineListener {
     await rm(this.#markerPath);
   }
 }
-
-/** Whether an error is from `CatchUpState.findError`. The call has then changed nothing. */
-export const isStartingError = ({ details }: RumeurError): boolean => details?.['reason'] === 'starting';

@@ -121,7 +121,6 @@ async function* streamPages(
       if (isUpToDate || sentCursor === '') mayInterrupt = true;
       sentCursor = reader.cursor;
       yield { rows: page.rows, cursor: sentCursor, isUpToDate, hasMore: hasMore || isCatchingUp };
-      if (needsFirstBatch) yield buildInterruption(sentCursor);
       if (isUpToDate) isBehind = false;
       sentAt = performance.now();
     } else if (isIdle(page)) {
@@ -130,7 +129,7 @@ async function* streamPages(
       await waitForChange(source, waitMs, signal);
     }
     backlogSince = hasMore ? (backlogSince ?? now) : undefined;
-    if (mayInterrupt && isLastingBacklog(reader, backlogSince)) {
+    if (mayInterrupt && (isCatchingUp || isLastingBacklog(reader, backlogSince))) {
       yield buildInterruption(sentCursor);
       mayInterrupt = false;
       isBehind = true;

@@ -96,6 +96,18 @@ test('an empty peer that was ready alone catches up after addPeer', async () => 
   expect(await peer.get('flag')).toBe(true);
 });
 
+test('an open view becomes stale while its peer waits for a first seed', async () => {
+  const peer = await fixture.open('new');
+  const view = peer.view();
+  await view.ready;
+  const url = `127.0.0.1:${String(await findFreePorts(1))}`;
+  await peer.addPeer(url);
+  await peer.set('own', 1);
+  await eventually('the view is stale', () => view.getSnapshot().status === 'stale');
+  await peer.removePeer(url);
+  await eventually('the view has the write', () => view.get('own') === 1);
+});
+
 test('half a transfer does not make a peer ready, also after a restart', async () => {
   const [port = 0] = await findFreePorts(1);
   const proxy = fixture.track(await Proxy.to(port));
@@ -114,7 +126,7 @@ test('a peer that has caught up once is ready without its seed, although nothing
   const seed = await openSeed();
   const peer = await fixture.open('new', { peers: [seed.url] });
   await eventually('the peer has the flag', () => peer.has('flag'));
-  await eventually('the marker is gone', () => !existsSync(join(fixture.folder, 'new', 'joining')));
+  await eventually('the marker is gone', () => !existsSync(join(fixture.folder, 'new', 'new-peer')));
   await fixture.closePeers();
   expect(await probe(await openAndSkipWait('new', { peers: [seed.url] }))).toBe(200);
 });

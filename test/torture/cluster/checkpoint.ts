@@ -1,6 +1,13 @@
 /** After each step, the cluster must recover, converge, and agree with the model and with every reader. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BucketDetails, ClusterStatus, Leadership, PeerInfo, SyncCheck } from '../../../src/index.js';
+import type {
+  BucketDetails,
+  ClusterStatus,
+  Leadership,
+  PeerInfo,
+  Status,
+  SyncCheck,
+} from '../../../src/index.js';
 import type { Choices } from './choices.js';
 import { findDifferences } from './model.js';
 import { describeError } from './recorder.js';
@@ -54,6 +61,8 @@ async function assertStable(deployment: Deployment, peer: OperatedPeer): Promise
     if (other !== peer && !isUp) throw new Error(`no link to ${other.name}`);
   }
   await admin.send('GET', '/readyz', { writes: true, verbose: true });
+  const { replacedMembers = [] } = await admin.send<Status>('GET', '/status');
+  if (replacedMembers.length > 0) throw new Error('the former id of a restored peer is still a member');
   const permanentNames = deployment.permanentPeers.map(({ name }) => name);
   const temporaryNames = deployment.peers.filter((other) => other.isTemporary).map(({ name }) => name);
   for (const { name, policy } of deployment.buckets) {
@@ -69,6 +78,9 @@ async function assertStable(deployment: Deployment, peer: OperatedPeer): Promise
     }
     if (policy !== 'leader') continue;
     const leadership = await admin.send<Leadership>('GET', '/voters', { bucket: name });
+    if (leadership.voters.some(({ state }) => state === 'replaced')) {
+      throw new Error(`${name} has a restored voter without a vote`);
+    }
     const presumedLeader = deployment.plan.hasPartialView ? leadership.presumedLeader : undefined;
     const leader = leadership.leader ?? presumedLeader;
     if (leadership.nextVoters || !permanentNames.includes(leader?.name ?? '')) {
