@@ -61,6 +61,7 @@ export class FakeService {
     return {
       ...services,
       placement,
+      catchUp: { calls: { isActive: false } },
       readConnectors: () => [],
       tokens: () => this.tokens(),
     } as unknown as Services;

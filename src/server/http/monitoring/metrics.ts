@@ -9,6 +9,7 @@ import { bucketWarning } from '../../../contract/schemas/buckets.js';
 import { type ConnectorStatus, connectorStatus } from '../../../contract/schemas/connectors.js';
 import { toWriteError } from '../../../contract/types/health.js';
 import type { PeerInfo, PeerSync, Status, Percentiles } from '../../../contract/schemas/status.js';
+import { toPeerLabel } from './peer-label.js';
 
 /** Histogram buckets in seconds. They range from an in-memory read to a slow disk. */
 const DURATIONS = [0.0001, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
@@ -191,7 +192,7 @@ export const GAUGES: readonly GaugeDefinition[] = [
     help: 'Round-trip time of a ping to another peer.',
     labelNames: ['peer'],
     read: ({ knownPeers }) =>
-      knownPeers.flatMap((peer) => sampleDuration(peer.rttMs, label(peer, knownPeers))),
+      knownPeers.flatMap((peer) => sampleDuration(peer.rttMs, toPeerLabel(peer, knownPeers))),
   },
   {
     name: 'replication_lag_writes',
@@ -413,19 +414,8 @@ const byConsensusBucket = (
 function sampleLag(peer: PeerSync, all: readonly PeerSync[]): Sample[] {
   const hasNoLink = peer.state === 'alive';
   if (hasNoLink) return [];
-  const name = label(peer, all);
+  const name = toPeerLabel(peer, all);
   return [sample(peer.behind, name, 'in'), sample(peer.ahead, name, 'out')];
-}
-
-/**
- * Returns the metric label for a peer. The address is preferred, because names are not unique and Prometheus
- * identifies targets by address. Peers that would have the same label get their ids.
- */
-function label({ url, name, id }: PeerInfo | PeerSync, all: readonly (PeerInfo | PeerSync)[]): string {
-  const isAmbiguous = all.some((other) => other.id !== id && (other.url ?? other.name) === (url ?? name));
-  if (isAmbiguous && id !== null) return id;
-  const address = url?.replace(/^https?:\/\//, '');
-  return address ?? name ?? id ?? '';
 }
 
 const countBy = <T>(
