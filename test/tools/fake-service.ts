@@ -61,7 +61,7 @@ export class FakeService {
     return {
       ...services,
       placement,
-      catchUp: { calls: { isActive: false } },
+      catchUp: { calls: { isActive: false }, addSeed: (add: () => unknown) => add() },
       readConnectors: () => [],
       tokens: () => this.tokens(),
     } as unknown as Services;
