@@ -9,7 +9,9 @@ export function writeOutput(text: string | Uint8Array): boolean {
   // In a worker thread, stdout has no descriptor.
   const { fd } = process.stdout as { fd?: number };
   if (fd === undefined) return process.stdout.write(text);
-  isStdoutFile ??= fstatSync(fd).isFile();
+  // After a plain `fstat` of a pipe, `realpathSync` stops resolving symbolic links until the next `stat`. A lazy
+  // import from a linked package, as under pnpm, can then have no exports. `bigint` uses another buffer.
+  isStdoutFile ??= fstatSync(fd, { bigint: true }).isFile();
   if (!isStdoutFile) return process.stdout.write(text);
   try {
     // A full disk causes a short write, which `process.stdout` ignores.

@@ -101,10 +101,8 @@ export function dialPeer(
     else socket.connect();
   };
   if (options.secureChannels) {
-    options.secureChannels
-      .dial(url, aborter.signal)
-      .then(begin)
-      .catch((error: unknown) => fail(describeError(error)));
+    const secured = options.secureChannels.dial(url, aborter.signal);
+    secured.then(begin).catch((error: unknown) => fail(describeError(error)));
   } else {
     begin();
   }

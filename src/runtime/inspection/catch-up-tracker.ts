@@ -33,7 +33,7 @@ export class CatchUpTracker {
   measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
     const { core, liveness } = replica;
     const known = listPeers(core, allLinks, replica);
-    const dialsOthers = core.options.temporary || core.addresses.expectsOthers;
+    const dialsOthers = core.options.temporary === true || core.addresses.expectsOthers;
     const countsTemporary = dialsOthers && known.every(({ temporary }) => temporary);
     const others = known.filter(({ temporary }) => countsTemporary || !temporary);
     const links = allLinks.filter(({ hello }) => countsTemporary || !hello?.temporary);

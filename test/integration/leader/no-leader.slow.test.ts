@@ -65,7 +65,7 @@ function captureWarnings(): void {
     if (text.includes('"lock-waiting"')) warnings.push(JSON.parse(text) as RumeurError);
     return Buffer.byteLength(text);
   };
-  jest.spyOn(fs, 'writeSync').mockImplementation(capture as never);
+  jest.spyOn(fs, 'writeSync').mockImplementation(capture);
 }
 
 beforeAll(async () => {

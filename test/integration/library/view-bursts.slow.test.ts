@@ -72,7 +72,8 @@ describe.each<[string, (peer: Peer) => Promise<Database>]>([
     const peer = await fixture.openWith();
     const view = (await open(peer)).view({ prefix: 'in' });
     await view.ready;
-    const write = (prefix: string) => peer.setMany(Array.from({ length: 1000 }, (_, i) => [prefix + i, i]));
+    const write = (prefix: string) =>
+      peer.setMany(Array.from({ length: 1000 }, (_, i) => [`${prefix}${i}`, i]));
     await Promise.all(['a', 'b', 'in'].map(write));
     // The last page is empty. A heartbeat would complete it only after 15 seconds.
     await eventually('the change arrives', () => view.get('in0') === 0, { withinMs: 10_000 });
@@ -86,7 +87,9 @@ describe.each<[string, (peer: Peer) => Promise<Database>]>([
     view.subscribe(() => sizes.push(view.getSnapshot().entries.length));
     const batchSize = 997;
     const write = (prefix: string) =>
-      peer.batch(Array.from({ length: batchSize }, (_, i) => ({ key: prefix + i, value: i, ttlMs: 2000 })));
+      peer.batch(
+        Array.from({ length: batchSize }, (_, i) => ({ key: `${prefix}${i}`, value: i, ttlMs: 2000 })),
+      );
     await Promise.all(['a', 'b', 'c'].map(write));
     const expiredAt = Date.now() + 2000;
     await eventually('the batches arrive', () => sizes.length > 0 || Date.now() > expiredAt);
