@@ -153,6 +153,21 @@ describe('crashes and lost, restored and copied stores', () => {
     expect(divergences(cluster)).toBe(0);
   });
 
+  test('a lone peer and its copy need no answer, and lose no write when they meet', async () => {
+    const one = await cluster.start('one', { port: 0 });
+    await one.set('k', 'original');
+    await one.kill('SIGTERM');
+    const copy = cluster.configure('copy', { port: 0, peers: [] });
+    cpSync(one.dataDir, copy.dataDir, { recursive: true, preserveTimestamps: true });
+    await Promise.all([one.start(), copy.start()]);
+    await Promise.all([one.set('one', 1), copy.set('copy', 2)]);
+    // The peer that gives up the shared id fails its pending calls with `IN_USE`.
+    await eventually('the address is added', async () => (await copy.call('addPeer', one.url)).ok);
+    await eventually('the original has both writes', async () => (await one.get('copy')) === 2);
+    await eventually('the copy has both writes', async () => (await copy.get('one')) === 1);
+    expect(divergences(cluster)).toBe(0);
+  });
+
   test('when two peers run from the same disk image, one gets a new id and no acknowledged write is lost', async () => {
     const hub = await cluster.start('hub', { port: 0 });
     const one = await cluster.start('one', { port: 0, peers: [hub.url] });
