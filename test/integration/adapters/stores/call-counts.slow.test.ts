@@ -115,7 +115,8 @@ describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
     const buy = (cart: string) => visit((webSession) => Object.assign(webSession, { cart }));
     clock.advance(1000);
     expect(await listCalls(() => buy('a book'))).toBe('entry entry batch');
-    expect(await listDeadlines(prefix)).toEqual(deadlines);
+    // A login can give the two keys different deadlines. The earlier one is that of the session.
+    expect(await listDeadlines(prefix)).toEqual([deadlines[0], Math.min(...deadlines)]);
     clock.advance(HOUR_MS / 2);
     expect(await listCalls(() => buy('a pen'))).toBe('entry entry batch touch');
   });
