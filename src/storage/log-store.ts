@@ -31,7 +31,7 @@ export class LogStore implements Store {
   readonly #log: Log;
   readonly #fs: FileSystem;
   readonly #directory: string | undefined;
-  readonly #release: () => Promise<void>;
+  readonly #release: (isClean: boolean) => Promise<void>;
   readonly #listeners: ((error: RumeurError) => void)[] = [];
   readonly #pendingRejects = new Set<(error: RumeurError) => void>();
   #flushTimer: NodeJS.Timeout | undefined;
@@ -44,7 +44,7 @@ export class LogStore implements Store {
     log: Log,
     fs: FileSystem,
     { provenance, initial, directory }: LogStoreOptions,
-    release: () => Promise<void>,
+    release: (isClean: boolean) => Promise<void>,
   ) {
     this.#log = log;
     this.#fs = fs;
@@ -197,7 +197,7 @@ export class LogStore implements Store {
       });
     } finally {
       this.#log.index.clear();
-      await this.#release();
+      await this.#release(this.#failure === undefined);
     }
   }
 }

@@ -187,8 +187,7 @@ class ReadableLog implements ReadableStore {
       const stored = reusable ?? (await runCooperatively(loadStoredState(this.#found, ids)));
       const initial = { ...stored, peerId: ids.peer, writerId: ids.writerId };
       const store = await this.#begin(ids, initial, provenance);
-      // A disk that is too full for the marker must not stop the peer. The segments still reveal most copies.
-      if (this.#setup.directory !== undefined) await replaceInodeMarker(directory).catch(() => undefined);
+      await replaceInodeMarker(this.#setup.directory);
       return store;
     } catch (thrown) {
       const error = toDiskError(thrown, directory);
@@ -200,7 +199,11 @@ class ReadableLog implements ReadableStore {
   }
 
   #begin(ids: ReturnType<typeof chooseIds>, initial: StoredState, provenance: Provenance): Promise<Store> {
-    const { directory, release, onUnreliable, onBegun } = this.#setup;
+    const { directory, onUnreliable, onBegun } = this.#setup;
+    const release = async (isClean: boolean): Promise<void> => {
+      if (isClean) await replaceInodeMarker(directory);
+      await this.#setup.release();
+    };
     return new Promise((resolve, reject) => {
       let store: LogStore | undefined;
       const failed = (thrown: unknown, isUnreliable: boolean): RumeurError => {

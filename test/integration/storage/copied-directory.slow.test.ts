@@ -1,6 +1,6 @@
 /** Tests the procedures and the limits in docs/guides/move-peer.md. */
 import { execFileSync } from 'node:child_process';
-import { cpSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { type ConfigInput, openShared, type Peer } from '../../../src/index.js';
@@ -101,6 +101,20 @@ test('a restore that leaves unchanged files in place, as rsync does, is detected
     if (!kept.includes(name)) rmSync(join(getPath('b'), name), { recursive: true });
   }
   cpSync(getPath('backup'), getPath('b'), { recursive: true, force: false });
+  await expect(reopen('b')).rejects.toMatchObject(REFUSAL);
+});
+
+test('a snapshot of the last run is detected if it overwrites the files in place', async () => {
+  await prepare();
+  const dataDir = getPath('b');
+  await reopen('b');
+  const names = readdirSync(dataDir).filter((name) => /^(\d+\.log$|inode)/.test(name));
+  const snapshot = new Map(names.map((name) => [name, readFileSync(join(dataDir, name))]));
+  await fixture.closePeers();
+  for (const name of readdirSync(dataDir)) {
+    if (name.endsWith('.closed')) rmSync(join(dataDir, name));
+  }
+  for (const [name, content] of snapshot) writeFileSync(join(dataDir, name), content);
   await expect(reopen('b')).rejects.toMatchObject(REFUSAL);
 });
 
