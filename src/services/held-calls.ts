@@ -16,7 +16,7 @@ interface HeldCallsHost<Call> {
   isFull(): boolean;
   /** Resolves when `isFull` may have changed. */
   whenDrained(): Promise<void>;
-  /** Returns how long the next call must wait for a rate limit. @param isBurst whether calls are held */
+  /** Returns how long the next call must wait, as for a rate limit. @param isBurst whether calls are held */
   getDelayMs?(isBurst: boolean): number;
   run(call: Call, attachment: Uint8Array | undefined, receivedAt: number): void;
 }

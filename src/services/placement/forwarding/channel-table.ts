@@ -23,6 +23,10 @@ const MAX_WAITING_REPLY_BYTES = 256 * 2 ** 20;
 /** How long a stopping holder waits for the calls that it has started, in milliseconds. */
 const MAX_DRAIN_MS = 500;
 const SUSPECT_CHECK_MS = 250;
+/** After a pause of this process that is this long, the forwarding peers may have given up their calls. */
+const LONG_PAUSE_MS = 1_500;
+/** Calls then wait this long, so that this peer first reads the packets that close their channels. */
+const RESUME_DELAY_MS = 250;
 const MAX_REASON_LENGTH = 100;
 
 interface AcceptedChannel {
@@ -38,6 +42,9 @@ interface LinkChannels {
   /** The calls that this peer is running, with their ids. */
   readonly pending: Map<Promise<void>, number>;
   readonly timer: NodeJS.Timeout;
+  /** When this process was last known to run, and when its last long pause ended, in monotonic time. */
+  awakeAt: number;
+  resumedAt: number;
   /** Set once the remote peer is stopping: the ids of the only calls that it may still execute. */
   lastCalls?: ReadonlySet<number>;
 }
@@ -90,6 +97,8 @@ export class ChannelTable {
       accepted: new Map<number, AcceptedChannel>(),
       pending: new Map<Promise<void>, number>(),
       timer: setInterval(() => this.#closeOverdue(link), SUSPECT_CHECK_MS).unref(),
+      awakeAt: performance.now(),
+      resumedAt: -Infinity,
     };
   }
 
@@ -99,6 +108,7 @@ export class ChannelTable {
    */
   #closeOverdue(link: LinkId): void {
     const channels = this.#getLink(link);
+    recordAwake(channels);
     // Closing a channel would leave the outcome of these calls unknown.
     refuseUnstartedCalls(channels);
     const overdue = [...channels.opened.values()].filter(({ isOverdue }) => isOverdue);
@@ -123,6 +133,7 @@ export class ChannelTable {
       return;
     }
     const channels = this.#getLink(link);
+    recordAwake(channels);
     try {
       for (const packet of channels.stream.receive(payload)) this.#dispatch(channels, packet);
     } catch (thrown) {
@@ -161,6 +172,7 @@ export class ChannelTable {
         // The other half is for the replies to calls that have already started.
         isFull: () => !this.#isStopping && stream.backlog > getMaxBacklog(callerId) / 2,
         whenDrained: () => stream.drained.wait(),
+        getDelayMs: () => Math.max(0, channels.resumedAt + RESUME_DELAY_MS - performance.now()),
         run: (call: PacketOf<'call'>) => this.#serve(channels, call),
       };
       return {
@@ -242,6 +254,12 @@ export class ChannelTable {
     const calls = [...this.#links.values()].flatMap(({ pending }) => [...pending.keys()]);
     await waitAtMost(Promise.all(calls), MAX_DRAIN_MS);
   }
+}
+
+function recordAwake(channels: LinkChannels): void {
+  const now = performance.now();
+  if (now - channels.awakeAt > LONG_PAUSE_MS) channels.resumedAt = now;
+  channels.awakeAt = now;
 }
 
 /** The link may close before a stopping holder has refused these calls, which would leave their outcome unknown. */
