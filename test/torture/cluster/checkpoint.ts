@@ -18,7 +18,7 @@ import { allowLossOfEphemeralKeys, MAX_TTL_MS } from './work/keys.js';
 import type { ClusterContents } from './work/workload.js';
 
 /** Longer than the longest backoff of a peer, a client or a connector. */
-const MAX_RECOVERY_MS = 40_000;
+export const MAX_RECOVERY_MS = 40_000;
 /** A peer hides the ephemeral keys of a silent host within about 4 seconds. */
 const HOST_TIMEOUT_MS = 5000;
 const FIRST_POLL_MS = 100;
@@ -190,6 +190,7 @@ export async function checkpoint(context: RunContext): Promise<void> {
   await waitUntilStable(deployment);
   await waitForNoViolation(deployment, () => compareWithModel(context));
   if (recorder.violations.length > 0) throw new ViolationFound();
+  await deployment.availability.settle(deployment.peers, deployment.buckets);
   recorder.log('# checkpoint passed');
   recorder.isHealthy = true;
 }

@@ -9,12 +9,17 @@ import { type PlanResult, runPlan } from './run-plan.js';
 import { shorten } from './shorten.js';
 
 const MAX_RANDOM_SEED = 1e9;
+const DEFAULT_MINUTES = 3;
 
 const options = new Command('npm run torture -- cluster')
   .description('Runs random work, operator actions and faults against real peers, and checks the history.')
-  .option('--minutes <n>', 'begin no further seed after this time', parsePositive, 3)
+  .option(
+    '--minutes <n>',
+    `begin no further seed after this time (default without --seeds: ${DEFAULT_MINUTES})`,
+    parsePositive,
+  )
   .option('--seed <n>', 'the first seed (default: random)', parsePositive)
-  .option('--seeds <n>', 'run at most this many seeds', parsePositive)
+  .option('--seeds <n>', 'run this many seeds', parsePositive)
   .option('--steps <list>', 'run only these steps of each seed, such as 2,5', (list) =>
     list.split(',').map(Number),
   )
@@ -22,7 +27,7 @@ const options = new Command('npm run torture -- cluster')
   .option('--json', 'print the result as JSON')
   .parse()
   .opts<{
-    minutes: number;
+    minutes?: number;
     seed?: number;
     seeds?: number;
     steps?: number[];
@@ -47,12 +52,13 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.e
 
 const firstSeed = options.seed ?? randomInt(1, MAX_RANDOM_SEED);
 const endSeed = firstSeed + (options.seeds ?? Infinity);
-const deadline = Date.now() + options.minutes * 60_000;
+const minutes = options.minutes ?? (options.seeds === undefined ? DEFAULT_MINUTES : Infinity);
+const deadline = Date.now() + minutes * 60_000;
 const coveredPairs = new Set<string>();
 const failures: object[] = [];
 let passed = 0;
 
-console.error(`Starting at seed ${firstSeed}. A seed takes about a minute.`);
+console.error(`Starting at seed ${firstSeed}. A seed takes one to four minutes.`);
 for (let seed = firstSeed; seed < endSeed && Date.now() < deadline; seed++) {
   const plan = createPlan(seed);
   const steps = plan.steps.filter(({ number }) => options.steps?.includes(number) ?? true);

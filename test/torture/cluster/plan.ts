@@ -57,6 +57,10 @@ export const FAULTS = [
 /** The actions and faults in which nothing crashes. Only a load seed has them. */
 export const LOAD_ACTIONS = ['burst-calls', 'burst-messages', 'all-sizes'] as const;
 export const SLOW_FAULTS = ['thin-links', 'slow-disk', 'hung-disk', 'full-disk', 'outage'] as const;
+/** The faults of 20 seconds. Only an availability seed has them. */
+export const LONG_FAULTS = ['isolate-all', 'isolate-leader', 'kill-leader', 'freeze-leader'] as const;
+/** The bucket whose leader the disk faults and the long faults hit. */
+export const LEADER_BUCKET = { name: 'data-leader', policy: 'leader', layout: 'config' } as const;
 /** The ways in which the owner of a shared peer ends. */
 export const TAKEOVERS = ['kill-owner', 'stop-owner'] as const;
 /** The values of the label `rack`, by which buckets are placed. */
@@ -76,12 +80,16 @@ const LOAD_SEED_INTERVAL = 6;
 const STEPS_AFTER_LOAD = 1;
 /** The first of this many seeds has a partial view, and every second of these has zones. */
 const PARTIAL_VIEW_SEED_INTERVAL = 3;
+/** The third of this many seeds is an availability seed. Every second of these has three secure peers. */
+const AVAILABILITY_SEED_INTERVAL = 6;
+const STEPS_AFTER_LONG_FAULTS = 2;
 const USUAL_VOTERS = 3;
 
 export type InterfaceName = (typeof INTERFACES)[number] | 'shared';
 export type WorkloadName = (typeof WORKLOADS | typeof AGEING_WORKLOADS)[number] | 'call-order';
-export type OperatorActionName = (typeof ACTIONS | typeof AGEING_ACTIONS | typeof LOAD_ACTIONS)[number];
-export type FaultName = (typeof FAULTS | typeof SLOW_FAULTS)[number];
+export type OperatorActionName =
+  (typeof ACTIONS | typeof AGEING_ACTIONS | typeof LOAD_ACTIONS)[number] | 'restart-leader';
+export type FaultName = (typeof FAULTS | typeof SLOW_FAULTS | typeof LONG_FAULTS)[number];
 export type TakeoverName = (typeof TAKEOVERS)[number];
 
 export interface PeerChoice {
@@ -110,6 +118,9 @@ export interface PlannedStep {
 export interface ClusterPlan {
   readonly seed: number;
   readonly isSecure: boolean;
+  /** Whether the library clients use TLS. */
+  readonly hasClientTls: boolean;
+  readonly hasDefaultTimers: boolean;
   readonly hasDiscovery: boolean;
   /** Whether the view is smaller than the cluster. */
   readonly hasPartialView: boolean;
@@ -138,7 +149,7 @@ export function createPlan(seed: number): ClusterPlan {
   const hasPartialView = seed % PARTIAL_VIEW_SEED_INTERVAL === 0;
   const peers = planPeers(choose, isShared || interfaces.includes('embedded'), hasPartialView);
   const permanentPeers = peers.filter((peer) => !peer.isTemporary);
-  const ordinary = {
+  let plan: ClusterPlan = {
     seed,
     isSecure: choose.chance(0.4),
     hasDiscovery: choose.chance(0.6) || hasPartialView,
@@ -153,8 +164,11 @@ export function createPlan(seed: number): ClusterPlan {
     listsAllPeers: choose.chance(0.5),
     isShared,
     isAgeing: false,
+    hasClientTls: false,
+    hasDefaultTimers: false,
   };
-  const plan = seed % AGEING_SEED_INTERVAL === 1 ? addAgeing(choose, ordinary) : ordinary;
+  if (seed % AGEING_SEED_INTERVAL === 1) plan = addAgeing(choose, plan);
+  if (seed % AVAILABILITY_SEED_INTERVAL === 2) plan = addLongFaults(choose, plan);
   const steps = isShared ? addTakeovers(choose, plan.steps) : [...plan.steps];
   // Random steps combine backups and transactions too rarely.
   if (workloads.includes('transactions')) {
@@ -162,6 +176,37 @@ export function createPlan(seed: number): ClusterPlan {
   }
   const isLoadSeed = seed % LOAD_SEED_INTERVAL === LOAD_SEED_INTERVAL - 1;
   return isLoadSeed ? addLoad(choose, { ...plan, steps }) : { ...plan, steps };
+}
+
+function addLongFaults(choose: Choices, plan: ClusterPlan): ClusterPlan {
+  const isSecure = Math.floor(plan.seed / AVAILABILITY_SEED_INTERVAL) % 2 === 1;
+  const racks = isSecure ? RACKS : [...RACKS, choose.one(RACKS), choose.one(RACKS)];
+  const faultSteps = LONG_FAULTS.map((fault) => ({
+    action: 'wait' as const,
+    fault,
+    seed: choose.nextSeed(),
+  }));
+  const restart = { action: 'restart-leader' as const, fault: undefined, seed: choose.nextSeed() };
+  const steps = [...faultSteps, restart, ...plan.steps.slice(0, STEPS_AFTER_LONG_FAULTS)];
+  const policies = ['fww', 'siblings', 'counter', 'set'] as const;
+  const buckets: PlannedBucket[] = [
+    ...plan.buckets,
+    ...policies.map((policy) => ({ name: `data-${policy}`, policy, layout: 'config' as const })),
+    { name: 'data-sharded', policy: 'lww', layout: 'sharded' },
+    LEADER_BUCKET,
+  ];
+  return {
+    ...plan,
+    isSecure,
+    hasClientTls: isSecure,
+    hasDefaultTimers: true,
+    // An embedded peer would connect the sides of a partition, because the application reaches them all.
+    peers: racks.map((rack) => ({ rack, isTemporary: false, isEmbedded: false })),
+    voters: choose.one([USUAL_VOTERS, racks.length]),
+    buckets,
+    interfaces: ['one-url', 'cluster-client', 'http'],
+    steps: steps.map((step, index) => ({ ...step, number: index + 1 })),
+  };
 }
 
 function addLoad(choose: Choices, plan: ClusterPlan): ClusterPlan {
@@ -185,7 +230,7 @@ function addLoad(choose: Choices, plan: ClusterPlan): ClusterPlan {
     ...plan,
     peers,
     voters: peers.length,
-    buckets: [...plan.buckets, { name: 'data-leader', policy: 'leader', layout: 'config' }],
+    buckets: [...plan.buckets, LEADER_BUCKET],
     workloads: [...plan.workloads, 'call-order'],
     steps: steps.map((step, index) => ({ ...step, number: index + 1 })),
   };

@@ -23,6 +23,8 @@ export interface CallDescription {
   readonly features: readonly string[];
   /** Whether even a healthy cluster may answer the call with this error. */
   readonly mayFailWith: (code: string) => boolean;
+  /** Names the promise that this error breaks even in a cluster that is not healthy. */
+  readonly findBrokenPromise?: (code: string) => string | undefined;
 }
 
 export function describeError(error: unknown): string {
@@ -76,14 +78,17 @@ export class HistoryRecorder {
     } catch (error) {
       const code = error instanceof RumeurError ? error.code : 'INTERNAL';
       const failure = `${call.text} (${Date.now() - startedAt} ms) failed with ${describeError(error)}`;
-      if (code === 'INTERNAL') {
-        this.fail(`internal error: ${failure}`);
-      } else if (this.isHealthy && !call.mayFailWith(code)) {
-        this.fail(`failure in a healthy cluster: ${failure}`);
-      } else {
-        this.log(failure);
-      }
+      const violation = this.#classifyFailure(call, code);
+      if (violation) this.fail(`${violation}: ${failure}`);
+      else this.log(failure);
       return { status: WITHOUT_EFFECT.has(code) ? 'rejected' : 'unknown' };
     }
+  }
+
+  #classifyFailure(call: CallDescription, code: string): string | undefined {
+    if (code === 'INTERNAL') return 'internal error';
+    if (call.mayFailWith(code)) return undefined;
+    if (this.isHealthy) return 'failure in a healthy cluster';
+    return call.findBrokenPromise?.(code);
   }
 }

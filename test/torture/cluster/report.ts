@@ -7,6 +7,7 @@ import {
   INTERFACES,
   LAYOUTS,
   LOAD_ACTIONS,
+  LONG_FAULTS,
   SLOW_FAULTS,
   type PlannedStep,
   POLICIES,
@@ -30,7 +31,16 @@ const FEATURES = [
   'secure',
   'temporary',
 ];
-const EVENTS = [...ACTIONS, ...AGEING_ACTIONS, ...LOAD_ACTIONS, ...FAULTS, ...SLOW_FAULTS, ...TAKEOVERS];
+const EVENTS = [
+  ...ACTIONS,
+  ...AGEING_ACTIONS,
+  ...LOAD_ACTIONS,
+  'restart-leader',
+  ...FAULTS,
+  ...SLOW_FAULTS,
+  ...LONG_FAULTS,
+  ...TAKEOVERS,
+];
 const MAX_EXAMPLES = 2;
 const MAX_HISTORY_LINES = 30;
 const MAX_LINE_LENGTH = 400;

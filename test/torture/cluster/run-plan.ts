@@ -18,6 +18,7 @@ import { churnBuckets, churnTokens } from './steps/churn-actions.js';
 import { deploy } from './steps/deploy.js';
 import { BEGIN_FAULT } from './steps/faults.js';
 import { burstCalls, burstMessages, writeAllSizes } from './steps/load-actions.js';
+import { restartLeader } from './steps/long-faults.js';
 import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.js';
 import * as peerActions from './steps/peer-actions.js';
 import { prepareTakeover, runTakeover } from './steps/takeovers.js';
@@ -34,6 +35,7 @@ const PREPARE_ACTION: Record<OperatorActionName, OperatorAction> = {
   wait: () => ({ run: () => Promise.resolve() }),
   join: peerActions.join,
   restart: peerActions.restart,
+  'restart-leader': restartLeader,
   relabel: peerActions.relabel,
   'edit-config': peerActions.editConfig,
   'move-directory': peerActions.moveDirectory,
@@ -92,6 +94,7 @@ async function runStep(context: StepContext, step: PlannedStep): Promise<void> {
   const { deployment, choose } = context;
   const { recorder } = deployment;
   recorder.steps++;
+  deployment.availability.step = step;
   recorder.log(`# ${describeStep(step)}`);
   if (step.takeover) await prepareTakeover(context);
   await workWhileHealthy(context);

@@ -4,6 +4,7 @@ import type { FaultName } from '../plan.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';
 import { APPLICATION_HOST } from '../testbed/routed-network.js';
 import { CONNECTOR_NAME } from '../work/connector.js';
+import { freezeLeader, isolateAll, isolateLeader, killLeader } from './long-faults.js';
 import { operate } from './operator.js';
 import { beginDiskFault, beginOutage, beginThinLinks, type EndFault } from './slow-faults.js';
 
@@ -26,8 +27,9 @@ function splitNetwork(
   const side = choose.chance(0.6) ? [choose.one(hosts)] : choose.subset(hosts);
   // Clients that reach both sides can write on both.
   const sparesClients = choose.chance(0.6) && side.length < hosts.length;
-  const spared = sparesClients ? deployment.network.listCrossings([APPLICATION_HOST]) : [];
-  const proxies = deployment.network.listCrossings(side).filter((proxy) => !spared.includes(proxy));
+  const { network } = deployment;
+  const proxies = sparesClients ? network.listPeerCrossings(side) : network.listCrossings(side);
+  deployment.markDisturbed(proxies);
   deployment.recorder.log(
     `# the fault separates the hosts ${side.join()}; it spares the application: ${sparesClients}`,
   );
@@ -63,6 +65,7 @@ export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
     if (!peer) return undefined;
     deployment.recorder.log(`# the fault separates the application from ${peer.name}`);
     const proxies = deployment.network.listBetween(APPLICATION_HOST, peer.host);
+    deployment.markDisturbed(proxies);
     for (const proxy of proxies) proxy.partition();
     return () => {
       for (const proxy of proxies) proxy.heal();
@@ -81,6 +84,11 @@ export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
   'hung-disk': (context, idlePeers) => beginDiskFault(context, idlePeers, 'hung'),
   'full-disk': (context, idlePeers) => beginDiskFault(context, idlePeers, 'full'),
   outage: beginOutage,
+
+  'isolate-all': isolateAll,
+  'isolate-leader': isolateLeader,
+  'kill-leader': killLeader,
+  'freeze-leader': freezeLeader,
 
   async 'pause-connector'(context, idlePeers) {
     const peer = context.choose.oneIfAny(idlePeers);

@@ -173,6 +173,7 @@ function prepareDecommission(context: StepContext, peer: OperatedPeer): Prepared
     peers: [peer],
     async run() {
       deployment.recorder.isHealthy = false;
+      peer.isDisturbed = true;
       await operate(context, peer, ['decommission']);
       await deployment.removePeer(peer);
     },

@@ -35,6 +35,7 @@ export function beginThinLinks(context: RunContext, idlePeers: OperatedPeer[]): 
   if (!remote || !writer) return undefined;
   deployment.recorder.log(`# the links of ${remote.name} are thin`);
   const proxies = deployment.network.listCrossings([remote.host]);
+  deployment.markDisturbed(proxies);
   for (const proxy of proxies) proxy.bytesPerSecond = THIN_BYTES_PER_SECOND;
   const prefix = `${UNMODELLED_PREFIX}photo${deployment.recorder.steps}`;
   return async () => {
@@ -45,6 +46,33 @@ export function beginThinLinks(context: RunContext, idlePeers: OperatedPeer[]): 
     });
     for (const proxy of proxies) proxy.bytesPerSecond = Infinity;
   };
+}
+
+/** A peer that cannot store a write acknowledges none, neither its own nor that of another peer, and reports it. */
+async function checkBrokenDisk(
+  { deployment }: RunContext,
+  sick: OperatedPeer,
+  healthy: OperatedPeer,
+): Promise<void> {
+  const path = `/key/${encodeURIComponent(`${UNMODELLED_PREFIX}durable`)}`;
+  const writes = Promise.any([
+    sick.admin.send('PUT', path, {}, 1),
+    healthy.admin.send('PUT', path, { acks: 'all' }, 2),
+  ]);
+  const isAcknowledged = writes.then(
+    () => true,
+    () => false,
+  );
+  await sleep(MIN_DISK_FAULT_MS);
+  if (await Promise.race([isAcknowledged, sleep(0, false)])) {
+    deployment.recorder.fail(`broken promise: a write was acknowledged without the disk of ${sick.name}`);
+  }
+  await waitForNoViolation(deployment, () =>
+    sick.admin.send('GET', '/readyz', { writes: true }).then(
+      () => [`broken promise: ${sick.name} reports that it is ready for writes`],
+      () => [],
+    ),
+  );
 }
 
 /** Breaks the disk of a leader, until the other voters have committed a write. */
@@ -63,7 +91,7 @@ export async function beginDiskFault(
   const healthy = choose.one(deployment.permanentPeers.filter((peer) => peer !== sick));
   const write = (): Promise<unknown> => healthy.admin.set(`${UNMODELLED_PREFIX}progress`, fault, options);
   sick.setDiskFault(fault);
-  const isNoticed = sleep(MIN_DISK_FAULT_MS);
+  const isNoticed = fault === 'slow' ? sleep(MIN_DISK_FAULT_MS) : checkBrokenDisk(context, sick, healthy);
   return async () => {
     await isNoticed;
     await expectProgress(context, write);
@@ -90,6 +118,7 @@ export async function beginOutage(
   await db.set(key, 'before');
   await changes.next();
   const proxies = deployment.network.listCrossings([APPLICATION_HOST]);
+  deployment.markDisturbed(proxies);
   for (const proxy of proxies) proxy.partition();
   const isOver = sleep(OUTAGE_MS);
   return async () => {

@@ -22,5 +22,7 @@ export async function prepareTakeover(context: RunContext): Promise<void> {
 export async function runTakeover({ deployment, choose }: RunContext, name: TakeoverName): Promise<void> {
   await sleep(choose.integer(0, MAX_DELAY_MS));
   deployment.recorder.isHealthy = false;
-  await deployment.sharedPeer?.shared?.replaceOwner(SIGNALS[name]);
+  const peer = deployment.sharedPeer;
+  if (peer) peer.isDisturbed = true;
+  await peer?.shared?.replaceOwner(SIGNALS[name]);
 }

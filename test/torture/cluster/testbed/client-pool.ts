@@ -1,5 +1,6 @@
 import { type ClusterDatabase, connect } from '../../../../src/client/connect.js';
 import type { Database } from '../../../../src/index.js';
+import { trustFingerprint } from '../../../../src/tls.js';
 import type { Choices } from '../choices.js';
 import type { ClusterPlan, InterfaceName } from '../plan.js';
 import { describeError, type HistoryRecorder } from '../recorder.js';
@@ -27,6 +28,7 @@ export class ClientPool {
   #listed: readonly OperatedPeer[] = [];
   /** All clients share this token. */
   #token: string | undefined;
+  #fingerprint: string | undefined;
   #connections = 0;
   readonly #plan: ClusterPlan;
   readonly #onWarning: (warning: Error) => void;
@@ -46,9 +48,10 @@ export class ClientPool {
 
   /** Connects the missing clients. Call it again after a failure. */
   async connectMissing(peers: readonly OperatedPeer[], choose: Choices): Promise<void> {
-    const { interfaces, isSecure } = this.#plan;
+    const { interfaces, isSecure, hasClientTls } = this.#plan;
     const permanentPeers = peers.filter((peer) => !peer.isTemporary);
     if (isSecure) this.#token ??= await createToken(choose.one(permanentPeers));
+    if (hasClientTls) this.#fingerprint ??= await readFingerprint(choose.one(permanentPeers));
     this.peers = [...peers];
     // Streams, locks and transactions need a library client.
     const needsOneUrl = interfaces.includes('one-url') || interfaces.every((kind) => kind === 'http');
@@ -69,12 +72,11 @@ export class ClientPool {
   async #connectClusterClient(permanentPeers: readonly OperatedPeer[], choose: Choices): Promise<void> {
     const kind = 'cluster-client';
     const former = this.library.find((client) => client.kind === kind);
-    // A client with a token dials discovered peers only over TLS, and this one trusts no certificate.
-    const needsNewEndpoints = this.#plan.isSecure && this.#listed.length === 0;
+    // A client with a token dials discovered peers only over TLS.
+    const needsNewEndpoints = this.#plan.isSecure && !this.#plan.hasClientTls && this.#listed.length === 0;
     if (former && !needsNewEndpoints) return;
-    const endpoints = permanentPeers.map((peer) => peer.url);
     const balance = choose.chance(0.5) ? 'round-robin' : undefined;
-    const db = await connect({ endpoints, balance, token: this.#token, onWarning: this.#onWarning });
+    const db = await this.connectToAll(permanentPeers, balance);
     this.#listed = permanentPeers;
     this.library.push({ name: kind, kind, db });
     await this.#close((client) => client === former);
@@ -86,11 +88,27 @@ export class ClientPool {
   }
 
   /** Returns a new client that uses no other peer, with each form of `connect` in turn. The caller must close it. */
-  connectTo({ url }: OperatedPeer): Promise<ClusterDatabase> {
-    const options = { token: this.#token, onWarning: this.#onWarning };
+  connectTo(peer: OperatedPeer): Promise<ClusterDatabase> {
+    const url = this.#getUrl(peer);
+    const options = this.#buildOptions();
     this.#connections++;
     if (this.#connections % 2 === 0) return connect({ endpoints: [url], discover: false, ...options });
     return connect(url, options);
+  }
+
+  /** Returns a new cluster client. The caller must close it. */
+  connectToAll(peers: readonly OperatedPeer[], balance?: 'round-robin'): Promise<ClusterDatabase> {
+    const endpoints = peers.map((peer) => this.#getUrl(peer));
+    return connect({ endpoints, balance, ...this.#buildOptions() });
+  }
+
+  #getUrl({ url }: OperatedPeer): string {
+    return this.#plan.hasClientTls ? url.replace('http:', 'https:') : url;
+  }
+
+  #buildOptions() {
+    const tls = this.#fingerprint === undefined ? undefined : trustFingerprint(this.#fingerprint);
+    return { token: this.#token, tls, onWarning: this.#onWarning };
   }
 
   async disconnectFrom(peer: OperatedPeer): Promise<void> {
@@ -101,6 +119,7 @@ export class ClientPool {
 
   async disconnectAll(): Promise<void> {
     this.#token = undefined;
+    this.#fingerprint = undefined;
     await this.#close(() => true);
   }
 
@@ -112,6 +131,11 @@ export class ClientPool {
     this.#http = this.#http.filter((client) => !isSelected(client));
     await Promise.all(remote.map(({ db }) => db.close()));
   }
+}
+
+async function readFingerprint(peer: OperatedPeer): Promise<string> {
+  const { stdout } = await peer.runCommand(['fingerprint', '--cluster']);
+  return stdout.trim();
 }
 
 async function createToken(peer: OperatedPeer): Promise<string> {

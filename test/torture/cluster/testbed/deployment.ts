@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConfigInput } from '../../../../src/index.js';
 import { JWT_CLAIMS, JwtSigner } from '../../../tools/jwt-signer.js';
+import type { Proxy } from '../../../tools/proxy.js';
+import { AvailabilityModel } from '../availability.js';
 import { BucketModel } from '../model.js';
 import type { ClusterPlan, PlannedBucket, PeerChoice } from '../plan.js';
 import { type CallOutcome, HistoryRecorder } from '../recorder.js';
@@ -15,6 +17,14 @@ import { APPLICATION_HOST, MAX_HOSTS, POD_HOST, RoutedNetwork } from './routed-n
 const SHORT_RETENTION_MS = 15_000;
 /** The test tries dead tokens all the time, from the address of the application. */
 const AGEING_LIMITS = { failuresPerSecond: 1000 };
+/** With these intervals, tombstones are collected and buckets move within one step. */
+const FAST_GOSSIP = {
+  durableWatermarkIntervalMs: 300,
+  dialBackoffMs: [100, 500],
+  antiEntropyMs: [500, 2000],
+} as const;
+/** All peers share one machine, whose load must not cause elections. */
+const SLOW_ELECTIONS = { heartbeatMs: 200, electionTimeoutMs: 1000 };
 const JWT_SETTINGS = { ...JWT_CLAIMS, grants: ['read,write default:users/{sub}/*'] };
 
 /** One lifetime of a bucket. A bucket that is created again gets a new object. */
@@ -38,6 +48,7 @@ export class Deployment {
   readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-cluster-test-'));
   readonly network = new RoutedNetwork();
   readonly recorder = new HistoryRecorder();
+  readonly availability = new AvailabilityModel();
   readonly jwtSigner = new JwtSigner();
   readonly clients: ClientPool;
   peers: OperatedPeer[] = [];
@@ -97,11 +108,12 @@ export class Deployment {
   }
 
   #buildConfig({ rack, isTemporary }: PeerChoice): Partial<ConfigInput> {
-    const { isSecure, isAgeing, hasDiscovery, hasPartialView, voters, workloads } = this.plan;
+    const { isSecure, isAgeing, hasDiscovery, hasPartialView, hasDefaultTimers, voters, workloads } =
+      this.plan;
     const buckets: Record<string, NonNullable<ConfigInput['buckets']>[string]> = {};
     for (const { name, policy, layout } of this.plan.buckets) {
       if (layout !== 'config') continue;
-      buckets[name] = policy === 'leader' ? { policy, voters, forward: true } : { policy };
+      buckets[name] = policy === 'leader' ? { policy, voters } : { policy };
     }
     return {
       ...(isSecure && { cluster: { secretFile: this.#secretFile } }),
@@ -110,18 +122,13 @@ export class Deployment {
       buckets,
       labels: this.toLabels(rack),
       temporary: isTemporary,
-      handoverTimeoutMs: 2000,
-      // With these intervals, tombstones are collected and buckets move within one step.
       gossip: {
         discovery: hasDiscovery,
         ...(hasPartialView && { fullMeshMaxPeers: 2, activeViewSize: 3 }),
-        durableWatermarkIntervalMs: 300,
-        dialBackoffMs: [100, 500],
-        antiEntropyMs: [500, 2000],
+        ...(!hasDefaultTimers && FAST_GOSSIP),
         ...(isAgeing && { evictAfterMs: SHORT_RETENTION_MS }),
       },
-      // All peers share one machine, whose load must not cause elections.
-      leader: { heartbeatMs: 200, electionTimeoutMs: 1000 },
+      ...(!hasDefaultTimers && { handoverTimeoutMs: 2000, leader: SLOW_ELECTIONS }),
     };
   }
 
@@ -129,6 +136,14 @@ export class Deployment {
     this.peers = this.peers.filter((other) => other !== peer);
     await peer.stop('SIGKILL');
     await this.clients.disconnectFrom(peer);
+  }
+
+  /** Call it when a fault affects these proxies. It marks the peers that the application reaches through them. */
+  markDisturbed(proxies: readonly Proxy[]): void {
+    for (const peer of this.peers.filter(({ isProcess }) => isProcess)) {
+      const route = this.network.listBetween(APPLICATION_HOST, peer.host);
+      if (route.some((proxy) => proxies.includes(proxy))) peer.isDisturbed = true;
+    }
   }
 
   addBucket(planned: PlannedBucket): void {
@@ -149,7 +164,10 @@ export class Deployment {
     if (this.plan.isSecure) features.push('secure');
     if (client.peer?.isTemporary) features.push('temporary');
     const mayFailWith = (code: string): boolean => bucket.isDeleted || conflictCodes.includes(code);
-    return this.recorder.call({ text: `${client.name} ${bucket.name} ${text}`, features, mayFailWith }, send);
+    const findBrokenPromise = (code: string): string | undefined =>
+      this.availability.findBrokenPromise({ feature, client, bucket }, code);
+    const call = { text: `${client.name} ${bucket.name} ${text}`, features, mayFailWith, findBrokenPromise };
+    return this.recorder.call(call, send);
   }
 
   async close(): Promise<void> {

@@ -29,6 +29,8 @@ export class OperatedPeer {
   embedded: Peer | undefined;
   /** Set while the test process shares this peer with its workers. */
   shared: SharingProcesses | undefined;
+  /** Whether its process, its disk or its route from the application has been disturbed since the last checkpoint. */
+  isDisturbed = true;
   readonly #surroundings: Surroundings;
   readonly #path: string;
   #process: RoutedProcess | undefined;
@@ -107,6 +109,7 @@ export class OperatedPeer {
 
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     this.#surroundings.recorder.log(`# ${signal} ${this.name}`);
+    this.isDisturbed = true;
     await this.#process?.stop(signal);
     await this.shared?.stop(signal);
     this.shared = undefined;
@@ -117,6 +120,7 @@ export class OperatedPeer {
 
   signal(signal: NodeJS.Signals): void {
     this.#surroundings.recorder.log(`# ${signal} ${this.name}`);
+    this.isDisturbed = true;
     this.#process?.child.kill(signal);
   }
 
@@ -127,6 +131,7 @@ export class OperatedPeer {
   /** Affects only a peer with a process of its own. */
   setDiskFault(fault: DiskFault | undefined): void {
     this.#surroundings.recorder.log(`# the disk of ${this.name} is ${fault ?? 'healthy'}`);
+    this.isDisturbed = true;
     if (fault) writeFileSync(this.#diskFaultFile, fault);
     else rmSync(this.#diskFaultFile);
   }

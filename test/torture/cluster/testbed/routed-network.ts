@@ -52,6 +52,12 @@ export class RoutedNetwork {
     return crossing.map(({ proxy }) => proxy);
   }
 
+  /** Like `listCrossings`, but without the proxies of the application. */
+  listPeerCrossings(side: readonly number[]): Proxy[] {
+    const spared = this.listCrossings([APPLICATION_HOST]);
+    return this.listCrossings(side).filter((proxy) => !spared.includes(proxy));
+  }
+
   /** Returns the proxies between two hosts. */
   listBetween(first: number, second: number): Proxy[] {
     const ofSecond = this.listCrossings([second]);

@@ -1,0 +1,135 @@
+/** Which calls each side of a fault serves and refuses, and the column "At one peer" of docs/consistency.md. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Bucket } from '../../../../src/index.js';
+import { hasHolder, hasQuorum } from '../availability.js';
+import type { PlannedBucket } from '../plan.js';
+import {
+  assertRefused,
+  assertSoon,
+  checkAtEachSite,
+  type FaultCheck,
+  listReachable,
+  type PlacedBucket,
+  type Site,
+  type Split,
+} from './split.js';
+
+const UNAVAILABLE = ['BUCKET_UNAVAILABLE', 'NOT_LEADER', 'OUTCOME_UNKNOWN', 'TIMEOUT'];
+const TTL_MS = 2000;
+const LONG_TTL_MS = 3_600_000;
+
+/** Leaves a value at `key`. Further keys begin with `key`, whose hash tag keeps them in its shard. */
+type PolicyTest = (store: Bucket, key: string) => Promise<void>;
+
+const testValues: PolicyTest = async (store, key) => {
+  const first = await store.set(key, 'first', { ifVersion: null, idempotencyKey: key });
+  await store.set(key, 'second', { ifVersion: first.version });
+  await assertRefused(store.set(key, 'stale', { ifVersion: first.version }), 'PRECONDITION_FAILED');
+  const retry = await store.set(key, 'first', { ifVersion: null, idempotencyKey: key });
+  assert.equal(retry.version, first.version);
+  const changes = [
+    { key: `${key}/half`, value: 'half' },
+    { key, value: 'half', ifVersion: null },
+  ];
+  await assertRefused(store.batch(changes), 'PRECONDITION_FAILED');
+  assert.deepEqual(await store.getMany([key, `${key}/half`]), ['second', undefined]);
+  await testExpiry(store, key);
+};
+
+async function testExpiry(store: Bucket, key: string): Promise<void> {
+  const expiring = `${key}/expiring`;
+  const renewed = `${key}/renewed`;
+  await store.set(renewed, 'renewed', { ttlMs: TTL_MS });
+  const { found } = await store.touch(renewed, { ttlMs: LONG_TTL_MS });
+  const earliestExpiry = Date.now() + TTL_MS;
+  await store.set(expiring, 'expiring', { ttlMs: TTL_MS });
+  await sleep(TTL_MS * 0.75);
+  const isPresent = await store.has(expiring);
+  assert.ok(isPresent || Date.now() >= earliestExpiry, 'a value has expired early');
+  await sleep(TTL_MS * 0.3);
+  assert.equal(await store.get(expiring), undefined);
+  assert.equal(await store.has(renewed), found, 'a renewed value has expired');
+}
+
+const POLICY_TESTS: Record<PlannedBucket['policy'], PolicyTest> = {
+  lww: testValues,
+  leader: testValues,
+  async fww(store, key) {
+    await store.set(key, 'first');
+    await assertRefused(store.set(key, 'second'), 'EXISTS');
+    assert.equal(await store.get(key), 'first');
+  },
+  async siblings(store, key) {
+    await store.set(key, 'first');
+    const { context } = await store.siblings(key);
+    await store.set(key, 'left', { context });
+    await store.set(key, 'right', { context });
+    assert.deepEqual(await readSiblings(store, key), ['left', 'right']);
+  },
+  async counter(store, key) {
+    await Promise.all([store.incr(key, 1), store.incr(key, 10, { idempotencyKey: key })]);
+    await store.incr(key, 10, { idempotencyKey: key });
+    assert.equal(await store.get(key), 11);
+  },
+  async set(store, key) {
+    await store.sadd(key, 'member');
+    assert.deepEqual(await store.get(key), ['member']);
+  },
+};
+
+export async function readSiblings(store: Bucket, key: string): Promise<unknown[]> {
+  const { values } = await store.siblings(key);
+  return values.map(({ value }) => value).sort();
+}
+
+function write(store: Bucket, { policy }: PlacedBucket, key: string): Promise<unknown> {
+  if (policy === 'counter') return store.incr(key);
+  return policy === 'set' ? store.sadd(key, 'member') : store.set(key, 'refused');
+}
+
+async function testRefusals({ db, group }: Site, bucket: PlacedBucket, key: string): Promise<void> {
+  const store = db.bucket(bucket.name);
+  const calls: Promise<unknown>[] = [];
+  const isHeld = hasHolder(bucket, group, key);
+  if (!isHeld) calls.push(store.get(`${key}/read`));
+  if (!isHeld || !hasQuorum(bucket, group)) calls.push(write(store, bucket, `${key}/write`));
+  if (!hasQuorum(bucket, group)) {
+    calls.push(store.get(`${key}/linearizable`, { consistency: 'linearizable' }));
+    calls.push(db.locks.request(key, { bucket: bucket.name, timeoutMs: 1000 }, () => undefined));
+  }
+  await Promise.all(calls.map((call) => assertRefused(call, ...UNAVAILABLE)));
+}
+
+async function testService(split: Split, site: Site, bucket: PlacedBucket, key: string): Promise<void> {
+  if (!hasHolder(bucket, site.group, key)) return;
+  const store = site.db.bucket(bucket.name);
+  // A plain read needs no leader.
+  assert.equal(await store.get(key), undefined);
+  if (!hasQuorum(bucket, site.group)) return;
+  await POLICY_TESTS[bucket.policy](store, key);
+  const value = await store.get(key);
+  for (const { db } of listReachable(split, site)) {
+    const other = db.bucket(bucket.name);
+    if (bucket.policy === 'leader')
+      assert.equal(await other.get(key, { consistency: 'linearizable' }), value);
+    await assertSoon(() => other.get(key), value);
+  }
+}
+
+export function checkBucket(split: Split, bucket: PlacedBucket): FaultCheck {
+  const getKey = ({ peer }: Site, phase: string): string => `${split.prefix}{${peer.name}}${phase}`;
+  const subject = `${bucket.name} (${bucket.policy}, ${bucket.layout})`;
+  const checkRefusals = (phase: string): Promise<unknown> =>
+    checkAtEachSite(split, `${subject} refuses calls without a holder or a quorum`, (site) =>
+      testRefusals(site, bucket, getKey(site, phase)),
+    );
+  const checkService = (): Promise<unknown> =>
+    checkAtEachSite(split, `${subject} serves and replicates`, (site) =>
+      testService(split, site, bucket, getKey(site, 'served')),
+    );
+  return {
+    atOnce: () => checkRefusals('early'),
+    afterFailover: () => Promise.all([checkRefusals('late'), checkService()]),
+  };
+}

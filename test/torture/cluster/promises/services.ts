@@ -1,0 +1,184 @@
+/** The promises of acks, sessions, probes, clients, topics and ephemeral keys. All use the default bucket. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { PeerInfo } from '../../../../src/index.js';
+import { hasQuorum } from '../availability.js';
+import { MAX_RECOVERY_MS } from '../checkpoint.js';
+import { HttpDataClient } from '../testbed/http-data-client.js';
+import {
+  assertRefused,
+  assertSoon,
+  check,
+  checkAtEachSite,
+  type FaultCheck,
+  listReachable,
+  type Site,
+  type Split,
+} from './split.js';
+
+/** A visible write waits for one second. The rest allows for a busy machine. */
+const MAX_VISIBLE_MS = 3000;
+/** A silent link closes 15 seconds after the fault has begun, at the latest after one more ping. */
+const MAX_LINK_CLOSE_MS = 15_000;
+/** A message that loops would arrive again within this time. */
+const ECHO_MS = 1000;
+
+export function checkAcks(split: Split): FaultCheck {
+  const total = split.sites.length;
+  async function test(
+    { db, peer, group }: Site,
+    acks: number | 'majority' | 'all',
+    needed: number,
+  ): Promise<void> {
+    const key = `${split.prefix}acks/${peer.name}/${acks}`;
+    const written = db.set(key, true, { acks });
+    if (needed <= group.length) await written;
+    else await assertRefused(written, 'QUORUM_NOT_REACHED');
+    assert.equal(await db.get(key), true);
+  }
+  const testAll = (site: Site): Promise<unknown> =>
+    Promise.all([
+      test(site, 2, 2),
+      test(site, 'majority', Math.floor(total / 2) + 1),
+      test(site, 'all', total),
+    ]);
+  return { afterFailover: () => checkAtEachSite(split, 'acks count exactly the reachable holders', testAll) };
+}
+
+export function checkVisibleWrites(split: Split): FaultCheck {
+  const run = (value: string): Promise<unknown> =>
+    checkAtEachSite(split, 'a visible write waits only for the reachable holders', async (site) => {
+      const key = `${split.prefix}visible/${site.peer.name}`;
+      const startedAt = performance.now();
+      await site.db.set(key, value, { acks: 'visible' });
+      assert.ok(performance.now() - startedAt < MAX_VISIBLE_MS, 'the write has waited too long');
+      for (const { db } of listReachable(split, site)) assert.equal(await db.get(key), value);
+    });
+  return { atOnce: () => run('early'), afterFailover: () => run('late') };
+}
+
+export function checkSessions(split: Split): FaultCheck {
+  async function test({ db, peer, group }: Site): Promise<void> {
+    const key = `${split.prefix}session/${peer.name}`;
+    await db.set(`${key}/read`, true);
+    const reader = db.session();
+    await reader.get(`${key}/read`);
+    const writer = db.session();
+    await writer.set(`${key}/written`, true);
+    const readAt = async (other: Site, token: string, suffix: string): Promise<void> => {
+      const read = other.db.session(token).get(`${key}/${suffix}`);
+      if (group.includes(other.peer.name)) assert.equal(await read, true);
+      else await assertRefused(read, 'SESSION_BEHIND');
+    };
+    const reads = split.running.flatMap((other) => [
+      readAt(other, reader.sessionToken(), 'read'),
+      readAt(other, writer.sessionToken(), 'written'),
+    ]);
+    await Promise.all(reads);
+  }
+  return { atOnce: () => checkAtEachSite(split, 'a session continues only where its writes are', test) };
+}
+
+export function checkHealth(split: Split): FaultCheck {
+  async function test({ peer: { admin, name }, group }: Site): Promise<void> {
+    await admin.send('GET', '/livez');
+    await admin.send('GET', '/readyz');
+    const held = split.buckets.filter(({ holders }) => holders.flat().includes(name));
+    if (!held.every((bucket) => hasQuorum(bucket, group))) {
+      await assert.rejects(admin.send('GET', '/readyz', { writes: true }));
+    }
+    const listConnected = async (): Promise<unknown> => {
+      const peers = await admin.send<PeerInfo[]>('GET', '/peers');
+      const connected = peers.filter(({ state }) => state === 'connected');
+      return new Set([name, ...connected.map((other) => other.name)]);
+    };
+    await assertSoon(listConnected, new Set(group), MAX_LINK_CLOSE_MS);
+  }
+  return { afterFailover: () => checkAtEachSite(split, 'probes and peer states describe the present', test) };
+}
+
+export async function checkAccess(split: Split): Promise<FaultCheck> {
+  const [first] = split.running;
+  if (!split.deployment.plan.isSecure || !first) return {};
+  const key = `${split.prefix}granted`;
+  const name = `reader${split.deployment.recorder.steps}`;
+  const { token } = await first.db.createToken(name, { grants: [`read default:${key}`] });
+  const options = { bucket: 'default' };
+  for (const { peer } of split.running) {
+    await assertSoon(() => new HttpDataClient(peer.url, token).get(key, options), undefined);
+  }
+  async function test({ peer }: Site): Promise<void> {
+    const reader = new HttpDataClient(peer.url, token);
+    await reader.get(key, options);
+    await assertRefused(reader.set(key, 'forbidden', options), 'FORBIDDEN');
+    await assertRefused(reader.get(`${key}/other`, options), 'FORBIDDEN');
+    await assertRefused(new HttpDataClient(peer.url, undefined).get(key, options), 'UNAUTHORIZED');
+  }
+  return { afterFailover: () => checkAtEachSite(split, 'a token allows exactly its grants', test) };
+}
+
+export async function checkClusterClient(split: Split): Promise<FaultCheck> {
+  const { deployment, sites, running, buckets, prefix } = split;
+  // The client begins at the peer that the fault hits hardest.
+  const peers = sites.toSorted((a, b) => a.group.length - b.group.length).map(({ peer }) => peer);
+  const db = await deployment.clients.connectToAll(peers);
+  const key = `${prefix}failover`;
+  const committing = buckets.filter(
+    (bucket) => bucket.policy === 'leader' && running.some(({ group }) => hasQuorum(bucket, group)),
+  );
+  async function incrementOnce({ name: bucket }: { name: string }): Promise<void> {
+    await db.incr(key, 1, { bucket, idempotencyKey: key });
+    assert.equal(await db.get(key, { bucket, consistency: 'linearizable' }), 1);
+  }
+  return {
+    atOnce: () =>
+      check(split, 'the cluster client repeats reads and idempotent writes at another peer', () =>
+        Promise.all([db.get(key), ...committing.map(incrementOnce)]),
+      ),
+    afterFailover: () => check(split, 'the cluster client has failed over', () => db.set(key, true)),
+    afterRecovery: () => db.close(),
+  };
+}
+
+export function checkTopic(split: Split): FaultCheck {
+  const topic = `step${split.deployment.recorder.steps}`;
+  const stopper = new AbortController();
+  const inboxes = new Map(split.running.map((site) => [site, [] as unknown[]]));
+  const subscriptions = checkAtEachSite(split, 'a subscription lasts', async (site) => {
+    try {
+      for await (const { message } of site.db.subscribe(topic, { signal: stopper.signal }))
+        inboxes.get(site)?.push(message);
+    } catch (error) {
+      if (!stopper.signal.aborted) throw error;
+    }
+  });
+  async function test(site: Site): Promise<void> {
+    await site.db.publish(topic, site.peer.name);
+    await sleep(ECHO_MS);
+    await assertSoon(() => inboxes.get(site)?.toSorted(), site.group.toSorted());
+  }
+  return {
+    afterFailover: () => checkAtEachSite(split, 'a message reaches each reachable subscriber once', test),
+    afterRecovery() {
+      stopper.abort();
+      return subscriptions;
+    },
+  };
+}
+
+export async function checkPresence(split: Split): Promise<FaultCheck> {
+  const prefix = `${split.prefix}presence/`;
+  const names = split.sites.map(({ peer }) => peer.name);
+  for (const { db, peer } of split.sites) await db.set(prefix + peer.name, true, { ephemeral: true });
+  const assertPresent = ({ db }: Site, expected: readonly string[], withinMs?: number): Promise<void> =>
+    assertSoon(() => db.keys({ prefix }).toArray(), expected.map((name) => prefix + name).sort(), withinMs);
+  for (const site of split.sites) await assertPresent(site, names);
+  return {
+    afterFailover: () =>
+      checkAtEachSite(split, 'only the ephemeral keys of reachable hosts exist', (site) =>
+        assertPresent(site, site.group),
+      ),
+    afterRecovery: () =>
+      checkAtEachSite(split, 'ephemeral keys return', (site) => assertPresent(site, names, MAX_RECOVERY_MS)),
+  };
+}

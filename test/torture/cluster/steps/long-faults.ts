@@ -1,0 +1,163 @@
+/** The faults that outlast every default timer. Each divides the peers into known groups, and checks each group. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readRoles } from '../availability.js';
+import { type RunContext, waitUntilStable } from '../checkpoint.js';
+import { LEADER_BUCKET } from '../plan.js';
+import { checkBucket } from '../promises/buckets.js';
+import { checkConflicts } from '../promises/conflicts.js';
+import { checkHeldLock } from '../promises/locks.js';
+import * as services from '../promises/services.js';
+import type { FaultCheck, PlacedBucket, Site, Split } from '../promises/split.js';
+import type { Deployment } from '../testbed/deployment.js';
+import type { OperatedPeer } from '../testbed/operated-peer.js';
+import { UNMODELLED_PREFIX } from '../work/workload.js';
+import type { OperatorAction } from './operator.js';
+import type { EndFault } from './slow-faults.js';
+
+/** Longer than the timeout of a link, and than an election and the TTL of a lock together. */
+const LONG_FAULT_MS = 20_000;
+/** With the default timers, a peer suspects a silent neighbour after about 7 seconds. */
+const FAILOVER_MS = 10_000;
+
+type Groups = readonly (readonly OperatedPeer[])[];
+
+async function findLeader({ peers }: Deployment): Promise<{ leader: OperatedPeer; others: OperatedPeer[] }> {
+  const roles = await readRoles(peers, LEADER_BUCKET.name);
+  const leader = peers.find(({ name }) => name === roles.leader);
+  if (!leader) throw new Error('a healthy cluster has no leader');
+  return { leader, others: peers.filter((peer) => peer !== leader) };
+}
+
+/** @param groups a peer in none of them will not run */
+async function openSplit(deployment: Deployment, groups: Groups): Promise<Split> {
+  const { peers, clients, recorder } = deployment;
+  const names = groups.map((group) => group.map(({ name }) => name));
+  recorder.log(`# the groups are ${JSON.stringify(names)}`);
+  const sites: Site[] = [];
+  for (const peer of peers) {
+    const group = names.find((each) => each.includes(peer.name)) ?? [];
+    sites.push({ peer, group, db: await clients.connectTo(peer) });
+  }
+  const buckets: PlacedBucket[] = [];
+  for (const bucket of deployment.buckets)
+    buckets.push({ ...bucket, ...(await readRoles(peers, bucket.name)) });
+  const running = sites.filter(({ group }) => group.length > 0);
+  return { deployment, sites, running, buckets, prefix: `${UNMODELLED_PREFIX}step${recorder.steps}/` };
+}
+
+function holdLocks(split: Split, holders: readonly Site[]): Promise<FaultCheck[]> {
+  const bucket = split.buckets.find(({ name }) => name === LEADER_BUCKET.name) as PlacedBucket;
+  return Promise.all(holders.map((holder) => checkHeldLock(split, bucket, holder)));
+}
+
+async function prepareChecks(split: Split): Promise<FaultCheck[]> {
+  const conflicts = split.buckets.flatMap((bucket) => checkConflicts(split, bucket));
+  return [
+    ...(await Promise.all(conflicts)),
+    ...split.buckets.map((bucket) => checkBucket(split, bucket)),
+    ...(await holdLocks(split, split.sites)),
+    services.checkAcks(split),
+    services.checkVisibleWrites(split),
+    services.checkSessions(split),
+    services.checkHealth(split),
+    services.checkTopic(split),
+    await services.checkAccess(split),
+    await services.checkClusterClient(split),
+    await services.checkPresence(split),
+  ];
+}
+
+const runPhase = (checks: readonly FaultCheck[], phase: keyof FaultCheck): Promise<unknown> =>
+  Promise.all(checks.map(async (check) => check[phase]?.()));
+
+async function checkRecovery({ deployment, sites }: Split, checks: readonly FaultCheck[]): Promise<void> {
+  await waitUntilStable(deployment);
+  await runPhase(checks, 'afterRecovery');
+  await Promise.all(sites.map(({ db }) => db.close()));
+}
+
+async function beginLongFault(
+  deployment: Deployment,
+  groups: Groups,
+  begin: () => EndFault | Promise<EndFault>,
+): Promise<EndFault> {
+  const split = await openSplit(deployment, groups);
+  const checks = await prepareChecks(split);
+  const end = await begin();
+  const isOver = Promise.all([
+    runPhase(checks, 'atOnce'),
+    sleep(FAILOVER_MS).then(() => runPhase(checks, 'afterFailover')),
+    sleep(LONG_FAULT_MS),
+  ]);
+  return async () => {
+    await isOver;
+    deployment.recorder.log('# the long fault ends');
+    await end();
+    await checkRecovery(split, checks);
+  };
+}
+
+/** The application still reaches every peer. */
+function beginPartition(deployment: Deployment, groups: Groups, mode: 'close' | 'stall'): Promise<EndFault> {
+  const { network } = deployment;
+  const proxies = new Set(
+    groups.flatMap((group) => network.listPeerCrossings(group.map(({ host }) => host))),
+  );
+  return beginLongFault(deployment, groups, () => {
+    for (const proxy of proxies) {
+      if (mode === 'close') proxy.partition();
+      else proxy.hold('both');
+    }
+    return () => {
+      for (const proxy of proxies) proxy.heal();
+    };
+  });
+}
+
+export function isolateAll({ deployment }: RunContext): Promise<EndFault> {
+  const groups = deployment.peers.map((peer) => [peer]);
+  return beginPartition(deployment, groups, 'close');
+}
+
+/** The leader gets the largest minority. */
+export async function isolateLeader({ deployment }: RunContext): Promise<EndFault> {
+  const { leader, others } = await findLeader(deployment);
+  const majority = Math.floor(deployment.peers.length / 2) + 1;
+  return beginPartition(
+    deployment,
+    [others.slice(0, majority), [leader, ...others.slice(majority)]],
+    'stall',
+  );
+}
+
+export async function killLeader({ deployment }: RunContext): Promise<EndFault> {
+  const { leader, others } = await findLeader(deployment);
+  return beginLongFault(deployment, [others], async () => {
+    await leader.stop('SIGKILL');
+    return () => leader.start();
+  });
+}
+
+export async function freezeLeader({ deployment }: RunContext): Promise<EndFault> {
+  const { leader, others } = await findLeader(deployment);
+  return beginLongFault(deployment, [others], () => {
+    leader.signal('SIGSTOP');
+    return () => leader.signal('SIGCONT');
+  });
+}
+
+/** A planned change: the calls at the other peers succeed, and their locks last. */
+export const restartLeader: OperatorAction = async ({ deployment }) => {
+  const { leader, others } = await findLeader(deployment);
+  const split = await openSplit(deployment, [others]);
+  const checks = await holdLocks(split, split.running);
+  return {
+    peers: [leader],
+    async run() {
+      deployment.recorder.isHealthy = false;
+      await leader.stop('SIGTERM');
+      await leader.start();
+    },
+    finish: () => checkRecovery(split, checks),
+  };
+};
