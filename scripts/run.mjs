@@ -96,18 +96,12 @@ const PROGRAMS = {
       'dist/test/torture/transactions/main.js',
       'bank transfers across three buckets, under faults',
     ],
-    client: [
-      'dist/test/torture/client/main.js',
-      'the cluster client while three real peers fail and restart',
-    ],
-    chaos: ['scripts/chaos.mjs', 'six real peers under random network and process faults'],
     cluster: [
       'dist/test/torture/cluster/main.js',
       'every feature and operator action, at random and under faults',
     ],
     mutants: ['dist/test/torture/cluster/mutants/main.js', 'how soon the cluster test finds planted bugs'],
     deploy: ['dist/test/torture/deploy/main.js', 'what the users of an application see during a deploy'],
-    mesh: ['dist/test/torture/mesh/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
     fleet: ['dist/test/torture/fleet/main.js', '100 real peers that lose a third, and are split in two'],
     soak: ['dist/test/torture/soak/main.js', '45 minutes of deploys, in which resource usage must level off'],
   },

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { eventually } from '../../tools/eventually.js';
 import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
 import { Clipboard, matchesDocumentedOutput, type DocStep, parseSteps } from '../../tools/doc-steps.js';
-import { NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
+import { NamespaceNetwork } from '../../tools/namespace-network.js';
 import { Machine } from './machine.js';
 
 const GUIDE_SECTIONS = readPage('docs/guides/cluster.md').text.split('\n## ');
@@ -87,7 +87,7 @@ describeAsRoot('a new user (root only)', () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'rumeur-newcomer-'));
     chmodSync(folder, 0o755);
-    network = await NamespaceNetwork.open(4, { isolateBridge: true });
+    network = await NamespaceNetwork.open(4);
     const at = (index: number): Machine => new Machine(network, index, folder);
     host1 = at(0);
     host2 = at(1);

@@ -2,7 +2,7 @@ import { chownSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { CLI } from '../../tools/test-peer.js';
 import { Terminal } from '../../tools/terminal.js';
-import { getHost, type NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
+import { getHost, type NamespaceNetwork } from '../../tools/namespace-network.js';
 
 const FIRST_USER = 61_001;
 

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { getHost, NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
+import { getHost, NamespaceNetwork } from '../../tools/namespace-network.js';
 import { Clipboard, matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.js';
 import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { readPage, ROOT } from '../../tools/markdown.js';
@@ -123,7 +123,7 @@ describeAsRoot('two machines (root only)', () => {
     requireProgram('ip');
     requireProgram('unshare');
     folder = mkdtempSync(join(tmpdir(), 'rumeur-machines-'));
-    network = await NamespaceNetwork.open(2, { isolateBridge: true });
+    network = await NamespaceNetwork.open(2);
     here = new Host(0, 'one');
     there = new Host(1, 'two');
   });
@@ -191,7 +191,7 @@ describeAsRoot('two machines (root only)', () => {
   });
 
   test('a peer whose packets are dropped is unreachable until they pass', async () => {
-    await network.breakLink(1, 0, 'one-way');
+    await network.dropPackets(1, 0);
     await Promise.all([here.start(INSECURE), there.start(INSECURE)]);
     expect(await expectCause('PEER_UNREACHABLE', 0)).toContain('open its port');
     await network.heal(0, 1);

@@ -190,9 +190,9 @@ function addLongFaults(choose: Choices, plan: ClusterPlan): ClusterPlan {
   const steps = [...faultSteps, restart, ...plan.steps.slice(0, STEPS_AFTER_LONG_FAULTS)];
   const policies = ['fww', 'siblings', 'counter', 'set'] as const;
   const buckets: PlannedBucket[] = [
-    ...plan.buckets,
     ...policies.map((policy) => ({ name: `data-${policy}`, policy, layout: 'config' as const })),
     { name: 'data-sharded', policy: 'lww', layout: 'sharded' },
+    ...plan.buckets,
     LEADER_BUCKET,
   ];
   return {

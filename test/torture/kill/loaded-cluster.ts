@@ -1,11 +1,11 @@
 import { Random } from '../../../src/model/base/random.js';
-import { type Attempt, ChaosClient, UnansweredAttempts } from '../chaos/clients.js';
-import { BUCKET_NAMES, ChaosTestbed, type PeerSlot } from '../chaos/testbed.js';
-import { findErrors } from '../chaos/logs.js';
-import { dumpPeer, serializeDump } from '../chaos/peer-dump.js';
+import { type Attempt, WritingClient, UnansweredAttempts } from './clients.js';
+import { BUCKET_NAMES, KillTestbed, type PeerSlot } from './testbed.js';
+import { findErrors } from './logs.js';
+import { dumpPeer, serializeDump } from './peer-dump.js';
 import { eventually } from '../../tools/eventually.js';
 import { compiled, scratch } from '../tools/paths.js';
-import { createCheckers } from '../chaos/checkers/create-checkers.js';
+import { createCheckers } from './checkers/create-checkers.js';
 
 /** The bucket used for imports. No client writes to it. */
 export const IMPORTED = 'imported';
@@ -23,7 +23,7 @@ export interface Acknowledged {
 }
 
 /** A client that reports which peer acknowledged each write. */
-class RecordingClient extends ChaosClient {
+class RecordingClient extends WritingClient {
   onAcknowledged: (slot: Attempt['slot'], acknowledged: Acknowledged) => void = () => undefined;
 
   override async call(event: string, ...args: unknown[]): Promise<Attempt> {
@@ -41,7 +41,7 @@ class RecordingClient extends ChaosClient {
  * acknowledged writes are recorded.
  */
 export class LoadedCluster {
-  readonly testbed: ChaosTestbed;
+  readonly testbed: KillTestbed;
   readonly unanswered = new UnansweredAttempts();
   /**
    * For each peer slot, the writes that the peer has acknowledged since it last started with an empty store.
@@ -52,7 +52,7 @@ export class LoadedCluster {
   readonly #clients: readonly RecordingClient[];
   #running: Promise<unknown> = Promise.resolve();
 
-  private constructor(testbed: ChaosTestbed, random: Random) {
+  private constructor(testbed: KillTestbed, random: Random) {
     this.testbed = testbed;
     this.#clients = Array.from({ length: CLIENTS }, (_, i) => {
       const own = Random.fromNumber(random.uint32());
@@ -89,7 +89,7 @@ export class LoadedCluster {
   ): Promise<LoadedCluster> {
     // A RAM disk is sufficient here. Killing a process does not lose the data that it has already written,
     // regardless of the file system.
-    const testbed = await ChaosTestbed.open(3, { buckets: { [IMPORTED]: { policy: 'lww' } } }, scratch());
+    const testbed = await KillTestbed.open(3, { buckets: { [IMPORTED]: { policy: 'lww' } } }, scratch());
     const world = new LoadedCluster(testbed, random);
     for (const { peer, number } of testbed.slots) {
       peer.env = environments[number] ?? {};

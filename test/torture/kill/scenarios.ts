@@ -2,13 +2,13 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/model/base/random.js';
-import { drainPeer } from '../chaos/drain-peer.js';
-import type { PeerSlot } from '../chaos/testbed.js';
+import { drainPeer } from './drain-peer.js';
+import type { PeerSlot } from './testbed.js';
 import { findNewestSegment } from '../tools/segments.js';
 import { EXIT_SIGNAL } from './signal.js';
 import { IMPORTED, type LoadedCluster } from './loaded-cluster.js';
 import { pickWeighted } from '../../tools/pick-weighted.js';
-import { evictOldId } from '../chaos/evict-old-id.js';
+import { evictOldId } from './evict-old-id.js';
 
 const IMPORTED_KEYS = 3000;
 
@@ -78,7 +78,7 @@ async function firstSync(world: LoadedCluster, slot: PeerSlot, random: Random): 
   await sleep(random.integer(0, 150));
   await end(world, slot);
   return async () => {
-    const survivor = world.testbed.awake.find((other) => other !== slot);
+    const survivor = world.testbed.running.find((other) => other !== slot);
     if (!survivor) throw new Error('no other peer is running');
     await evictOldId(survivor.peer, peer, old);
   };

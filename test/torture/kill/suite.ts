@@ -1,5 +1,5 @@
 import { Random } from '../../../src/model/base/random.js';
-import type { PeerSlot } from '../chaos/testbed.js';
+import type { PeerSlot } from './testbed.js';
 import {
   type CaseResult,
   type SuiteContext,

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { ConfigInput } from '../../../src/index.js';
-import type { LinkFault } from '../chaos/network.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
@@ -97,7 +96,7 @@ export class VoterCluster {
   partition(
     senders: readonly VoterProcess[],
     receivers: readonly VoterProcess[],
-    how: LinkFault | 'reset',
+    how: 'broken' | 'silent' | 'one-way' | 'reset',
   ): void {
     for (const from of senders) {
       for (const to of receivers) {

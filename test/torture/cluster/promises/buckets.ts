@@ -15,7 +15,7 @@ import {
   type Split,
 } from './split.js';
 
-const UNAVAILABLE = ['BUCKET_UNAVAILABLE', 'NOT_LEADER', 'OUTCOME_UNKNOWN', 'TIMEOUT'];
+const UNAVAILABLE = ['BUCKET_UNAVAILABLE', 'NOT_LEADER', 'OUTCOME_UNKNOWN', 'TIMEOUT'] as const;
 const TTL_MS = 2000;
 const LONG_TTL_MS = 3_600_000;
 

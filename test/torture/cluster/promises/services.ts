@@ -112,7 +112,7 @@ export async function checkAccess(split: Split): Promise<FaultCheck> {
     await reader.get(key, options);
     await assertRefused(reader.set(key, 'forbidden', options), 'FORBIDDEN');
     await assertRefused(reader.get(`${key}/other`, options), 'FORBIDDEN');
-    await assertRefused(new HttpDataClient(peer.url, undefined).get(key, options), 'UNAUTHORIZED');
+    await assertRefused(new HttpDataClient(peer.url, undefined).get(key, options), 'UNAUTHENTICATED');
   }
   return { afterFailover: () => checkAtEachSite(split, 'a token allows exactly its grants', test) };
 }

@@ -1,7 +1,7 @@
 /** What the checks of a long fault know about the cluster, and how they report a broken promise. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Database, RumeurError } from '../../../../src/index.js';
+import { type Database, type ErrorCode, RumeurError } from '../../../../src/index.js';
 import type { BucketRoles } from '../availability.js';
 import type { PlannedBucket } from '../plan.js';
 import { describeError } from '../recorder.js';
@@ -66,7 +66,7 @@ export function checkAtEachSite(
   );
 }
 
-export function assertRefused(call: Promise<unknown>, ...codes: string[]): Promise<void> {
+export function assertRefused(call: Promise<unknown>, ...codes: ErrorCode[]): Promise<void> {
   return assert.rejects(call, (error) => error instanceof RumeurError && codes.includes(error.code));
 }
 

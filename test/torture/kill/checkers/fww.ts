@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/model/base/random.js';
-import type { ChaosCaller } from '../clients.js';
+import type { TestbedCaller } from '../clients.js';
 import type { PeerDump } from '../peer-dump.js';
 import { type PolicyChecker, isAcked, isRefused, upsert, getAckedWrite } from './checker.js';
 
@@ -19,7 +19,7 @@ export class FwwChecker implements PolicyChecker {
   readonly #keys = new Map<string, History>();
   #n = 0;
 
-  async act(caller: ChaosCaller, random: Random): Promise<void> {
+  async act(caller: TestbedCaller, random: Random): Promise<void> {
     this.#n++;
     const firstContended = Math.floor(this.#n / WRITES_PER_KEY);
     const keyNumber = firstContended + random.integer(0, CONTENDED);

@@ -2,7 +2,7 @@ import type { Socket } from 'socket.io-client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/model/base/random.js';
 import { type Ack, connect } from '../../tools/socket-client.js';
-import type { ChaosTestbed, PeerSlot } from './testbed.js';
+import type { KillTestbed, PeerSlot } from './testbed.js';
 
 const CALL_MS = 4000;
 const CONNECT_MS = 1500;
@@ -26,7 +26,7 @@ export interface Attempt {
 }
 
 /** The part of a client that checkers use. It makes sequential calls to one peer. */
-export interface ChaosCaller {
+export interface TestbedCaller {
   readonly slot: Pick<PeerSlot, 'number' | 'generation'> & { readonly peer: { readonly name: string } };
   readonly name: string;
   call(event: string, ...args: unknown[]): Promise<Attempt>;
@@ -36,8 +36,8 @@ export interface ChaosCaller {
  * Generates client load. Each call to `act` runs one operation, and records how that operation constrains the
  * final state.
  */
-export interface ChaosWorkload {
-  act(caller: ChaosCaller, random: Random): Promise<void>;
+export interface TestbedWorkload {
+  act(caller: TestbedCaller, random: Random): Promise<void>;
 }
 
 /**
@@ -63,7 +63,7 @@ export class UnansweredAttempts {
 }
 
 /** A client that uses short timeouts and regularly switches to another peer. */
-export class ChaosClient implements ChaosCaller {
+export class WritingClient implements TestbedCaller {
   readonly name: string;
   slot: PeerSlot;
   readonly problems: string[];
@@ -71,17 +71,17 @@ export class ChaosClient implements ChaosCaller {
   #socket: Socket | undefined;
   #left = 0;
   #isStopped = false;
-  readonly #testbed: ChaosTestbed;
+  readonly #testbed: KillTestbed;
   readonly #random: Random;
   readonly #unanswered: UnansweredAttempts;
-  readonly #loads: readonly ChaosWorkload[];
+  readonly #loads: readonly TestbedWorkload[];
 
   constructor(
     name: string,
-    testbed: ChaosTestbed,
+    testbed: KillTestbed,
     random: Random,
     unanswered: UnansweredAttempts,
-    loads: readonly ChaosWorkload[],
+    loads: readonly TestbedWorkload[],
     problems: string[],
   ) {
     this.name = name;

@@ -1,11 +1,8 @@
-import { readFileSync } from 'node:fs';
 import type { Socket } from 'socket.io-client';
 import type { ConfigInput, Status } from '../../../src/index.js';
 import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { connect } from '../../tools/socket-client.js';
-import { NamespaceNetwork } from './namespace-network.js';
-import { type Network, listPairs } from './network.js';
-import { ProxyNetwork } from './proxy-network.js';
+import { findFreePorts } from '../../tools/ports.js';
 
 /** One bucket per policy. */
 const BUCKETS = {
@@ -15,8 +12,8 @@ const BUCKETS = {
   sums: { policy: 'counter' },
   tags: { policy: 'set' },
 } as const;
-export type ChaosBucket = keyof typeof BUCKETS;
-export const BUCKET_NAMES = Object.keys(BUCKETS) as ChaosBucket[];
+export type TestbedBucket = keyof typeof BUCKETS;
+export const BUCKET_NAMES = Object.keys(BUCKETS) as TestbedBucket[];
 
 /** Gossip settings with short intervals, so that even a short run includes many gossip rounds. */
 const GOSSIP: ConfigInput['gossip'] = {
@@ -40,33 +37,28 @@ export interface PeerSlot {
   generation: number;
   /** Whether clients may connect. */
   isOpen: boolean;
-  /** Whether the fault injector has reserved this peer as the target of a fault. */
-  isBusy: boolean;
-  isPaused: boolean;
   /** The number of client calls in flight. */
   calls: number;
 }
 
-/** Peer processes with disk storage, in a full mesh in which any link can be broken. */
-export class ChaosTestbed {
-  readonly network: Network;
+/** Peer processes with disk storage, in a full mesh. */
+export class KillTestbed {
   readonly slots: readonly PeerSlot[];
   readonly cluster: Cluster;
   readonly #watchers = new Map<PeerSlot, Socket>();
 
-  private constructor(network: Network, count: number, config: Partial<ConfigInput>, parent?: string) {
-    this.network = network;
+  private constructor(ports: readonly number[], config: Partial<ConfigInput>, parent?: string) {
     this.cluster = new Cluster(parent);
-    this.slots = Array.from({ length: count }, (_, number) => {
+    this.slots = ports.map((port, number) => {
       const peer = this.cluster.configure(`p${number}`, {
-        ...network.getConfig(number),
+        port,
+        peers: ports.slice(0, number),
         log: { level: 'info', format: 'json' },
         ...config,
         buckets: { ...BUCKETS, ...config.buckets },
         gossip: { ...GOSSIP, ...config.gossip },
       });
-      peer.launcher = network.getLauncher(number);
-      return { number, peer, generation: 0, isOpen: false, isBusy: false, isPaused: false, calls: 0 };
+      return { number, peer, generation: 0, isOpen: false, calls: 0 };
     });
   }
 
@@ -74,23 +66,12 @@ export class ChaosTestbed {
    * @param config adds to or overrides the config of every peer
    * @param parent the directory for the data folder; defaults to the temporary directory
    */
-  static async open(
-    count: number,
-    config: Partial<ConfigInput> = {},
-    parent?: string,
-  ): Promise<ChaosTestbed> {
-    const inNamespaces = process.env['RUMEUR_CHAOS_NET'] === 'namespaces';
-    const network = await (inNamespaces ? NamespaceNetwork : ProxyNetwork).open(count);
-    return new ChaosTestbed(network, count, config, parent);
+  static async open(count: number, config: Partial<ConfigInput> = {}, parent?: string): Promise<KillTestbed> {
+    return new KillTestbed(await findFreePorts(count), config, parent);
   }
 
   get running(): PeerSlot[] {
     return this.slots.filter(({ peer }) => peer.running);
-  }
-
-  /** The peers that are running and not paused. */
-  get awake(): PeerSlot[] {
-    return this.running.filter(({ isPaused }) => !isPaused);
   }
 
   async start(slot: PeerSlot): Promise<void> {
@@ -98,12 +79,8 @@ export class ChaosTestbed {
     slot.isOpen = true;
   }
 
-  async healAll(): Promise<void> {
-    for (const [low, high] of listPairs(this.slots.length)) await this.network.heal(low, high);
-  }
-
   /**
-   * Reads a peer's status. It uses a separate connection, so that the fault injector's own calls never wait
+   * Reads a peer's status. It uses a separate connection, so that other calls never wait
    * behind a status request.
    */
   async status(slot: PeerSlot): Promise<Status> {
@@ -117,24 +94,8 @@ export class ChaosTestbed {
     return ack.value;
   }
 
-  /**
-   * Returns a peer's anonymous resident memory in bytes, which excludes memory-mapped files. Returns 0 if the
-   * figure is unavailable.
-   */
-  readMemory({ peer }: PeerSlot): number {
-    try {
-      const text = readFileSync(`/proc/${peer.pid ?? 0}/status`, 'utf8');
-      return Number(/^RssAnon:\s+(\d+) kB/m.exec(text)?.[1] ?? 0) * 1024;
-    } catch (error) {
-      // The process has just exited, or this system has no /proc.
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 0;
-      throw error;
-    }
-  }
-
   async close(): Promise<void> {
     for (const socket of this.#watchers.values()) socket.disconnect();
     await this.cluster.stop();
-    await this.network.close();
   }
 }

@@ -1,5 +1,5 @@
 import { type Ack, call, callForValue } from '../../tools/socket-client.js';
-import { BUCKET_NAMES, type ChaosBucket, type PeerSlot } from './testbed.js';
+import { BUCKET_NAMES, type TestbedBucket, type PeerSlot } from './testbed.js';
 
 export interface DumpRow {
   readonly key: string;
@@ -10,7 +10,7 @@ export interface DumpRow {
 
 /** All data of one peer, as its clients see it. */
 export interface PeerDump {
-  readonly rows: Readonly<Record<ChaosBucket, ReadonlyMap<string, DumpRow>>>;
+  readonly rows: Readonly<Record<TestbedBucket, ReadonlyMap<string, DumpRow>>>;
   /** The siblings of each key. */
   readonly siblings: ReadonlyMap<string, readonly string[]>;
 }
@@ -19,7 +19,7 @@ const PAGE = 1000;
 
 export async function dumpPeer({ peer }: PeerSlot): Promise<PeerDump> {
   const socket = await peer.socket();
-  const rows: Partial<Record<ChaosBucket, Map<string, DumpRow>>> = {};
+  const rows: Partial<Record<TestbedBucket, Map<string, DumpRow>>> = {};
   for (const bucket of BUCKET_NAMES) {
     const found = new Map<string, DumpRow>();
     let after: string | undefined = '';

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { Random } from '../../../../src/model/base/random.js';
 import type { Ack } from '../../../tools/socket-client.js';
-import type { Attempt, ChaosCaller } from '../clients.js';
-import type { ChaosBucket } from '../testbed.js';
+import type { Attempt, TestbedCaller } from '../clients.js';
+import type { TestbedBucket } from '../testbed.js';
 import type { DumpRow, PeerDump } from '../peer-dump.js';
 import type { PolicyChecker } from './checker.js';
 import { CounterChecker } from './counter.js';
@@ -12,17 +12,17 @@ import { SetChecker } from './sets.js';
 import { SiblingsChecker } from './siblings.js';
 
 interface Options {
-  readonly bucket?: ChaosBucket;
+  readonly bucket?: TestbedBucket;
   readonly siblings?: boolean;
 }
 
 const EMPTY = { default: new Map(), first: new Map(), carts: new Map(), sums: new Map(), tags: new Map() };
 
 /** A reference model: a single peer that applies each call immediately, so its state is always correct. */
-class Model implements ChaosCaller {
+class Model implements TestbedCaller {
   readonly name = 'client';
   readonly slot = { number: 0, generation: 0, peer: { name: 'p0' } };
-  readonly rows: Record<ChaosBucket, Map<string, DumpRow>> = structuredClone(EMPTY);
+  readonly rows: Record<TestbedBucket, Map<string, DumpRow>> = structuredClone(EMPTY);
   #seq = 0;
 
   call(event: string, key: unknown, ...rest: unknown[]): Promise<Attempt> {
@@ -35,7 +35,7 @@ class Model implements ChaosCaller {
     return Promise.resolve({ slot: 0, generation: 0, start, end: start, ack });
   }
 
-  #do(event: string, bucket: ChaosBucket, key: string, row: DumpRow | undefined, arg: unknown): Ack {
+  #do(event: string, bucket: TestbedBucket, key: string, row: DumpRow | undefined, arg: unknown): Ack {
     if (bucket === 'first' && row) return { ok: false, error: { code: 'EXISTS', message: '' } };
     const members = (row?.value ?? []) as string[];
     const values: Record<string, () => unknown> = {
@@ -72,7 +72,7 @@ async function exercise(
   return { checker, snapshot: model.snapshot, model };
 }
 
-function findNonEmptyRow(snapshot: PeerDump, bucket: ChaosBucket): DumpRow {
+function findNonEmptyRow(snapshot: PeerDump, bucket: TestbedBucket): DumpRow {
   const [row] = [...snapshot.rows[bucket].values()].filter(
     ({ value }) => value !== 0 && String(value) !== '',
   );
@@ -81,23 +81,23 @@ function findNonEmptyRow(snapshot: PeerDump, bucket: ChaosBucket): DumpRow {
 }
 
 /** Returns a copy in which the first non-empty row has a new value, or is deleted if that is `undefined`. */
-function change(snapshot: PeerDump, bucket: ChaosBucket, changed: (row: DumpRow) => unknown): PeerDump {
+function change(snapshot: PeerDump, bucket: TestbedBucket, changed: (row: DumpRow) => unknown): PeerDump {
   const row = findNonEmptyRow(snapshot, bucket);
-  const rows = structuredClone(snapshot.rows) as Record<ChaosBucket, Map<string, DumpRow>>;
+  const rows = structuredClone(snapshot.rows) as Record<TestbedBucket, Map<string, DumpRow>>;
   const value = changed(row);
   if (value === undefined) rows[bucket].delete(row.key);
   else rows[bucket].set(row.key, { ...row, value });
   return { rows, siblings: snapshot.siblings };
 }
 
-const CHECKERS: readonly [string, ChaosBucket, () => PolicyChecker][] = [
+const CHECKERS: readonly [string, TestbedBucket, () => PolicyChecker][] = [
   ['lww', 'default', () => new LwwChecker()],
   ['fww', 'first', () => new FwwChecker()],
   ['counter', 'sums', () => new CounterChecker()],
   ['set', 'tags', () => new SetChecker()],
 ];
 
-describe('chaos test checkers', () => {
+describe('the checkers of the kill suite', () => {
   test.each(CHECKERS)('%s: accepts a correct state and detects a lost key', async (_name, bucket, make) => {
     const { checker, snapshot } = await exercise(make());
     expect(snapshot.rows[bucket].size).toBeGreaterThan(3);
@@ -119,7 +119,7 @@ describe('chaos test checkers', () => {
         row = { key: String(key), value, version, timestamp: toTimestamp(5) };
         return Promise.resolve({ slot: 0, generation: 0, start: 1, end: 1, ack: { ok: true, value: row } });
       };
-      await checker.act({ name: writerId, call } as unknown as ChaosCaller, random);
+      await checker.act({ name: writerId, call } as unknown as TestbedCaller, random);
       if (!row) throw new Error('nothing was written');
       return row;
     };

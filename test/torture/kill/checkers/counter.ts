@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/model/base/random.js';
-import type { Attempt, ChaosCaller } from '../clients.js';
+import type { Attempt, TestbedCaller } from '../clients.js';
 import type { PeerDump } from '../peer-dump.js';
 import { type PolicyChecker, isAcked, isRefused, upsert } from './checker.js';
 
@@ -25,7 +25,7 @@ interface History {
 export class CounterChecker implements PolicyChecker {
   readonly #keys = new Map<string, History>();
 
-  async act(caller: ChaosCaller, random: Random): Promise<void> {
+  async act(caller: TestbedCaller, random: Random): Promise<void> {
     const number = random.integer(0, KEYS + DELETED_KEYS - 1);
     const isDeletable = number >= KEYS;
     const key = `${isDeletable ? 'd' : 'c'}${number}`;

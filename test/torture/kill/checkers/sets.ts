@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/model/base/random.js';
-import type { Attempt, ChaosCaller } from '../clients.js';
+import type { Attempt, TestbedCaller } from '../clients.js';
 import type { PeerDump } from '../peer-dump.js';
 import { type PolicyChecker, isAcked, isRefused, upsert } from './checker.js';
 
@@ -25,7 +25,7 @@ interface History {
 export class SetChecker implements PolicyChecker {
   readonly #sets = new Map<string, Map<string, History>>();
 
-  async act(caller: ChaosCaller, random: Random): Promise<void> {
+  async act(caller: TestbedCaller, random: Random): Promise<void> {
     const key = `set${random.integer(0, KEYS - 1)}`;
     const number = random.integer(0, MEMBERS - 1);
     const member =

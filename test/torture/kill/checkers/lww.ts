@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/model/base/random.js';
-import type { ChaosCaller } from '../clients.js';
+import type { TestbedCaller } from '../clients.js';
 import type { PeerDump } from '../peer-dump.js';
 import {
   type PolicyChecker,
@@ -33,7 +33,7 @@ export class LwwChecker implements PolicyChecker {
   readonly #keys = new Map<string, History>();
   #n = 0;
 
-  async act(caller: ChaosCaller, random: Random): Promise<void> {
+  async act(caller: TestbedCaller, random: Random): Promise<void> {
     const key = `k${random.integer(0, KEYS - 1)}`;
     const history = upsert(this.#keys, key, () => ({
       last: undefined,

@@ -1,39 +1,29 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { readlinkSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { eventually } from '../../tools/eventually.js';
-import type { LinkFault, Network } from './network.js';
+import { eventually } from './eventually.js';
 
 const run = promisify(execFile);
-const BRIDGE = 'chaos';
-const PORT = 4000;
+const BRIDGE = 'hub';
 const FIRST_HOST = 11;
 const toAddress = (host: number): string => `10.91.0.${host}`;
 export const getHost = (slot: number): string => toAddress(FIRST_HOST + slot);
 
 /**
  * Runs each peer in its own network namespace, connected by one bridge, so that a partition drops real
- * packets. The test must run as root inside a namespace of its own, which `scripts/chaos.mjs` sets up. That
- * way the test leaves no network devices behind on the host.
+ * packets. It needs root. The bridge has a namespace too, so the test cannot reach the peers directly.
  */
-export class NamespaceNetwork implements Network {
-  readonly kind = 'namespaces';
-  readonly linkFaults = ['silent', 'one-way'] as const;
+export class NamespaceNetwork {
   /** Idle processes that keep the namespaces alive. Each exits when its stdin closes. */
   readonly #holders: ChildProcess[] = [];
 
   /** The command prefix that enters the namespace of the bridge. */
   #hub: readonly string[] = [];
 
-  /**
-   * @param options.isolateBridge puts the bridge in its own namespace. Use it for a test that runs in the host's
-   *   namespace. Such a test cannot reach the peers directly.
-   */
-  static async open(count: number, { isolateBridge = false } = {}): Promise<NamespaceNetwork> {
+  static async open(count: number): Promise<NamespaceNetwork> {
     const network = new NamespaceNetwork();
-    const namespaceCount = isolateBridge ? count + 1 : count;
-    for (let held = 0; held < namespaceCount; held++) await network.#createNamespace();
-    if (isolateBridge) network.#hub = network.getLauncher(count);
+    for (let held = 0; held <= count; held++) await network.#createNamespace();
+    network.#hub = network.getLauncher(count);
     await ip(network.#hub, 'link', 'add', BRIDGE, 'type', 'bridge');
     await ip(network.#hub, 'addr', 'add', `${toAddress(1)}/24`, 'dev', BRIDGE);
     await ip(network.#hub, 'link', 'set', BRIDGE, 'up');
@@ -64,20 +54,13 @@ export class NamespaceNetwork implements Network {
     await ip(this.getLauncher(slot), ...args);
   }
 
-  getConfig(slot: number): { port: number; host: string; security: { mode: 'off' }; peers: string[] } {
-    const lower = Array.from({ length: slot }, (_, low) => `${getHost(low)}:${PORT}`);
-    return { port: PORT, host: getHost(slot), security: { mode: 'off' }, peers: lower };
-  }
-
   getLauncher(slot: number): readonly string[] {
     return ['nsenter', '--net', '--target', String(this.#holders[slot]?.pid)];
   }
 
-  /** Breaks a link with blackhole routes. Unlike with a connection reset, neither peer is notified. */
-  async breakLink(from: number, to: number, how: LinkFault): Promise<void> {
-    await this.heal(from, to);
+  /** Drops the packets of one direction with a blackhole route. Neither peer is notified. */
+  async dropPackets(from: number, to: number): Promise<void> {
     await this.#within(from, 'route', 'add', 'blackhole', getHost(to));
-    if (how !== 'one-way') await this.#within(to, 'route', 'add', 'blackhole', getHost(from));
   }
 
   async heal(a: number, b: number): Promise<void> {

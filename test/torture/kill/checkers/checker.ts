@@ -1,10 +1,10 @@
-import type { Attempt, ChaosWorkload } from '../clients.js';
+import type { Attempt, TestbedWorkload } from '../clients.js';
 import type { PeerDump } from '../peer-dump.js';
 
 /**
  * A workload that can also verify the final state of its bucket. `check` returns one message per violation.
  */
-export interface PolicyChecker extends ChaosWorkload {
+export interface PolicyChecker extends TestbedWorkload {
   check(state: PeerDump): string[];
 }
 

@@ -1,5 +1,5 @@
 import { eventually } from '../../tools/eventually.js';
-import type { ChaosTestbed, PeerSlot } from './testbed.js';
+import type { KillTestbed, PeerSlot } from './testbed.js';
 
 const TIMEOUT_MS = 20_000;
 
@@ -8,7 +8,7 @@ const TIMEOUT_MS = 20_000;
  * or evicting it from the cluster. Without this step, a write that exists only on the drained peer would be
  * lost, or would reappear later as a new write.
  */
-export async function drainPeer(testbed: ChaosTestbed, slot: PeerSlot): Promise<void> {
+export async function drainPeer(testbed: KillTestbed, slot: PeerSlot): Promise<void> {
   slot.isOpen = false;
   await eventually('no call is in flight', () => slot.calls === 0, { withinMs: TIMEOUT_MS });
   const { name } = slot.peer;
@@ -18,7 +18,7 @@ export async function drainPeer(testbed: ChaosTestbed, slot: PeerSlot): Promise<
   });
 }
 
-async function isReplicated(testbed: ChaosTestbed, slot: PeerSlot): Promise<boolean> {
+async function isReplicated(testbed: KillTestbed, slot: PeerSlot): Promise<boolean> {
   const { buckets } = await testbed.status(slot);
   for (const other of testbed.running.filter((one) => one !== slot)) {
     const theirs = (await testbed.status(other)).buckets;

@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/model/base/random.js';
-import type { Attempt, ChaosCaller } from '../clients.js';
+import type { Attempt, TestbedCaller } from '../clients.js';
 import type { PeerDump } from '../peer-dump.js';
 import { type PolicyChecker, isAcked, isRefused, upsert, getAckedWrite } from './checker.js';
 
@@ -30,7 +30,7 @@ export class SiblingsChecker implements PolicyChecker {
   readonly #keys = new Map<string, Write[]>();
   #n = 0;
 
-  async act(caller: ChaosCaller, random: Random): Promise<void> {
+  async act(caller: TestbedCaller, random: Random): Promise<void> {
     const key = `cart${random.integer(0, KEYS - 1)}`;
     const { ack } = await caller.call('get', key, { bucket: 'carts', siblings: true });
     if (ack?.ok !== true) return;
