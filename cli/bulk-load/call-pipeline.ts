@@ -4,6 +4,8 @@ import { ERROR_TABLE } from '../../src/model/base/error-table.js';
 
 const MAX_PENDING_BYTES = 4 * 2 ** 20;
 const RETRY_BACKOFF = { firstMs: 5, maxMs: 500 };
+/** Another wait for a leader starts only if this share of it fits into the time limit. */
+const MIN_WAIT_SHARE = 0.9;
 
 export interface PipelineOptions {
   /** The number of calls in flight. It should keep the peer busy while earlier commits wait for the disk. */
@@ -56,16 +58,20 @@ export class CallPipeline {
   /** Sends a request, and repeats it after temporary errors. */
   withRetries<Result>(send: () => Promise<Result>): Promise<Result> {
     let deadline: number | undefined;
+    let sentAt = 0;
     const attempt = (): Promise<Result> => {
       this.#throwIfFailed();
+      sentAt = performance.now();
       return send();
     };
     const shouldRetry = (error: RumeurError): boolean => {
       // Another call has failed for good.
       if (error === this.#failure) return false;
-      // The time limit starts at the first error, because a timeout alone would use it up.
-      deadline ??= performance.now() + this.#options.retryTimeoutMs;
-      return this.#canRetry(error) && performance.now() <= deadline;
+      const now = performance.now();
+      const leaderWaitMs = error.code === 'NOT_LEADER' ? now - sentAt : 0;
+      // Of the first attempt, only a wait for a leader counts, because a timeout alone would use the limit up.
+      deadline ??= now - leaderWaitMs + this.#options.retryTimeoutMs;
+      return this.#canRetry(error) && now + MIN_WAIT_SHARE * leaderWaitMs <= deadline;
     };
     return retry(attempt, { shouldRetry, delayMs: RETRY_BACKOFF });
   }

@@ -5,10 +5,11 @@ import type { CommandModule } from '../command.js';
 import { printDiagnostic, printResult } from '../output.js';
 import type { CliSession } from '../cli-session.js';
 import { retry } from '../../src/contract/retry.js';
-import { pollUntil } from '../../src/contract/poll-until.js';
 
-/** Delay between two sync checks. */
+/** Delay between two attempts to connect. */
 const PAUSE_MS = 200;
+/** The peer replies at the deadline, and the reply may take this long to arrive. */
+const REPLY_MS = 2_000;
 
 export const command: CommandModule = {
   usage: {
@@ -25,16 +26,9 @@ export const command: CommandModule = {
     const { timeoutMs } = cliSession.options;
     const deadline = performance.now() + timeoutMs;
     const client = await connectBefore(cliSession, deadline);
-    let check: SyncCheck | undefined;
-    const isInSync = async (): Promise<boolean> => {
-      // If the deadline interrupts a check, the previous one explains the timeout.
-      check = (await checkSyncBefore(client, deadline)) ?? check;
-      return check?.inSync === true;
-    };
-    // The last check must start before the deadline.
-    const pollingMs = deadline - PAUSE_MS - performance.now();
-    const hasSynced = await pollUntil(isInSync, { intervalMs: PAUSE_MS, timeoutMs: pollingMs });
-    if (!hasSynced) throw await buildTimeoutError(client, timeoutMs, check);
+    const leftMs = Math.max(1, Math.ceil(deadline - performance.now()));
+    const { value: check } = await client.callWithin(leftMs + REPLY_MS, 'checkSync', { timeoutMs: leftMs });
+    if (!check.inSync) throw await buildTimeoutError(client, timeoutMs, check);
     const { peers, activeView } = await fetchStatus(client);
     // Only in a partial view does the check cover the peers without a link.
     const compared = activeView ? ['connected', 'alive'] : ['connected'];
@@ -59,27 +53,12 @@ function connectBefore(cliSession: CliSession, deadline: number): Promise<Connec
   return retry(() => cliSession.connect(), { shouldRetry, delayMs: PAUSE_MS, deadline: deadline - PAUSE_MS });
 }
 
-/**
- * Runs one sync check, with the remaining time as its timeout. The timeout is needed because an unresponsive
- * neighbour can stall the check. Returns `undefined` after that timeout.
- */
-async function checkSyncBefore(client: Connection, deadline: number): Promise<SyncCheck | undefined> {
-  try {
-    const leftMs = Math.max(1, Math.ceil(deadline - performance.now()));
-    const { value } = await client.callWithin(leftMs, 'checkSync', {});
-    return value;
-  } catch (error) {
-    if (error instanceof RumeurError && error.code === 'TIMEOUT') return undefined;
-    throw error;
-  }
-}
-
 const fetchStatus = async (client: Connection): Promise<Status> => (await client.call('status', {})).value;
 
 async function buildTimeoutError(
   client: Connection,
   timeoutMs: number,
-  check: SyncCheck | undefined,
+  check: SyncCheck,
 ): Promise<RumeurError> {
   const { peers, buckets, activeView } = await fetchStatus(client);
   const unsynced = Object.keys(buckets).filter((name) => !buckets[name]?.inSync);
@@ -89,9 +68,7 @@ async function buildTimeoutError(
   const hasRefusedBuckets = linked.some(({ refused }) => refused !== undefined);
   const reasons: string[] = [];
   if (linked.length === 0) reasons.push('no other peer is connected');
-  // If no check has ended, the first one is waiting either for writes or for a response.
-  const isPeerSilent = check ? check.timedOut !== undefined : diverged.length === 0;
-  if (isPeerSilent) reasons.push('a connected peer is not responding');
+  if (check.timedOut !== undefined) reasons.push('a connected peer is not responding');
   for (const { name, url, refused = {} } of linked) {
     for (const [bucket, why] of Object.entries(refused)) {
       reasons.push(`bucket '${bucket}' is not replicated with ${name ?? url ?? '?'}, ${why}`);

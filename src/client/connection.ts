@@ -169,7 +169,7 @@ export class Connection {
           this.#socket.disconnect();
           reject(error);
         } else {
-          retryWebSocket(this.#socket.io);
+          retryWebSocket(this.#socket.io, timeoutMs);
           resolve();
         }
       };

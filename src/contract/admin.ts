@@ -115,11 +115,15 @@ export interface Admin {
   ): Promise<QuorumRecoveryResult>;
   /**
    * Compares version vectors with every live peer. `status` then shows the current lag of the linked ones.
+   * With `timeoutMs`, it waits up to that long until all have the writes from before the call.
    *
    * With `bucket`, the holders that answer this peer's reads instead fetch the bucket's writes from all peers.
    * `inSync` is then true if they have every write from before the call, and false if a peer is unreachable.
+   * @throws `ARGUMENT_INVALID` if both options are set
    */
-  checkSync(options?: AbortOption & { readonly bucket?: string | undefined }): Promise<SyncCheck>;
+  checkSync(
+    options?: AbortOption & { readonly bucket?: string | undefined; readonly timeoutMs?: number | undefined },
+  ): Promise<SyncCheck>;
   /**
    * Compares the local data with the data of connected peers, entry by entry, and returns the differences.
    * The call is read-only, and takes a few round trips per bucket. Without `peer`, it

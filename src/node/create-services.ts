@@ -198,13 +198,13 @@ function readConnectors(
 const routeBackups = (
   getDispatcher: () => Dispatcher,
 ): Pick<BackupDependencies, 'createParts' | 'sendStep'> => ({
-  async createParts() {
+  async createParts(leaderWaitMs) {
     const { PartFetcher } = await import('../services/backup/part-fetcher.js');
-    return new PartFetcher(getDispatcher().defaultCaller);
+    return new PartFetcher({ ...getDispatcher().defaultCaller, leaderWaitMs });
   },
-  async sendStep(step) {
+  async sendStep(step, leaderWaitMs) {
     const { sendStep } = await import('../services/transactions/send-step.js');
-    const { reply } = await sendStep(getDispatcher().defaultCaller, step, {});
+    const { reply } = await sendStep({ ...getDispatcher().defaultCaller, leaderWaitMs }, step, {});
     return reply;
   },
 });

@@ -2,6 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
 import type { PeerInfo } from '../../src/contract/schemas/status.js';
+import { findPeerUrl } from '../../src/replica/core/peer-addresses.js';
 import { activeLinks } from '../../src/replica/core/replica-core.js';
 import { listPeers, listReplacedMembers } from '../../src/runtime/inspection/peer-list.js';
 
@@ -88,4 +89,22 @@ test('a running peer is not replaced by a peer with the same name', () => {
   const { ann, cid } = startCluster(null, ['laptop', 'laptop']);
   expect(listReplacedMembers(ann.replica.core)).toEqual({});
   expect(findRow(ann, cid)?.state).toBe('alive');
+});
+
+// Leader hints use `findPeerUrl`, and clients discover the addresses in the rows.
+test.each([null, SHARED_URL])('a shared address is not handed out (advertised: %s)', (advertised) => {
+  const { server, ann, bob } = startCluster(advertised);
+  expect(findPeerUrl(server.replica.core, ann.replica.core.self.peer)).toBeNull();
+  expect(findPeerUrl(server.replica.core, bob.replica.core.self.peer)).toBe('http://elsewhere:1');
+});
+
+test('the loopback address of another machine is not handed out', () => {
+  const world = new World(1);
+  const server = world.addPeer();
+  const take = server.take.bind(server);
+  server.take = (input) => take('remote' in input ? { ...input, remote: '192.0.2.1 port 1' } : input);
+  const laptop = world.addPeer({ peers: [server.url], settings: { url: 'http://127.0.0.1:1' } });
+  world.run(world.now + 120_000);
+  expect(findRow(server, laptop)).toMatchObject({ state: 'connected', url: null });
+  expect(findPeerUrl(server.replica.core, laptop.replica.core.self.peer)).toBeNull();
 });

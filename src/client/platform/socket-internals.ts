@@ -43,22 +43,39 @@ export function observeProgress({ engine }: Manager, listener: () => void): void
   });
 }
 
+interface ProbingEngine {
+  _probe(name: string): void;
+  createTransport(name: string): { close(): void };
+}
+
 /**
  * Tries to replace long polling with a WebSocket, until that works or the connection closes. After a failed dial,
  * Engine.IO itself never tries a WebSocket again. The manager must be open.
+ * @param timeoutMs the time limit of one attempt
  */
-export function retryWebSocket(manager: Manager): void {
+export function retryWebSocket(manager: Manager, timeoutMs: number): void {
   const { engine } = manager;
   if (engine.transport.name !== 'polling') return;
-  const probe = (): void => (engine as unknown as { _probe(name: string): void })._probe('websocket');
+  const internals = engine as unknown as ProbingEngine;
+  const probe = (): void => internals._probe('websocket');
   let failures = 0;
   let timer: ReturnType<typeof setTimeout> | undefined;
+  const cancel = (): void => clearTimeout(timer);
+  // A probe has no time limit, and does not reveal its transport. Closing that causes an `upgradeError`.
+  const createTransport = internals.createTransport.bind(engine);
+  internals.createTransport = (name) => {
+    const transport = createTransport(name);
+    timer = setTimeout(() => transport.close(), timeoutMs);
+    return transport;
+  };
   const schedule = (): void => {
+    cancel();
     failures++;
     if (engine.readyState === 'open') timer = setTimeout(probe, getBackoffMs(UPGRADE_BACKOFF, failures));
   };
   engine.on('upgradeError', schedule);
-  manager.once('close', () => clearTimeout(timer));
+  engine.on('upgrading', cancel);
+  manager.once('close', cancel);
   schedule();
 }
 

@@ -207,7 +207,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   clusterStatus: Call<[], { checkup?: boolean }, Schemas.ClusterStatus>;
   clients: Call<[], { limit?: number }, Schemas.ClientList>;
   nodeSummary: Call<[], NoOptions, Schemas.NodeSummary>;
-  checkSync: Call<[], { bucket?: string }, Schemas.SyncCheck>;
+  checkSync: Call<[], Shared<'timeoutMs'> & { bucket?: string }, Schemas.SyncCheck>;
   verify: Call<[], Shared<'bucket'> & { peer?: string }, Schemas.BucketComparison[]>;
   explain: Call<[key: string], Shared<'bucket' | 'maxValueBytes' | 'raw' | 'consistency'>, ExplainedKey<E>>;
   trace: Call<[version: string], Shared<'bucket'> & { shard?: number }, Schemas.Trace>;

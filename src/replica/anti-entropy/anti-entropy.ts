@@ -44,7 +44,9 @@ export class AntiEntropy implements Component {
         pull.onCancel(turn, link, request);
       },
     };
-    this.inputs = { compare: (turn, { request }) => rounds.sendDigestToAll(turn, request) };
+    this.inputs = {
+      compare: (turn, { request, withinMs }) => rounds.sendDigestToAll(turn, request, withinMs),
+    };
     this.on = {
       linked: (turn, { link, hello }) => digests.linkUp(turn, link, hello.buckets),
       shared: (turn, { link, bucket }) => digests.onShared(turn, link, bucket),

@@ -11,7 +11,7 @@ import { buildTtlDigest } from './ttl-digest.js';
  * round.
  */
 const MIN_INTERVAL_MS = 20;
-/** How long a round waits for the response of a neighbour. */
+/** How long a round waits for the response of a temporary neighbour, and by default of any other. */
 const RESPONSE_TIMEOUT_MS = 5_000;
 
 /** The state of the digests sent on one link. */
@@ -30,7 +30,9 @@ interface SharedRound {
   readonly requests: readonly number[];
   /** The number of the digest that each link must answer. */
   readonly awaited: ReadonlyMap<Link, number>;
+  readonly begunAt: number;
   readonly dueAt: number;
+  wakeAt: number;
   /** The vectors in the responses so far. */
   readonly differing: Vectors['buckets'][number][];
 }
@@ -42,7 +44,8 @@ export class DigestRounds {
   /** When to send the next digest to all neighbours. */
   #nextSharedRoundAt = Infinity;
   #begunAt = -Infinity;
-  #requests: number[] = [];
+  /** The callers of the next round, by their time limit. */
+  readonly #requests = new Map<number, number[]>();
   #running: SharedRound[] = [];
 
   constructor(core: ReplicaCore) {
@@ -66,8 +69,8 @@ export class DigestRounds {
    * Sends a digest to every neighbour, now or shortly afterwards.
    * @param request a request to reply to once all neighbours have responded or timed out
    */
-  sendDigestToAll(turn: Turn, request?: number): void {
-    if (request !== undefined) this.#requests.push(request);
+  sendDigestToAll(turn: Turn, request?: number, withinMs = RESPONSE_TIMEOUT_MS): void {
+    if (request !== undefined) getOrCreate(this.#requests, withinMs, () => []).push(request);
     this.#nextSharedRoundAt = Math.max(turn.now, this.#begunAt + MIN_INTERVAL_MS);
     this.wake(turn);
   }
@@ -113,11 +116,15 @@ export class DigestRounds {
     const unfinished: SharedRound[] = [];
     for (const round of this.#running) {
       const silent = this.#listSilentLinks(round);
-      if (silent.length > 0 && turn.now < round.dueAt) {
+      const isLate = turn.now >= round.begunAt + RESPONSE_TIMEOUT_MS;
+      // A temporary peer that does not respond counts as gone.
+      const timedOut = silent.filter(({ hello }) => !isLate || !hello?.temporary).length;
+      if (timedOut > 0 && turn.now < round.dueAt) {
+        if (isLate) round.wakeAt = round.dueAt;
         unfinished.push(round);
         continue;
       }
-      const outcome = this.#buildOutcome(round, silent);
+      const outcome = this.#buildOutcome(round, silent, timedOut);
       for (const request of round.requests) turn.reply(request, outcome);
     }
     this.#running = unfinished;
@@ -133,9 +140,11 @@ export class DigestRounds {
     return silent;
   }
 
-  #buildOutcome({ awaited, differing }: SharedRound, silent: readonly Link[]): ReplicaReply['outcome'] {
-    // A temporary peer that does not respond counts as gone.
-    const timedOut = silent.filter(({ hello }) => !hello?.temporary).length;
+  #buildOutcome(
+    { awaited, differing }: SharedRound,
+    silent: readonly Link[],
+    timedOut: number,
+  ): ReplicaReply['outcome'] {
     if (timedOut > 0) return { kind: 'done', timedOut };
     for (const link of activeLinks(this.#core)) {
       if (silent.includes(link)) continue;
@@ -153,15 +162,17 @@ export class DigestRounds {
       this.#begunAt = turn.now;
       const awaited = new Map<Link, number>();
       for (const link of activeLinks(this.#core)) awaited.set(link, this.sendDigest(turn, link));
-      const requests = this.#requests.splice(0);
-      if (requests.length > 0) {
-        this.#running.push({ requests, awaited, differing: [], dueAt: turn.now + RESPONSE_TIMEOUT_MS });
+      for (const [withinMs, requests] of this.#requests) {
+        const dueAt = turn.now + withinMs;
+        const wakeAt = Math.min(dueAt, turn.now + RESPONSE_TIMEOUT_MS);
+        this.#running.push({ requests, awaited, differing: [], begunAt: turn.now, dueAt, wakeAt });
       }
+      this.#requests.clear();
     }
     this.completeRounds(turn);
   }
 
   nextWakeAt(): number {
-    return this.#running.reduce((next, { dueAt }) => Math.min(next, dueAt), this.#nextSharedRoundAt);
+    return this.#running.reduce((next, { wakeAt }) => Math.min(next, wakeAt), this.#nextSharedRoundAt);
   }
 }

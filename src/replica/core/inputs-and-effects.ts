@@ -51,6 +51,7 @@ export type ReplicaInput =
   | ({ readonly kind: 'dialFailed'; readonly url: string } & DialFailure)
   /** The canonical URLs that the DNS entries of the config currently resolve to. */
   | { readonly kind: 'resolved'; readonly urls: readonly string[] }
+  /** `url` can also be the id of a removed peer. */
   | { readonly kind: 'addPeer'; readonly request: number; readonly url: string }
   | { readonly kind: 'removePeer'; readonly request: number; readonly target: string }
   /**
@@ -70,7 +71,7 @@ export type ReplicaInput =
    */
   | { readonly kind: 'changeBucket'; readonly request: number; readonly change: BucketChange }
   /** Exchanges digests with every neighbour now. Replies when all have responded or timed out. */
-  | { readonly kind: 'compare'; readonly request: number }
+  | { readonly kind: 'compare'; readonly request: number; readonly withinMs?: number | undefined }
   /**
    * Compares data with neighbours entry by entry, without changing anything. By default it checks all buckets
    * against all neighbours.

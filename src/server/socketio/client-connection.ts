@@ -14,6 +14,7 @@ import {
   type Operation,
   withReplayCondition,
 } from '../../services/dispatcher.js';
+import { LEADER_WAIT_SHARE } from '../../services/call-waits.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import { ConnectionFlow, type ServerLoad } from './connection-flow.js';
 import { pingOwner } from './heartbeats.js';
@@ -63,8 +64,6 @@ export interface ServerState extends ServerLoad {
 const MAX_FREE_UPDATES = 64;
 /** Errors and logs repeat at most this many characters of an event name, which the client chooses. */
 const MAX_EVENT_NAME_LENGTH = 64;
-/** A command of the CLI waits for a leader during this share of its timeout, so that the error arrives in time. */
-const LEADER_WAIT_SHARE = 0.8;
 
 type Ack = (body: object) => void;
 

@@ -25,9 +25,11 @@ export interface BackupDependencies {
   readonly consensus: ConsensusService;
   readonly status: StatusService;
   readonly diagnostics: DiagnosticsService;
-  createParts(): Promise<BackupParts>;
+  /** When this backup stops waiting for missing leaders, as a value of `performance.now()`. */
+  readonly leaderDeadline?: number | undefined;
+  createParts(leaderWaitMs?: number): Promise<BackupParts>;
   /** Sends a command to the leader of any bucket. An error becomes the reply. */
-  sendStep(step: TransactionStep): Promise<StepReply>;
+  sendStep(step: TransactionStep, leaderWaitMs?: number): Promise<StepReply>;
   /** @throws RumeurError `INVALID_STATE` */
   getTrustStore(): TrustStore;
 }

@@ -9,7 +9,8 @@ const MAX_IDLE_MS = 600_000;
 const MAX_PART_IDLE_MS = 24 * 3_600_000;
 /** A read returns once it has this many bytes, or after `MAX_READ_MS`. */
 const PAGE_BYTES = 128 * 2 ** 10;
-const MAX_READ_MS = 1000;
+/** The reply must arrive within a short `--timeout`. */
+const MAX_READ_MS = 250;
 
 /** The next bytes of a backup. `data` is base64, and is empty while the peer is catching up. */
 export interface BackupPage {

@@ -25,10 +25,11 @@ export class BackupStreams {
   async startDownload(
     options: CreateOptions,
     disconnected: AbortSignal | undefined,
+    leaderWaitMs?: number,
   ): Promise<{ id: string; cluster: string; startedAt: number }> {
     const downloads = await this.loadDownloads();
     const isPart = options.buckets !== undefined;
-    const id = downloads.start(this.create(options), disconnected, isPart);
+    const id = downloads.start(this.create(options, leaderWaitMs), disconnected, isPart);
     const { config, engine } = this.#dependencies;
     return { id, cluster: config.cluster.name, startedAt: Math.floor(engine.now()) };
   }
@@ -36,11 +37,13 @@ export class BackupStreams {
   /**
    * Yields the bytes of a new backup. The first read catches up with the other peers and takes the snapshot.
    * The caller must finish or end the iteration, because the snapshot keeps log files on disk.
+   * @param leaderWaitMs how long all steps together wait for missing leaders
    * @throws RumeurError `CATCHING_UP`, `BUCKET_UNAVAILABLE`, `DISK_FAILED`, `LIMIT_REACHED`,
    *   `INVALID_STATE`, `CLOSED`
    */
-  async *create(options: CreateOptions = {}): AsyncGenerator<Uint8Array, void> {
+  async *create(options: CreateOptions = {}, leaderWaitMs?: number): AsyncGenerator<Uint8Array, void> {
     const { createBackup } = await import('./on-demand.js');
-    yield* createBackup(this.#dependencies, options);
+    const leaderDeadline = leaderWaitMs && performance.now() + leaderWaitMs;
+    yield* createBackup({ ...this.#dependencies, leaderDeadline }, options);
   }
 }

@@ -17,6 +17,8 @@ import type { Engine } from '../../runtime/engine.js';
 import { isLiveInPartialView } from '../cluster/compare-with-unlinked-peers.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
+import { getRemainingWaitMs } from './leader-deadline.js';
+import { LEADER_WAIT_SHARE } from '../call-waits.js';
 
 /** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
 export const MAX_STALL_MS = 12_000;
@@ -31,7 +33,10 @@ export interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'uncon
   readonly served: ReadonlySet<BucketName>;
 }
 
-type CatchUpDependencies = Pick<BackupDependencies, 'consensus' | 'diagnostics' | 'engine' | 'status'>;
+type CatchUpDependencies = Pick<
+  BackupDependencies,
+  'consensus' | 'diagnostics' | 'engine' | 'leaderDeadline' | 'status'
+>;
 
 /** Whether a stored bucket belongs in the backup. */
 type BucketFilter = (name: BucketName) => boolean;
@@ -51,7 +56,10 @@ export async function catchUp(
   selected: readonly string[] | undefined,
 ): Promise<CatchUpResult> {
   const { engine, status, consensus } = dependencies;
-  await status.whenReady(MAX_STALL_MS).catch((error: unknown) => {
+  // A starting peer also waits for its leaders. A holder that gave up early would leave a gap in the backup.
+  const leaderWaitMs = selected ? undefined : getRemainingWaitMs(dependencies);
+  const callerLimitMs = (leaderWaitMs ?? Infinity) / LEADER_WAIT_SHARE;
+  await status.whenReady(Math.min(MAX_STALL_MS, callerLimitMs)).catch((error: unknown) => {
     const { store, sync } = status.health();
     if (engine.state.error) throw engine.state.error;
     const reason = store ?? sync ?? String(error);
@@ -74,14 +82,17 @@ export async function catchUp(
  * transaction that is prepared now. The promise never rejects.
  */
 export async function takeBarriers(
-  { engine, consensus }: CatchUpDependencies,
+  dependencies: CatchUpDependencies,
   isSelected: BucketFilter,
 ): Promise<CatchUpResult> {
+  const { engine, consensus } = dependencies;
+  const waitMs = getRemainingWaitMs(dependencies);
   const buckets = [...consensus.buckets.values()].filter(
     ({ name }) => isSelected(name) && isServed(engine, name),
   );
   const outcomes = await Promise.allSettled(
     buckets.map(async (bucket) => {
+      if (waitMs !== undefined && !bucket.isLeaderReady) await bucket.waitForLeader(waitMs);
       await bucket.readBarrier();
       // At a follower, the leader's reply can arrive before the writes.
       await bucket.whenReadable(() => undefined);

@@ -3,7 +3,7 @@
  * docs/internals/transactions.md explains why this is safe.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { toRumeurError } from '../../model/base/errors.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.js';
@@ -39,11 +39,15 @@ export async function takeConsistentCut(
       snapshots.close();
       for (const name of unpaused) cut.add(name);
     } catch (error) {
-      if (toRumeurError(error).code !== 'BUCKET_UNAVAILABLE') throw error;
+      const { code, cause } = toRumeurError(error);
+      if (code !== 'BUCKET_UNAVAILABLE') throw error;
       if (allowInconsistent) {
         const snapshots = await takeSnapshots(dependencies, scope, []);
         return { ...snapshots, inconsistent: true };
       }
+      const isLeaderMissing = cause instanceof RumeurError && cause.code === 'NOT_LEADER';
+      const { leaderDeadline = Infinity } = dependencies;
+      if (isLeaderMissing && performance.now() + RETRY_MS >= leaderDeadline) throw error;
       failures++;
       if (failures === PAUSES_MS.length) throw error;
       await sleep(RETRY_MS);

@@ -87,7 +87,7 @@ export class PartFetcher implements BackupParts {
   }
 
   #createLocally(buckets: readonly BucketName[]): AsyncIterable<Uint8Array> {
-    const bytes = this.#backupStreams.create({ buckets });
+    const bytes = this.#backupStreams.create({ buckets }, this.#caller.leaderWaitMs);
     this.#closed.signal.addEventListener('abort', () => void bytes.return());
     return bytes;
   }

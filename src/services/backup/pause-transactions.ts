@@ -3,12 +3,14 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { BackupDependencies } from './backup-dependencies.js';
+import { getRemainingWaitMs } from './leader-deadline.js';
 
-export const createCutError = (bucket: BucketName, reason: string): RumeurError =>
+export const createCutError = (bucket: BucketName, reason: string, cause?: RumeurError): RumeurError =>
   new RumeurError(
     'BUCKET_UNAVAILABLE',
     `cannot back up '${toUserName(bucket)}' together with the buckets that share its transactions: ${reason}`,
     {
+      cause,
       hint: 'retry at a peer that reaches its leader. To accept half of a transaction, use `backup create --allow-inconsistent`',
     },
   );
@@ -54,9 +56,10 @@ async function sendPause(
   id: string,
   durationMs: number,
 ): Promise<number> {
-  const reply = await dependencies.sendStep({ bucket, command: { do: 'pause', id, durationMs } });
+  const command = { do: 'pause', id, durationMs } as const;
+  const reply = await dependencies.sendStep({ bucket, command }, getRemainingWaitMs(dependencies));
   if (reply === 'deleted') throw createCutError(bucket, 'it was deleted');
-  if (reply instanceof RumeurError) throw createCutError(bucket, reply.message);
+  if (reply instanceof RumeurError) throw createCutError(bucket, reply.message, reply);
   if (reply.prepareIndex === undefined) throw createCutError(bucket, 'its leader did not pause');
   return reply.prepareIndex;
 }

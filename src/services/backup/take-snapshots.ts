@@ -11,6 +11,7 @@ import type { StoreSnapshot } from '../../replica/state/store-interface.js';
 import type { ReadableState } from '../../runtime/engine.js';
 import { createRecoveringError } from '../kv/reads/reader-provider.js';
 import type { BackupDependencies } from './backup-dependencies.js';
+import { getRemainingWaitMs } from './leader-deadline.js';
 import { type CatchUpResult, MAX_STALL_MS, POLL_MS, takeBarriers } from './catch-up.js';
 import { createCutError, whilePaused } from './pause-transactions.js';
 
@@ -50,7 +51,7 @@ export async function takeSnapshots(
   const cutNames = new Set<string>(cut);
   const isOutsideCut = (name: string): boolean => !cutNames.has(name);
   const defined = isLocal ? [] : engine.placement.catalog.list().flatMap(listStoredNames);
-  const parts = await dependencies.createParts();
+  const parts = await dependencies.createParts(getRemainingWaitMs(dependencies));
   // `whilePaused` can throw after its callback has opened this snapshot, which must then be closed too.
   let local: LocalSnapshot | undefined;
   const close = (): void => {

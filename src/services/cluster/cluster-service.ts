@@ -20,6 +20,7 @@ import { toBucketComparison } from './bucket-comparison.js';
 import { pollUntil } from '../../contract/poll-until.js';
 import { compareWithUnlinkedPeers } from './compare-with-unlinked-peers.js';
 import { compareWithNeighbours } from './compare-with-neighbours.js';
+import type { SyncWait } from './sync-wait.js';
 
 const LINK_CHECK_INTERVAL_MS = 20;
 /** A `verify` request without a bucket compares all of them. */
@@ -76,18 +77,18 @@ export class ClusterService {
   }
 
   /** @throws `ARGUMENT_INVALID` for an invalid url, or the url of this peer */
-  async addPeer(url: string): Promise<void> {
-    const canonical = isId(url) ? url : parseAddedPeer(url);
-    const isSelf = !isId(url) && isSameAddress(canonical, this.#dependencies.address.url);
-    if (isSelf) throw createSelfError(url);
+  async addPeer(urlOrId: string): Promise<void> {
+    const canonical = isId(urlOrId) ? urlOrId : parseAddedPeer(urlOrId);
+    const isSelf = !isId(urlOrId) && isSameAddress(canonical, this.#dependencies.address.url);
+    if (isSelf) throw createSelfError(urlOrId);
     await this.#engine.request({ kind: 'addPeer', url: canonical });
     // The change must survive a crash right after the reply.
     await this.#engine.whenFlushed();
   }
 
-  /** Waits for the first attempt to link to an address that `addPeer` has just added. */
-  async waitForLink(url: string): Promise<LinkOutcome> {
-    const canonical = isId(url) ? url : parseAddedPeer(url);
+  /** Waits for the first attempt to link to a peer that `addPeer` has just added. */
+  async waitForLink(urlOrId: string): Promise<LinkOutcome> {
+    const canonical = isId(urlOrId) ? urlOrId : parseAddedPeer(urlOrId);
     const findOutcome = (): LinkOutcome | undefined => {
       if (this.#engine.closedError) throw this.#engine.closedError;
       return this.#engine.inspector.linkOutcome(canonical);
@@ -150,10 +151,10 @@ export class ClusterService {
     return null;
   }
 
-  /** Compares version vectors with every live peer. Resolves when all have answered or timed out. */
-  async checkSync(): Promise<SyncCheck> {
-    const check = await compareWithNeighbours(this.#engine, 'both');
-    return check.inSync ? compareWithUnlinkedPeers(this.#dependencies) : check;
+  /** Compares version vectors with every live peer. With `wait`, it compares until all are in sync. */
+  async checkSync(wait?: SyncWait): Promise<SyncCheck> {
+    const check = await compareWithNeighbours(this.#engine, 'both', wait);
+    return check.inSync ? compareWithUnlinkedPeers(this.#dependencies, wait) : check;
   }
 
   /**

@@ -3,12 +3,16 @@ import type { SyncCheck } from '../../contract/schemas/status.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Engine } from '../../runtime/engine.js';
+import { getRemainingMs, type SyncWait } from './sync-wait.js';
 
-/** A check waits for writes in transit until both this many rounds and this many milliseconds have passed. */
+/** By default, a check waits for writes in transit until both this many rounds and this many milliseconds have passed. */
 const MIN_ROUNDS = 4;
 const TRANSIT_MS = 2_000;
 /** Each round pauses this much longer than the one before it. */
 const PAUSE_STEP_MS = 10;
+const MAX_PAUSE_MS = 200;
+/** A neighbour counts as silent if a round takes this much longer than the one before it. */
+const SILENCE_MS = 1_000;
 
 type BucketVectors = readonly (readonly [BucketName, VersionVector])[];
 type Writes = ReadonlyMap<BucketName, VersionVector>;
@@ -21,25 +25,41 @@ type Writes = ReadonlyMap<BucketName, VersionVector>;
 export async function compareWithNeighbours(
   engine: Engine,
   direction: 'incoming' | 'both',
+  wait?: SyncWait,
 ): Promise<SyncCheck> {
-  const deadline = performance.now() + TRANSIT_MS;
+  const { inspector } = engine;
+  const transitEndsAt = performance.now() + TRANSIT_MS;
+  const mayRepeat = (round: number): boolean =>
+    wait ? getRemainingMs(wait) > 0 : round < MIN_ROUNDS || performance.now() < transitEndsAt;
   let required: Writes | undefined;
-  for (let round = 0; round < MIN_ROUNDS || performance.now() < deadline; round++) {
-    const links = new Set(engine.inspector.listLinkIds());
-    if (round > 0) await sleep(round * PAUSE_STEP_MS);
+  let silenceMs = 0;
+  for (let round = 0; round === 0 || mayRepeat(round); round++) {
+    const links = new Set(inspector.listLinkIds());
+    if (round > 0) await sleep(Math.min(round * PAUSE_STEP_MS, MAX_PAUSE_MS));
     // A neighbour omits the vectors that equal the digest, so the digest itself must cover the writes.
-    const isDigestComplete = required !== undefined && coverAll(engine.inspector.listVectors(), required);
-    const { timedOut = 0, isUnconfirmed, differing = [] } = await engine.request({ kind: 'compare' });
-    if (timedOut > 0) return { inSync: false, timedOut };
-    if (direction === 'incoming' && engine.inspector.isCaughtUp()) return { inSync: true };
-    if (!engine.inspector.replication({ ignoresLag: true }).inSync) return { inSync: false };
+    const isDigestComplete = required !== undefined && coverAll(inspector.listVectors(), required);
+    const sentAt = performance.now();
+    const withinMs = wait && getRemainingMs(wait);
+    const {
+      timedOut = 0,
+      isUnconfirmed,
+      differing = [],
+    } = await engine.request({ kind: 'compare', withinMs });
+    const isCutShort = withinMs !== undefined && withinMs < silenceMs;
+    if (timedOut > 0) return isCutShort ? { inSync: false } : { inSync: false, timedOut };
+    silenceMs = performance.now() - sentAt + SILENCE_MS;
+    if (direction === 'incoming' && inspector.isCaughtUp()) return { inSync: true };
+    const isReplicating = inspector.replication({ ignoresLag: true }).inSync;
+    if (!isReplicating && !wait) return { inSync: false };
     // A link can also open during the pause, or between the end of the round and its reply.
-    const hasNewLink = engine.inspector.listLinkIds().some((id) => !links.has(id));
-    if (isUnconfirmed || hasNewLink) {
-      // A neighbour that was not compared may have further old writes.
+    const currentLinks = inspector.listLinkIds();
+    const hasNewLink = currentLinks.some((id) => !links.has(id));
+    // A new neighbour may have further old writes, and those of a lost one may never arrive.
+    if (hasNewLink || currentLinks.length < links.size) {
       required = undefined;
       continue;
     }
+    if (isUnconfirmed || !isReplicating) continue;
     if (differing.length === 0) return { inSync: true };
     required ??= mergeWithLocal(engine, differing);
     if (isDigestComplete && coverAll(differing, required)) return { inSync: true };

@@ -3,14 +3,17 @@
  * vectors of the others, and needs no further links.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitAtMost } from '../../contract/abort.js';
 import { pollUntil } from '../../contract/poll-until.js';
 import type { SyncCheck } from '../../contract/schemas/status.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
+import { getRemainingMs, type SyncWait } from './sync-wait.js';
 
 /** As long as a neighbour may take. It allows for relays and a slow link. */
 const RESPONSE_TIMEOUT_MS = 5_000;
@@ -29,25 +32,47 @@ export function isLiveInPartialView({ inspector }: Engine, { responses }: QueryR
 }
 
 /** Checks that this peer and all live peers have each other's writes from before the call. */
-export async function compareWithUnlinkedPeers(dependencies: Dependencies): Promise<SyncCheck> {
+export async function compareWithUnlinkedPeers(
+  dependencies: Dependencies,
+  wait?: SyncWait,
+): Promise<SyncCheck> {
   const { engine } = dependencies;
   if (!engine.inspector.isPartialView) return { inSync: true };
   const copies = engine.buckets().map(({ name, vector }) => ({ name, vector: vector.clone() }));
-  const check = await compareCopies(dependencies, copies);
+  const firstResponses = new Map<string, PeerResponse>();
+  const compare = (): Promise<SyncCheck> => compareCopies(dependencies, copies, firstResponses);
+  if (wait) return repeatUntilInSync(compare, wait);
+  const check = await compare();
   if (check.inSync || check.timedOut) return check;
   // The query can overtake the latest writes. A new check would require newer ones, and fail in the same way.
   await sleep(WAIT_FOR_WRITES.timeoutMs);
-  return compareCopies(dependencies, copies);
+  return compare();
 }
 
+/** If the deadline interrupts a comparison, returns the result of the previous one. */
+async function repeatUntilInSync(compare: () => Promise<SyncCheck>, wait: SyncWait): Promise<SyncCheck> {
+  let check: SyncCheck = { inSync: false };
+  const hasEnded = async (): Promise<boolean> => {
+    check = await compare();
+    return check.inSync || getRemainingMs(wait) === 0;
+  };
+  await waitAtMost(pollUntil(hasEnded, { intervalMs: WAIT_FOR_WRITES.timeoutMs }), getRemainingMs(wait));
+  return check;
+}
+
+/** @param firstResponses keeps the first response of each peer, because its later writes do not count */
 async function compareCopies(
   dependencies: Dependencies,
   copies: readonly { name: BucketName; vector: VersionVector }[],
+  firstResponses: Map<string, PeerResponse>,
 ): Promise<SyncCheck> {
   const { engine } = dependencies;
   const { peers, silent } = await queryLivePeers(dependencies);
   if (silent.length > 0) return { inSync: false, timedOut: silent.length };
+  const targets = peers.map((peer) => getOrCreate(firstResponses, peer.id, () => peer));
   for (const { name, vector } of copies) {
+    // The copy may have been deleted or moved during a long wait.
+    if (!engine.buckets().some((bucket) => bucket.name === name)) continue;
     const assigned = new Set<string>(engine.placement.listAssigned(name));
     const hasLocalWrites = (peer: PeerResponse): boolean => {
       const remote = peer.vectors.get(name);
@@ -55,7 +80,7 @@ async function compareCopies(
       return peer.copies?.[name] !== 'joining' && vector.within(remote);
     };
     if (!peers.every(hasLocalWrites)) return { inSync: false };
-    if (!(await waitForWrites(engine, peers, name))) return { inSync: false };
+    if (!(await waitForWrites(engine, targets, name))) return { inSync: false };
   }
   return { inSync: true };
 }

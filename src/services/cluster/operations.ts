@@ -3,6 +3,7 @@ import { PEER } from '../../contract/shared-arguments.js';
 import { pickOptions } from '../../contract/shared-options.js';
 import { defineArgument, defineOption, flagOption, textOption } from '../../contract/parameter-builders.js';
 import { defineOperation, type Operation } from '../define-operation.js';
+import { invalidArgument } from '../../model/base/errors.js';
 import { signedLabels } from '../../model/security/trust-statement-schemas.js';
 import { syncBucket } from './sync-bucket.js';
 import { verifyAllBuckets, verifyBucket } from './verify-buckets.js';
@@ -115,14 +116,20 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       bucket: textOption(
         'instead, make a holder of each shard of this bucket fetch the writes of all peers, and return whether it has them',
       ),
+      ...pickOptions('timeoutMs'),
     },
     output: ({ reply, syncCheck }) => reply(syncCheck),
     access: 'read',
     resource: 'cluster',
     http: { method: 'GET', path: '/check-sync' },
     uses: ['cluster', 'placement'],
-    handler: async (caller, _args, { bucket }) => {
+    handler: async (caller, _args, { bucket, timeoutMs }) => {
       const { cluster, placement } = caller.services;
+      if (timeoutMs !== undefined) {
+        if (bucket !== undefined) throw invalidArgument('pass either "bucket" or "timeoutMs", but not both');
+        const wait = { deadline: performance.now() + timeoutMs, disconnected: caller.disconnectSignal?.() };
+        return { value: await cluster.checkSync(wait) };
+      }
       if (bucket === undefined) return { value: await cluster.checkSync() };
       return { value: await syncBucket(caller, placement.resolve(bucket).stored) };
     },

@@ -25,7 +25,7 @@ export async function proposeStep(
   const group = caller.services.consensus.bucket(options.bucket);
   // A later round must outlast an election, because the keys are locked by then.
   const isFirstRound = command.do === 'commit' || command.do === 'prepare';
-  const waitMs = isFirstRound ? getLeaderWaitMs(caller, options) : undefined;
+  const waitMs = isFirstRound || command.do === 'pause' ? getLeaderWaitMs(caller, options) : undefined;
   if (waitMs !== undefined && !group.isLeaderReady) await group.waitForLeader(waitMs);
   return { value: await group.propose(command, options.timeoutMs) };
 }

@@ -211,6 +211,13 @@ describe('the CLI', () => {
     expect(performance.now() - startedAt).toBeLessThan(PEER_LIMIT_MS);
   });
 
+  test('backup create warns before the default waits of the peer and of a holder end', async () => {
+    const startedAt = performance.now();
+    const { stderr } = await run(`backup create ${join(fixture.folder, 'backups')}`);
+    expect(stderr).toMatch(/have no leader.*: default, placed/);
+    expect(performance.now() - startedAt).toBeLessThan(2 * PEER_LIMIT_MS);
+  });
+
   test('lock says why it waits', async () => {
     const { stderr } = await run('lock a --wait 5s -- node -v');
     expect(stderr).toContain('is waiting for a leader');

@@ -5,6 +5,7 @@ import { isLinked } from '../../tools/wait-until-linked.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import { Proxy } from '../../tools/proxy.js';
 import { eventually } from '../../tools/eventually.js';
+import { cli } from '../../tools/test-peer.js';
 
 const ROWS = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, 'x'.repeat(1_000)] as const);
 const fixture = new PeerFixture();
@@ -59,4 +60,34 @@ test('a check succeeds while all peers keep writing, once all have the earlier w
     expect(await hub.checkSync()).toEqual({ inSync: true });
     for (const peer of peers) expect(await peer.getMany(keys)).toEqual([round, round, round]);
   }
+});
+
+test('wait succeeds under a steady lag of 3 s, while all peers keep writing', async () => {
+  const config = { storage: 'memory', gossip: { discovery: false } } as const;
+  const near = await fixture.openWith(config);
+  const proxy = fixture.track(await Proxy.to(Number(new URL(near.url).port)));
+  const far = await fixture.openWith({ ...config, peers: [proxy.port] });
+  await far.whenSynced();
+  proxy.delayMs = 3_000;
+  for (const peer of [near, far]) {
+    const timer = setInterval(() => void peer.set('busy', 1), 50);
+    fixture.track({ close: () => clearInterval(timer) });
+  }
+  await near.set('near', 1);
+  await far.set('far', 1);
+  const result = await cli(['--url', near.url, 'wait', '--timeout', '40000']);
+  proxy.delayMs = 0;
+  expect(result).toMatchObject({ code: 0, stdout: 'in sync\n' });
+  for (const peer of [near, far]) expect(await peer.getMany(['near', 'far'])).toEqual([1, 1]);
+}, 90_000);
+
+test('a check with a limit counts the silent peers', async () => {
+  const config = { storage: 'memory', gossip: { discovery: false } } as const;
+  const near = await fixture.openWith(config);
+  const proxy = fixture.track(await Proxy.to(Number(new URL(near.url).port)));
+  const far = await fixture.openWith({ ...config, peers: [proxy.port] });
+  await far.whenSynced();
+  proxy.hold('both');
+  const response = await fetch(`${near.url}/check-sync?timeoutMs=200`);
+  expect(await response.json()).toMatchObject({ inSync: false, timedOut: 1 });
 });

@@ -1,4 +1,4 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { CallPipeline } from '../../../cli/bulk-load/call-pipeline.js';
 import { createImportPipeline, ImportWriter } from '../../../cli/import-export/import-writer.js';
 import { BulkLoader } from '../../../cli/bulk-load/bulk-loader.js';
@@ -164,4 +164,19 @@ test.each<[code: ErrorCode, isRetriedByImport: boolean, isRetriedByRestore: bool
   }
   expect(await isRetried({ comparesWithStore: false })).toBe(byImport);
   expect(await isRetried({ comparesWithStore: true })).toBe(byRestore);
+});
+
+test.each([
+  [2_000, 1_600, 1],
+  [10_000, 5_010, 2],
+])('a limit of %i ms has room for waits of %i ms for a leader: %i', async (retryTimeoutMs, waitMs, count) => {
+  let attempts = 0;
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => attempts * waitMs);
+  const pipeline = new CallPipeline({ maxCalls: 4, retryTimeoutMs, comparesWithStore: false });
+  const call = pipeline.withRetries(() => {
+    attempts++;
+    return Promise.reject(new RumeurError('NOT_LEADER', 'no leader'));
+  });
+  await expect(call.finally(() => clock.mockRestore())).rejects.toMatchObject({ code: 'NOT_LEADER' });
+  expect(attempts).toBe(count);
 });

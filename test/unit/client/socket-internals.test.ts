@@ -99,7 +99,20 @@ test('polling reveals the status and the body of a refusal', async () => {
 test('a polling client can upgrade after its handshake', async () => {
   client = createClient('polling');
   const { conn } = await connect();
-  retryWebSocket(client.io);
+  retryWebSocket(client.io, 10_000);
   await once(conn, 'upgrade');
   expect(client.io.engine.transport.name).toBe('websocket');
 });
+
+test('a polling client closes a probe that hangs, and tries again', async () => {
+  client = createClient('polling');
+  const { conn } = await connect();
+  const closed = new Promise<void>((resolve) => {
+    jest.spyOn(server.engine, 'handleUpgrade').mockImplementationOnce((_request, socket) => {
+      socket.resume().once('end', () => socket.end(resolve));
+    });
+  });
+  retryWebSocket(client.io, 1_000);
+  await Promise.all([closed, once(conn, 'upgrade')]);
+  expect(client.io.engine.transport.name).toBe('websocket');
+}, 20_000);
