@@ -83,3 +83,6 @@ export interface SessionUpdate {
  * The client acknowledges it with a new token of the same subject, or with `null` if it has none.
  */
 export const TOKEN_EVENT = 'token';
+
+/** A command of the CLI waits for a leader during this share of its timeout, so that the error arrives in time. */
+export const LEADER_WAIT_SHARE = 0.8;

@@ -12,8 +12,6 @@ export const MAX_SESSION_WAIT_MS = 1_000;
 export const MAX_HOLDER_WAIT_MS = 3_000;
 /** A library client can ask this many peers for a leader within a call's own `timeoutMs`. */
 const LEADER_WAITS_PER_TIMEOUT = 4;
-/** A command of the CLI waits for a leader during this share of its timeout, so that the error arrives in time. */
-export const LEADER_WAIT_SHARE = 0.8;
 
 export interface WaitingCaller {
   /** Present only for a library client, also at a holder: how long one attempt waits for its session. */

@@ -14,7 +14,6 @@ import {
   type Operation,
   withReplayCondition,
 } from '../../services/dispatcher.js';
-import { LEADER_WAIT_SHARE } from '../../services/call-waits.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import { ConnectionFlow, type ServerLoad } from './connection-flow.js';
 import { pingOwner } from './heartbeats.js';
@@ -37,6 +36,7 @@ import {
   PROBE_EVENT,
   SESSION_EVENT,
   type SessionUpdate,
+  LEADER_WAIT_SHARE,
 } from '../../contract/client-handshake.js';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
 import type { Reply } from '../../contract/operation.js';

@@ -18,7 +18,7 @@ import { isLiveInPartialView } from '../cluster/compare-with-unlinked-peers.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import { getRemainingWaitMs } from './leader-deadline.js';
-import { LEADER_WAIT_SHARE } from '../call-waits.js';
+import { LEADER_WAIT_SHARE } from '../../contract/client-handshake.js';
 
 /** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
 export const MAX_STALL_MS = 12_000;
