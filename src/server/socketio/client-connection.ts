@@ -36,6 +36,7 @@ import {
   PROBE_EVENT,
   SESSION_EVENT,
   type SessionUpdate,
+  LEADER_WAIT_SHARE,
 } from '../../contract/client-handshake.js';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
 import type { Reply } from '../../contract/operation.js';
@@ -63,8 +64,6 @@ export interface ServerState extends ServerLoad {
 const MAX_FREE_UPDATES = 64;
 /** Errors and logs repeat at most this many characters of an event name, which the client chooses. */
 const MAX_EVENT_NAME_LENGTH = 64;
-/** A command of the CLI waits for a leader during this share of its timeout, so that the error arrives in time. */
-const LEADER_WAIT_SHARE = 0.8;
 
 type Ack = (body: object) => void;
 
