@@ -61,6 +61,13 @@ export const SLOW_FAULTS = ['thin-links', 'slow-disk', 'hung-disk', 'full-disk',
 export const LONG_FAULTS = ['isolate-all', 'isolate-leader', 'kill-leader', 'freeze-leader'] as const;
 /** The bucket whose leader the disk faults and the long faults hit. */
 export const LEADER_BUCKET = { name: 'data-leader', policy: 'leader', layout: 'config' } as const;
+/** It precedes `LEADER_BUCKET` by name, and so stores the decision of a transaction in both. */
+export const ONE_VOTER_BUCKET = {
+  name: 'data-alone',
+  policy: 'leader',
+  layout: 'config',
+  voterCount: 1,
+} as const;
 /** The ways in which the owner of a shared peer ends. */
 export const TAKEOVERS = ['kill-owner', 'stop-owner'] as const;
 /** The values of the label `rack`, by which buckets are placed. */
@@ -102,6 +109,8 @@ export interface PlannedBucket {
   readonly name: string;
   readonly policy: (typeof POLICIES)[number];
   readonly layout: (typeof LAYOUTS)[number];
+  /** Default: the `voters` of the plan. */
+  readonly voterCount?: number;
 }
 
 /** One operator action, and the fault that is active meanwhile. */
@@ -192,6 +201,7 @@ function addLongFaults(choose: Choices, plan: ClusterPlan): ClusterPlan {
   const buckets: PlannedBucket[] = [
     ...policies.map((policy) => ({ name: `data-${policy}`, policy, layout: 'config' as const })),
     { name: 'data-sharded', policy: 'lww', layout: 'sharded' },
+    ONE_VOTER_BUCKET,
     ...plan.buckets,
     LEADER_BUCKET,
   ];

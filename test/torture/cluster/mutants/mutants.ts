@@ -1,6 +1,6 @@
 import type { SourcePatch } from '../../../simulation/source-patches.js';
 
-/** A plausible bug in a service or in the client. The patched source must compile. */
+/** A plausible bug in a peer or in the client. The patched source must compile. */
 export interface ClusterMutant {
   readonly name: string;
   readonly patch: SourcePatch;
@@ -97,5 +97,69 @@ export const MUTANTS: readonly ClusterMutant[] = [
     name: 'burst: a peer refuses the calls of a full connection',
     patch: ['services/held-calls', 'const MAX_HELD_CALLS = 4_000;', 'const MAX_HELD_CALLS = 0;'],
     expected: /burst.*(OVERLOADED|refused a part)/,
+  },
+  {
+    name: 'idempotency: a restarted peer forgets its stored records',
+    patch: ['replica/writes/idempotency', 'if (this.#isLoaded) return;', 'if (!this.#isLoaded) return;'],
+    expected: /^broken promise.*a retry has written again/,
+  },
+  {
+    name: 'transactions: the decision is forgotten although a participant has not finished',
+    patch: [
+      'model/transactions/coordinator',
+      '!replies.some((reply) => reply instanceof RumeurError);',
+      "!replies.some((reply) => reply === 'deleted');",
+    ],
+    expected: /^(wrong total|broken promise: a transaction is complete)/,
+  },
+  {
+    name: 'sessions: reading a deleted key does not record its tombstone',
+    patch: [
+      'services/sessions/call-rows',
+      'if (entry.writerId !== own?.writerId)',
+      'if (entry.value !== null && entry.writerId !== own?.writerId)',
+    ],
+    expected: /^broken promise: a session remembers/,
+  },
+  {
+    name: 'visible: a holder that was late once is never awaited again',
+    patch: [
+      'replica/messaging/visibility/visibility',
+      'this.#outOfSync.delete(peer);\n    this.#forgetHolders();',
+      'if (!this.#core.members.get(peer)) this.#outOfSync.delete(peer);\n    this.#forgetHolders();',
+    ],
+    expected: /^invisible write/,
+  },
+  {
+    name: 'acks: majority and all leave out disconnected members',
+    patch: [
+      'replica/messaging/ack-collector',
+      'if (members.get(peer) && !isMember(core, peer))',
+      'const isGone = !core.isPartialView && peer !== self.peer && ![...links.values()].some(({ hello }) => hello?.peer === peer);\n    if (members.get(peer) && (isGone || !isMember(core, peer)))',
+    ],
+    expected: /^broken promise: acks/,
+  },
+  {
+    name: 'topics: messages lost in a partition are not reported if the publisher then stays quiet',
+    patch: [
+      'replica/messaging/topic-gaps',
+      'lostAt = Math.max(lostAt, publisher.lastAt);',
+      'lostAt = Math.min(lostAt, publisher.lastAt);',
+    ],
+    expected: /^broken promise: a missed message/,
+  },
+  {
+    name: 'availability: a peer without neighbours refuses writes',
+    patch: [
+      'replica/writes/local-writer',
+      'const rejection = findClockError(this.#core, turn);',
+      "const rejection = hasCaller && this.#core.members.hasOthers && activeLinks(this.#core).length === 0 ? new RumeurError('PEER_UNREACHABLE', 'this peer has no neighbours') : findClockError(this.#core, turn);",
+    ],
+    expected: /^failure at a holder/,
+  },
+  {
+    name: 'locks: a new leader ends lock leases',
+    patch: ['replica/consensus/proposals/lock-table', '[holder, now + holder.ttlMs]', '[holder, now]'],
+    expected: /^broken promise: the lock/,
   },
 ];

@@ -1,4 +1,4 @@
-/** The promises of acks, sessions, probes, clients, topics and ephemeral keys. All use the default bucket. */
+/** The promises of acks, probes, tokens, clients, topics and ephemeral keys. All use the default bucket. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PeerInfo } from '../../../../src/index.js';
@@ -57,28 +57,6 @@ export function checkVisibleWrites(split: Split): FaultCheck {
   return { atOnce: () => run('early'), afterFailover: () => run('late') };
 }
 
-export function checkSessions(split: Split): FaultCheck {
-  async function test({ db, peer, group }: Site): Promise<void> {
-    const key = `${split.prefix}session/${peer.name}`;
-    await db.set(`${key}/read`, true);
-    const reader = db.session();
-    await reader.get(`${key}/read`);
-    const writer = db.session();
-    await writer.set(`${key}/written`, true);
-    const readAt = async (other: Site, token: string, suffix: string): Promise<void> => {
-      const read = other.db.session(token).get(`${key}/${suffix}`);
-      if (group.includes(other.peer.name)) assert.equal(await read, true);
-      else await assertRefused(read, 'SESSION_BEHIND');
-    };
-    const reads = split.running.flatMap((other) => [
-      readAt(other, reader.sessionToken(), 'read'),
-      readAt(other, writer.sessionToken(), 'written'),
-    ]);
-    await Promise.all(reads);
-  }
-  return { atOnce: () => checkAtEachSite(split, 'a session continues only where its writes are', test) };
-}
-
 export function checkHealth(split: Split): FaultCheck {
   async function test({ peer: { admin, name }, group }: Site): Promise<void> {
     await admin.send('GET', '/livez');
@@ -114,7 +92,19 @@ export async function checkAccess(split: Split): Promise<FaultCheck> {
     await assertRefused(reader.get(`${key}/other`, options), 'FORBIDDEN');
     await assertRefused(new HttpDataClient(peer.url, undefined).get(key, options), 'UNAUTHENTICATED');
   }
-  return { afterFailover: () => checkAtEachSite(split, 'a token allows exactly its grants', test) };
+  async function testRevocation(): Promise<void> {
+    for (const { peer } of split.sites) {
+      const reader = new HttpDataClient(peer.url, token);
+      await assertSoon(() => assertRefused(reader.get(key, options), 'UNAUTHENTICATED'), undefined);
+    }
+  }
+  return {
+    async afterFailover() {
+      await checkAtEachSite(split, 'a token allows exactly its grants', test);
+      await check(split, 'a revocation needs no other peer', () => first.db.revokeToken(name));
+    },
+    afterRecovery: () => check(split, 'a revocation reaches every peer', testRevocation),
+  };
 }
 
 export async function checkClusterClient(split: Split): Promise<FaultCheck> {
@@ -144,24 +134,35 @@ export function checkTopic(split: Split): FaultCheck {
   const topic = `step${split.deployment.recorder.steps}`;
   const stopper = new AbortController();
   const inboxes = new Map(split.running.map((site) => [site, [] as unknown[]]));
+  const sitesWithGap = new Set<Site>();
   const subscriptions = checkAtEachSite(split, 'a subscription lasts', async (site) => {
+    const onStatus = (status: string): void => {
+      if (status === 'gap') sitesWithGap.add(site);
+    };
     try {
-      for await (const { message } of site.db.subscribe(topic, { signal: stopper.signal }))
+      for await (const { message } of site.db.subscribe(topic, { signal: stopper.signal, onStatus })) {
         inboxes.get(site)?.push(message);
+      }
     } catch (error) {
       if (!stopper.signal.aborted) throw error;
     }
   });
-  async function test(site: Site): Promise<void> {
+  async function testDelivery(site: Site): Promise<void> {
     await site.db.publish(topic, site.peer.name);
     await sleep(ECHO_MS);
     await assertSoon(() => inboxes.get(site)?.toSorted(), site.group.toSorted());
   }
+  const isInformed = (site: Site): boolean =>
+    sitesWithGap.has(site) || inboxes.get(site)?.length === split.running.length;
   return {
-    afterFailover: () => checkAtEachSite(split, 'a message reaches each reachable subscriber once', test),
-    afterRecovery() {
+    afterFailover: () =>
+      checkAtEachSite(split, 'a message reaches each reachable subscriber once', testDelivery),
+    async afterRecovery() {
+      await checkAtEachSite(split, 'a missed message is reported', (site) =>
+        assertSoon(() => isInformed(site), true, MAX_RECOVERY_MS),
+      );
       stopper.abort();
-      return subscriptions;
+      await subscriptions;
     },
   };
 }

@@ -6,7 +6,10 @@ import { LEADER_BUCKET } from '../plan.js';
 import { checkBucket } from '../promises/buckets.js';
 import { checkConflicts } from '../promises/conflicts.js';
 import { checkHeldLock } from '../promises/locks.js';
+import { checkMetadata } from '../promises/metadata.js';
 import * as services from '../promises/services.js';
+import { checkSessions } from '../promises/sessions.js';
+import { checkTransactions } from '../promises/transactions.js';
 import type { FaultCheck, PlacedBucket, Site, Split } from '../promises/split.js';
 import type { Deployment } from '../testbed/deployment.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';
@@ -58,12 +61,14 @@ async function prepareChecks(split: Split): Promise<FaultCheck[]> {
     ...(await holdLocks(split, split.sites)),
     services.checkAcks(split),
     services.checkVisibleWrites(split),
-    services.checkSessions(split),
+    ...(await checkSessions(split)),
+    ...(await Promise.all(split.buckets.map((bucket) => checkMetadata(split, bucket)))),
     services.checkHealth(split),
     services.checkTopic(split),
     await services.checkAccess(split),
     await services.checkClusterClient(split),
     await services.checkPresence(split),
+    await checkTransactions(split),
   ];
 }
 

@@ -108,12 +108,11 @@ export class Deployment {
   }
 
   #buildConfig({ rack, isTemporary }: PeerChoice): Partial<ConfigInput> {
-    const { isSecure, isAgeing, hasDiscovery, hasPartialView, hasDefaultTimers, voters, workloads } =
-      this.plan;
+    const { isSecure, isAgeing, hasDiscovery, hasPartialView, hasDefaultTimers, workloads } = this.plan;
     const buckets: Record<string, NonNullable<ConfigInput['buckets']>[string]> = {};
-    for (const { name, policy, layout } of this.plan.buckets) {
+    for (const { name, policy, layout, voterCount = this.plan.voters } of this.plan.buckets) {
       if (layout !== 'config') continue;
-      buckets[name] = policy === 'leader' ? { policy, voters } : { policy };
+      buckets[name] = policy === 'leader' ? { policy, voters: voterCount } : { policy };
     }
     return {
       ...(isSecure && { cluster: { secretFile: this.#secretFile } }),
