@@ -49,6 +49,10 @@ export interface Link {
   /** Equals `flow.sent` while this peer has sent nothing but pongs since its last ping. */
   pingedBytes: number;
   ping: PendingPing | undefined;
+  /** The `newHops` of the remote peer's last ping. It is set while that peer is new. */
+  newHops: number | undefined;
+  /** When the remote peer stopped reporting that it is new. */
+  caughtUpAt: number | undefined;
   rttMs: number | null;
   readonly rtt: RttEstimator;
   /** The `PendingPing.writeCount` of the last ping that was answered with a pong. */
@@ -124,6 +128,9 @@ interface FlowControl {
    */
   lagging: boolean;
 }
+
+/** Whether the remote peer may never have caught up. Its first ping shows that, and precedes its first pong. */
+export const mayBeNew = ({ newHops, rttMs }: Link): boolean => newHops !== undefined || rttMs === null;
 
 /** Whether the link's send window has space for another push message. */
 export const canPush = ({ flow }: Link): boolean => flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;
@@ -232,6 +239,8 @@ export function openLink(
     pingSentAt: 0,
     pingedBytes: 0,
     ping: undefined,
+    newHops: undefined,
+    caughtUpAt: undefined,
     rttMs: null,
     rtt: new RttEstimator(),
     confirmedWrites: undefined,

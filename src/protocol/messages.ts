@@ -270,7 +270,7 @@ export const MESSAGE_TABLE = {
   credit: [9, record({ request: uint, chunks: uint })],
   cancel: [10, record({ request: uint, reason })],
   repairRequired: [11, record({ request: uint })],
-  ping: [12, record({ id: uint, clock: uint })],
+  ping: [12, withOptional(record({ id: uint, clock: uint }), { newHops: uint })],
   pong: [13, record({ id: uint, clock: uint })],
   peers: [14, record({ addresses: listOf(address, MAX_ADDRESSES) })],
   ack: [15, record({ bytes: uint })],

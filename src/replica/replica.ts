@@ -57,6 +57,7 @@ import { Consensus } from './consensus/consensus.js';
 import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
 import { TrustSweeper } from './trust/trust-sweeper.js';
+import { FirstStart } from './overlay/first-start.js';
 import { TrustReplication } from './trust/trust-replication.js';
 import { countBucketIntervals } from '../model/vector/version-vector.js';
 import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.js';
@@ -131,6 +132,7 @@ export class Replica {
     const reuseComponents = this.#writerReuse ? [this.#writerReuse] : [];
     this.#components = new ComponentHost([
       this.#overlay,
+      new FirstStart(core, this.#overlay.views),
       // Copies open and close at the end of a turn, which must precede the `end` of the other components.
       ...placementComponents,
       new BucketSharing(core),
@@ -356,6 +358,7 @@ function openCore(
     hasReleasedWriterId: false,
     writerRetiredReason: undefined,
     generation: stored.generation,
+    newHops: undefined,
     refusedPeers: [],
     members: NO_MEMBERS,
     memory: 'ok',

@@ -104,6 +104,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
     },
     { bootstrapConfig: null, awaitsSeed: true },
   ],
+  ping: [{ newHops: 0 }],
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ patches }],
   prune: [{ bucket: 'orders@k3x9ab12' }],

@@ -4,7 +4,7 @@ import { getOrCreate } from '../../model/base/collections.js';
 import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
 import { countBucketIntervals, type VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_SENT_INTERVALS, PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
+import { type Link, mayBeNew } from '../../protocol/link-state.js';
 import type { BucketDigest, Digest, SameMessage, Vectors } from '../../protocol/messages.js';
 import { type BucketState, hasUncoveredDeletes, isPurgedAheadOfVector } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, gossipLinks, type ReplicaCore } from '../core/replica-core.js';
@@ -79,6 +79,13 @@ export class DigestExchange {
   sendVector(turn: Turn, link: Link, bucket: BucketState): void {
     if (link.shared.has(bucket.name) && this.#chargeComparison(turn, link, [bucket])) {
       this.#sendVectors(turn, link, [bucket], 'unprompted');
+    }
+  }
+
+  /** Shows the new neighbours what this peer has fetched, because they must now catch up with it. */
+  onCaughtUp(turn: Turn): void {
+    for (const link of activeLinks(this.#core).filter(mayBeNew)) {
+      this.#sendVectors(turn, link, this.#listSharedBuckets(link, [...link.shared.keys()]), 'unprompted');
     }
   }
 

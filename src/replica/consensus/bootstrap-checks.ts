@@ -10,7 +10,7 @@ import type { BootstrapPollResult } from '../../protocol/messages.js';
 import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
-import { resolvePeerId } from '../core/peer-addresses.js';
+import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.js';
 
 const STILL_CONNECTING = 'this peer is still connecting to other peers';
 
@@ -37,9 +37,6 @@ export function explainUnmetSeed(context: GroupContext, { now }: Turn): string |
 export const listSeedPeers = (core: ReplicaCore): PeerId[] =>
   listSeeds(core).flatMap(({ record }) => resolvePeerId(core, record.url) ?? []);
 
-const listSeeds = ({ addresses }: ReplicaCore): KnownAddress[] =>
-  [...addresses.active()].filter(({ record }) => record.source !== 'gossip');
-
 /** Objects to another peer's bootstrap while a seed of this peer is unreached, and so may have the bucket. */
 export function explainUnknownSeed(core: ReplicaCore): string | undefined {
   const { name } = core.options;
@@ -65,15 +62,9 @@ function isAwaited(core: ReplicaCore, { record, dialing, failures, hasAnswered }
   if (core.isPartialView && hasAnswered) return false;
   // An address that is not a seed may be stale forever, so it gets only one attempt.
   if (record.source === 'gossip' || record.temporary) return dialing && failures === 0;
-  // DNS lists a dual-stack host twice, but its peer may listen only on IPv4.
-  if (record.source === 'dns' && isIpv6(record.url) && hasIpv4FromDns(core)) return failures === 0;
+  if (mayBeUnusedIpv6(core, record)) return failures === 0;
   return true;
 }
-
-const isIpv6 = (url: string): boolean => url.includes('[');
-
-const hasIpv4FromDns = ({ addresses }: ReplicaCore): boolean =>
-  [...addresses.active()].some(({ record }) => record.source === 'dns' && !isIpv6(record.url));
 
 /** Waits for every member that announces a copy of the bucket. */
 export function explainUnmetHolder(context: GroupContext): string | undefined {

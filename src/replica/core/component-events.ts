@@ -81,7 +81,9 @@ export type ReplicaEvent =
       readonly bucket: BucketState;
       readonly peers: readonly Pick<Voter, 'peer' | 'name' | 'url'>[];
     }
-  /** A component needs a current round-trip time of the link. */
+  /** This peer is about to report that it is no longer new. */
+  | { readonly kind: 'caughtUp' }
+  /** A component needs a ping on the link, for a current round-trip time or to report `newHops`. */
   | { readonly kind: 'rttWanted'; readonly link: Link }
   /** A caller is waiting for missing writes, which the remote peer may have. */
   | { readonly kind: 'behind'; readonly link: Link }

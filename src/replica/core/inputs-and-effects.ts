@@ -51,6 +51,9 @@ export type ReplicaInput =
   | ({ readonly kind: 'dialFailed'; readonly url: string } & DialFailure)
   /** The canonical URLs that the DNS entries of the config currently resolve to. */
   | { readonly kind: 'resolved'; readonly urls: readonly string[] }
+  /** This peer is new from `startedNew` until `caughtUp`. Other new peers do not rely on its data meanwhile. */
+  | { readonly kind: 'startedNew' }
+  | { readonly kind: 'caughtUp' }
   | { readonly kind: 'addPeer'; readonly request: number; readonly url: string }
   | { readonly kind: 'removePeer'; readonly request: number; readonly target: string }
   /**

@@ -4,6 +4,7 @@
  */
 import { isCanonicalUrl, isLoopbackUrl } from '../../model/base/address-checks.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
+import type { AddressRecord, KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import { isReachableFrom } from './remote-host.js';
@@ -49,6 +50,18 @@ export function mayBeRemoteLoopback(core: ReplicaCore, url: string): boolean {
   if (!isCanonicalUrl(url) || !isLoopbackUrl(url)) return false;
   return activeLinks(core).some((link) => !isReachableFrom(link, url));
 }
+
+export const listSeeds = ({ addresses }: ReplicaCore): KnownAddress[] =>
+  [...addresses.active()].filter(({ record }) => record.source !== 'gossip');
+
+/** DNS lists a dual-stack host twice, but its peer may listen only on IPv4. */
+export const mayBeUnusedIpv6 = (core: ReplicaCore, { source, url }: AddressRecord): boolean =>
+  source === 'dns' && isIpv6(url) && hasIpv4FromDns(core);
+
+const isIpv6 = (url: string): boolean => url.includes('[');
+
+const hasIpv4FromDns = ({ addresses }: ReplicaCore): boolean =>
+  [...addresses.active()].some(({ record }) => record.source === 'dns' && !isIpv6(record.url));
 
 /** Resolves a peer id or canonical URL to a peer id, using the address book and the open links. */
 export function resolvePeerId(core: ReplicaCore, target: string): PeerId | undefined {

@@ -209,6 +209,8 @@ export interface ReplicaCore {
   generation: Generation | undefined;
   /** When this peer started, in milliseconds since 1970, or `null` if its store had data at that time. */
   emptyAt?: number | null;
+  /** Set while this peer is new: how many hops along its seeds lead only to new peers (see `FirstStart`). */
+  newHops: number | undefined;
   /** Oldest first. */
   refusedPeers: readonly RefusedPeer[];
   members: MemberDirectory;

@@ -146,11 +146,19 @@ export class Heartbeat {
     // their version vectors when the link opens.
     link.confirmedWrites ??= writeCount;
     link.ping ??= { id: ++this.#lastPing, sentAt: turn.now, awakeAt, repeatedAt: undefined, writeCount };
-    turn.send(link, { type: 'ping', id: link.ping.id, clock: turn.wall });
+    const { newHops } = this.#core;
+    turn.send(link, {
+      type: 'ping',
+      id: link.ping.id,
+      clock: turn.wall,
+      ...(newHops !== undefined && { newHops }),
+    });
     link.pingedBytes = link.flow.sent;
   }
 
   onPing(turn: Turn, link: Link, message: Ping): void {
+    if (link.newHops !== undefined && message.newHops === undefined) link.caughtUpAt = turn.now;
+    link.newHops = message.newHops;
     const hasOnlyPinged = link.flow.sent === link.pingedBytes;
     turn.send(link, { type: 'pong', id: message.id, clock: turn.wall });
     if (hasOnlyPinged) link.pingedBytes = link.flow.sent;

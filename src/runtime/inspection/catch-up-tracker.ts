@@ -2,14 +2,15 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { within } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
+import { type Link, mayBeNew } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
+import { isClusterNew } from '../../replica/overlay/first-start.js';
 import type { Replica } from '../../replica/replica.js';
 import { findMissingDots } from '../../replica/sync/remote-vectors.js';
 import { listUserBuckets } from './bucket-status.js';
 import { listPeers } from './peer-list.js';
 
-/** How far a starting peer has caught up. Temporary neighbours count only if it knows no permanent peer. */
+/** How far a starting peer has caught up. Temporary neighbours count only if all permanent peers are new. */
 export interface CatchUpProgress {
   /** The name of a responsive neighbour whose writes this peer is still fetching. */
   readonly source: string | undefined;
@@ -19,8 +20,16 @@ export interface CatchUpProgress {
   readonly expectsOthers: boolean;
   /** Whether this peer has fetched the writes of at least one neighbour. */
   readonly hasSyncedLink: boolean;
+  /** Whether one of those neighbours is not new, or the whole cluster is. */
+  readonly hasClusterData: boolean;
+  /** Whether the replica reports to its neighbours that this peer is new. */
+  readonly reportsNew: boolean;
   /** Whether this peer has no writes and knows no other member. */
   readonly isEmpty: boolean;
+}
+
+interface LinkTargets extends Pick<Link, 'caughtUpAt'> {
+  readonly byBucket: Map<BucketName, VersionVector>;
 }
 
 /**
@@ -28,13 +37,16 @@ export interface CatchUpProgress {
  * writes, a peer may never cover the current vector of a neighbour, but it always reaches a fixed target.
  */
 export class CatchUpTracker {
-  readonly #targets = new WeakMap<Link, Map<BucketName, VersionVector>>();
+  readonly #targets = new WeakMap<Link, LinkTargets>();
 
   measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
     const { core, liveness } = replica;
     const known = listPeers(core, allLinks, replica);
     const dialsOthers = core.options.temporary === true || core.addresses.expectsOthers;
-    const countsTemporary = dialsOthers && known.every(({ temporary }) => temporary);
+    const isNewNeighbour = (id: string | null): boolean =>
+      allLinks.some(({ hello, newHops }) => hello?.peer === id && newHops !== undefined);
+    const countsTemporary =
+      dialsOthers && known.every(({ id, temporary }) => temporary === true || isNewNeighbour(id));
     const others = known.filter(({ temporary }) => countsTemporary || !temporary);
     const links = allLinks.filter(({ hello }) => countsTemporary || !hello?.temporary);
     const buckets = [...core.buckets.values()];
@@ -43,6 +55,7 @@ export class CatchUpTracker {
       const laggingBuckets = buckets.filter((bucket) => this.#isBehind(link, bucket));
       return laggingBuckets.length > 0;
     });
+    const synced = links.filter((link) => !ahead.includes(link));
     const source = ahead.find(({ hello }) => hello && !liveness.isSuspect(hello.peer));
     const unlinked = others.filter(({ direction }) => direction === null);
     const isDialling = unlinked.some(({ url }) => {
@@ -59,15 +72,24 @@ export class CatchUpTracker {
       source: source?.hello?.name,
       isWaiting: ahead.length > 0 || awaitsDial || awaitsPong,
       expectsOthers,
-      hasSyncedLink: ahead.length < links.length,
+      hasSyncedLink: synced.length > 0,
+      hasClusterData: synced.some((link) => !mayBeNew(link) || isClusterNew(core)),
+      reportsNew: core.newHops !== undefined,
       isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
     };
+  }
+
+  /** A neighbour gets new targets after its first catch-up, because the earlier ones lack what it has fetched. */
+  #getTargets(link: Link): Map<BucketName, VersionVector> {
+    const { caughtUpAt } = link;
+    if (this.#targets.get(link)?.caughtUpAt !== caughtUpAt) this.#targets.delete(link);
+    return getOrCreate(this.#targets, link, () => ({ caughtUpAt, byBucket: new Map() })).byBucket;
   }
 
   #isBehind(link: Link, bucket: BucketState): boolean {
     if (!link.shared.has(bucket.name)) return false;
     if (!link.completeVectors.has(bucket.name)) return true;
-    const targets = getOrCreate(this.#targets, link, () => new Map<BucketName, VersionVector>());
+    const targets = this.#getTargets(link);
     // The target is the set of writes that were missing at the first measurement.
     const target = getOrCreate(targets, bucket.name, () => findMissingDots(link, bucket));
     if (target.within(bucket.vector)) {

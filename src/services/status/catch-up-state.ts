@@ -16,6 +16,8 @@ import { STARTING, StartingCalls } from './starting-calls.js';
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
 export const MAX_UNREACHABLE_WAIT_MS = 10_000;
 export const CATCHING_UP_TEXT = 'the peer is still catching up';
+const ONLY_NEW_PEERS_TEXT =
+  'only new peers. Start all of their seeds and its own, or remove the absent ones with removePeer';
 const POLL_MS = 20;
 /** This file exists until the first catch-up of a peer that started empty and has seeds. */
 const NEW_PEER_MARKER = 'new-peer';
@@ -63,7 +65,7 @@ export class CatchUpState implements EngineListener {
   findError(problem: string): RumeurError | undefined {
     if (!this.isPending) return undefined;
     return new RumeurError('CATCHING_UP', `${problem}, and this peer has not caught up with its cluster`, {
-      hint: 'retry, or use another peer. If none of its "peers" is running, start one, or remove them from its config',
+      hint: 'retry, or use another peer. If some of its "peers" are not running, start them, or remove them from its config',
       details: STARTING,
     });
   }
@@ -100,16 +102,19 @@ export class CatchUpState implements EngineListener {
 
   #findProblem(): string | undefined {
     const { engine, dns, wallClock } = this.#dependencies;
-    const { source, isWaiting, expectsOthers, hasSyncedLink, isEmpty } = engine.inspector.measureCatchUp();
+    const { source, isWaiting, expectsOthers, hasSyncedLink, hasClusterData, reportsNew, isEmpty } =
+      engine.inspector.measureCatchUp();
     const needsSync = expectsOthers && !hasSyncedLink;
     if (needsSync && isEmpty && !this.#isNew) this.#markNew();
+    // A replica that restarts after a failure needs this input again.
+    if (this.#isNew && !reportsNew) engine.enqueue({ kind: 'startedNew' });
     if (source !== undefined) {
       this.lastBehindAt = wallClock();
       return `${CATCHING_UP_TEXT} with ${source}`;
     }
-    if (needsSync && this.#isNew) {
+    if (this.#isNew && expectsOthers && !hasClusterData) {
       this.lastBehindAt = wallClock();
-      return `${CATCHING_UP_TEXT}: it is new, and reaches none of its peers`;
+      return `${CATCHING_UP_TEXT}: it is new, and reaches ${hasSyncedLink ? ONLY_NEW_PEERS_TEXT : 'none of its peers'}`;
     }
     // The remaining problems depend on other peers, so the wait for them is bounded.
     if (wallClock() - this.lastBehindAt >= MAX_UNREACHABLE_WAIT_MS) return undefined;
@@ -132,8 +137,10 @@ export class CatchUpState implements EngineListener {
     this.#isDone = true;
     clearInterval(this.#timer);
     this.#timer = undefined;
+    if (!this.#isNew) return;
+    this.#dependencies.engine.enqueue({ kind: 'caughtUp' });
     // A marker that remains only makes the next start wait for another peer.
-    if (this.#isNew) this.#removeMarker().catch(() => undefined);
+    this.#removeMarker().catch(() => undefined);
   }
 
   async #removeMarker(): Promise<void> {

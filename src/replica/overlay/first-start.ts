@@ -1,0 +1,89 @@
+import type { KnownAddress } from '../../protocol/address-book.js';
+import type { Link } from '../../protocol/link-state.js';
+import type { Component, EventListeners, InputHandlers } from '../core/component.js';
+import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.js';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
+import { isInView } from './link-eviction-policy.js';
+import type { PartialView } from './partial-view.js';
+
+/** A cluster is new if this many hops along the seeds lead only to new peers. */
+const MAX_NEW_HOPS = 8;
+
+export const isClusterNew = ({ newHops }: ReplicaCore): boolean => newHops === MAX_NEW_HOPS;
+
+/**
+ * Reports to the neighbours that this peer is new, and detects whether the whole cluster is.
+ *
+ * Seeds form cycles, so a peer cannot wait for the verdict of its seeds. Instead, it reports one hop more than
+ * the least of them. A seed that is unreached or not new limits each count to the distance from that seed
+ * (Szymanski, Shi and Prywes, "Terminating iterative solution of simultaneous equations in distributed message
+ * passing systems", 1985).
+ */
+export class FirstStart implements Component {
+  readonly name = 'first-start';
+  readonly inputs: InputHandlers = {
+    startedNew: (turn) => this.#report(turn, this.#countNewHops()),
+    caughtUp: (turn) => {
+      // The neighbours need the version vectors before the report.
+      turn.emit({ kind: 'caughtUp' });
+      this.#report(turn, undefined);
+    },
+  };
+  readonly on: EventListeners = { linked: (_turn, { link }) => this.#redialSeeds(link) };
+  readonly #core: ReplicaCore;
+  readonly #view: PartialView;
+
+  constructor(core: ReplicaCore, view: PartialView) {
+    this.#core = core;
+    this.#view = view;
+  }
+
+  end(turn: Turn): void {
+    if (this.#isUndecided) this.#report(turn, this.#countNewHops());
+  }
+
+  get #isUndecided(): boolean {
+    return this.#core.newHops !== undefined && !isClusterNew(this.#core);
+  }
+
+  #report(turn: Turn, newHops: number | undefined): void {
+    if (newHops === this.#core.newHops) return;
+    this.#core.newHops = newHops;
+    for (const link of this.#core.links.values()) {
+      if (link.hello && !link.closing) turn.emit({ kind: 'rttWanted', link });
+    }
+  }
+
+  #countNewHops(): number {
+    if (this.#core.addresses.awaitsDns) return 0;
+    const counts = this.#listSeedLinks().map((link) => (link?.newHops === undefined ? 0 : link.newHops + 1));
+    return Math.min(MAX_NEW_HOPS, ...counts);
+  }
+
+  /** An unreached seed yields `undefined`. */
+  #listSeedLinks(): (Link | undefined)[] {
+    const core = this.#core;
+    // A partial view does not keep links to its seeds, so its neighbours replace them.
+    if (core.isPartialView && this.#view.linkCount >= this.#view.minLinks) {
+      return activeLinks(core).filter(isInView);
+    }
+    const seeds = listSeeds(core).filter(
+      (seed) => seed.failures === 0 || !mayBeUnusedIpv6(core, seed.record),
+    );
+    return seeds.map((seed) => this.#findSeedLink(seed));
+  }
+
+  #findSeedLink({ record }: KnownAddress): Link | undefined {
+    const peer = resolvePeerId(this.#core, record.url);
+    return peer && findLink(this.#core, peer);
+  }
+
+  /** An inbound link may come from a seed that advertises another address. Only a dial shows that. */
+  #redialSeeds({ direction }: Link): void {
+    if (!this.#isUndecided || direction === 'out') return;
+    for (const seed of listSeeds(this.#core)) {
+      if (!this.#findSeedLink(seed)) seed.dueAt = 0;
+    }
+  }
+}
