@@ -59,11 +59,9 @@ jobs:
       matrix:
         include:
           - steps: programs cluster package
-          - steps: programs stacks timing
+          - steps: programs timing
           # Only the system tests need privileges, because they create namespaces and mount file systems.
           - steps: programs e2e
-            privileges: --privileged
-          - steps: programs nodes
             privileges: --privileged
     runs-on: ubuntu-latest
     timeout-minutes: 45

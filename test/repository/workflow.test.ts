@@ -7,11 +7,19 @@ const findAll = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(([, found = '']) => found);
 const sortUnique = (names: readonly string[]): string[] => [...new Set(names)].sort();
 
-test('the hosted workflow and a plain .ci/run both run every step', () => {
-  const script = readFileSync(join(ROOT, '.ci/run'), 'utf8');
-  const workflow = readFileSync(join(ROOT, '.github/workflows/ci.yml'), 'utf8');
-  const defined = sortUnique(findAll(script, /^step_(\w+)\(\)/gm));
-  const hosted = findAll(workflow, /steps: \[?(\w[\w ,]*)/g).flatMap((list) => list.split(/[ ,]+/));
-  expect(sortUnique(hosted)).toEqual(defined);
-  expect(sortUnique(findAll(script, /^step_(\w+)(?: &)?$/gm))).toEqual(defined);
+const script = readFileSync(join(ROOT, '.ci/run'), 'utf8');
+
+function listSteps(workflow: string): string[] {
+  const text = readFileSync(join(ROOT, '.github/workflows', workflow), 'utf8');
+  return findAll(text, /steps: \[?(\w[\w ,]*)/g).flatMap((list) => list.split(/[ ,]+/));
+}
+
+test('a plain .ci/run and the hosted workflow run the same steps', () => {
+  const called = findAll(script, /^step_(\w+)(?: &)?$/gm);
+  expect(sortUnique(listSteps('ci.yml'))).toEqual(sortUnique(called));
+});
+
+test('every other step runs nightly', () => {
+  const defined = findAll(script, /^step_(\w+)\(\)/gm);
+  expect(sortUnique([...listSteps('ci.yml'), ...listSteps('nightly.yml')])).toEqual(sortUnique(defined));
 });

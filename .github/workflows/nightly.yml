@@ -1,0 +1,33 @@
+# Runs the steps of .ci/run that a change does not wait for.
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [slow, long, stacks, nodes, seeds, deploy, mutants]
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    # The system tests create namespaces and mount file systems.
+    container:
+      image: node:20-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run programs ${{ matrix.steps }}
