@@ -1,8 +1,8 @@
 import type { WriterId } from '../base/ids.js';
 
 /**
- * The permanent id of one write in a bucket. Peers use it to detect duplicates. The public API calls it a
- * version.
+ * The permanent id of one write in a bucket. It is the message id of the broadcast: peers use it to detect
+ * duplicates. The public API calls it a version.
  */
 export interface Dot {
   readonly writerId: WriterId;

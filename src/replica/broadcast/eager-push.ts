@@ -94,6 +94,7 @@ export class EagerPush {
     const frames = listFrames(push);
     const seqs = listSeqs(frames);
     const received = { frames, seqs, hops: push.hops, from: link };
+    // The message id of a write is its writer id plus its seq. The version vector holds the ids seen so far.
     const newDots = subtract(seqs, bucket.vector.get(frame.writerId));
     if (newDots.length === 0) {
       this.#onDuplicate(turn, link, bucket, received);
