@@ -1,4 +1,4 @@
-/** The keys of the state bucket. docs/internals/connectors.md describes their values. */
+/** The keys of the state bucket. See "State" in docs/internals/connectors.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bucket, Database } from '../contract/database.js';
 import type { AbortOption } from '../contract/types/options.js';

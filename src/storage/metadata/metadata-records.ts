@@ -17,7 +17,7 @@ import type {
 
 /*
  * The metadata of log records. It is JSON so that other tools can read a log. docs/internals/log-format.md
- * explains each field.
+ * specifies the records.
  */
 
 export type VectorRows = readonly (readonly [WriterId, Intervals])[];

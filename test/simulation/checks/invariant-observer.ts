@@ -54,7 +54,7 @@ const MAX_INTERVALS = 200;
 
 /**
  * Observes every event that any peer processes, and logs all writes. Throws a `Violation` as soon as a
- * replication invariant fails. docs/internals/simulator.md lists the invariants.
+ * replication invariant fails. docs/internals/replication.md explains the rules.
  */
 export class InvariantObserver implements SimObserver {
   readonly log = new OpLog();
