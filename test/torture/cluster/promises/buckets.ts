@@ -15,7 +15,13 @@ import {
   type Split,
 } from './split.js';
 
-const UNAVAILABLE = ['BUCKET_UNAVAILABLE', 'NOT_LEADER', 'OUTCOME_UNKNOWN', 'TIMEOUT'] as const;
+const UNAVAILABLE = [
+  'BUCKET_UNAVAILABLE',
+  'CATCHING_UP',
+  'NOT_LEADER',
+  'OUTCOME_UNKNOWN',
+  'TIMEOUT',
+] as const;
 const TTL_MS = 2000;
 const LONG_TTL_MS = 3_600_000;
 
@@ -104,9 +110,12 @@ async function testRefusals({ db, group }: Site, bucket: PlacedBucket, key: stri
 async function testService(split: Split, site: Site, bucket: PlacedBucket, key: string): Promise<void> {
   if (!hasHolder(bucket, site.group, key)) return;
   const store = site.db.bucket(bucket.name);
-  // A plain read needs no leader.
-  assert.equal(await store.get(key), undefined);
-  if (!hasQuorum(bucket, site.group)) return;
+  if (!hasQuorum(bucket, site.group)) {
+    // A plain read needs no leader, unless the peer lacks a write that the leader has confirmed to it.
+    const read = store.get(key);
+    await read.catch(() => assertRefused(read, 'CATCHING_UP'));
+    return;
+  }
   await POLICY_TESTS[bucket.policy](store, key);
   const value = await store.get(key);
   for (const { db } of listReachable(split, site)) {
