@@ -57,8 +57,14 @@ export const FAULTS = [
 /** The actions and faults in which nothing crashes. Only a load seed has them. */
 export const LOAD_ACTIONS = ['burst-calls', 'burst-messages', 'all-sizes'] as const;
 export const SLOW_FAULTS = ['thin-links', 'slow-disk', 'hung-disk', 'full-disk', 'outage'] as const;
-/** The faults of 20 seconds. Only an availability seed has them. */
-export const LONG_FAULTS = ['isolate-all', 'isolate-leader', 'kill-leader', 'freeze-leader'] as const;
+/** Only an availability seed has these faults. All but the last take 20 seconds. */
+export const AVAILABILITY_FAULTS = [
+  'isolate-all',
+  'isolate-leader',
+  'kill-leader',
+  'freeze-leader',
+  'late-holder',
+] as const;
 /** The bucket whose leader the disk faults and the long faults hit. */
 export const LEADER_BUCKET = { name: 'data-leader', policy: 'leader', layout: 'config' } as const;
 /** It precedes `LEADER_BUCKET` by name, and so stores the decision of a transaction in both. */
@@ -96,7 +102,7 @@ export type InterfaceName = (typeof INTERFACES)[number] | 'shared';
 export type WorkloadName = (typeof WORKLOADS | typeof AGEING_WORKLOADS)[number] | 'call-order';
 export type OperatorActionName =
   (typeof ACTIONS | typeof AGEING_ACTIONS | typeof LOAD_ACTIONS)[number] | 'restart-leader';
-export type FaultName = (typeof FAULTS | typeof SLOW_FAULTS | typeof LONG_FAULTS)[number];
+export type FaultName = (typeof FAULTS | typeof SLOW_FAULTS | typeof AVAILABILITY_FAULTS)[number];
 export type TakeoverName = (typeof TAKEOVERS)[number];
 
 export interface PeerChoice {
@@ -190,7 +196,7 @@ export function createPlan(seed: number): ClusterPlan {
 function addLongFaults(choose: Choices, plan: ClusterPlan): ClusterPlan {
   const isSecure = Math.floor(plan.seed / AVAILABILITY_SEED_INTERVAL) % 2 === 1;
   const racks = isSecure ? RACKS : [...RACKS, choose.one(RACKS), choose.one(RACKS)];
-  const faultSteps = LONG_FAULTS.map((fault) => ({
+  const faultSteps = AVAILABILITY_FAULTS.map((fault) => ({
     action: 'wait' as const,
     fault,
     seed: choose.nextSeed(),

@@ -7,7 +7,7 @@ import {
   INTERFACES,
   LAYOUTS,
   LOAD_ACTIONS,
-  LONG_FAULTS,
+  AVAILABILITY_FAULTS,
   SLOW_FAULTS,
   type PlannedStep,
   POLICIES,
@@ -38,7 +38,7 @@ const EVENTS = [
   'restart-leader',
   ...FAULTS,
   ...SLOW_FAULTS,
-  ...LONG_FAULTS,
+  ...AVAILABILITY_FAULTS,
   ...TAKEOVERS,
 ];
 const MAX_EXAMPLES = 2;

@@ -4,6 +4,7 @@ import type { FaultName } from '../plan.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';
 import { APPLICATION_HOST } from '../testbed/routed-network.js';
 import { CONNECTOR_NAME } from '../work/connector.js';
+import { beginLateHolder } from './late-holder.js';
 import { freezeLeader, isolateAll, isolateLeader, killLeader } from './long-faults.js';
 import { operate } from './operator.js';
 import { beginDiskFault, beginOutage, beginThinLinks, type EndFault } from './slow-faults.js';
@@ -89,6 +90,7 @@ export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
   'isolate-leader': isolateLeader,
   'kill-leader': killLeader,
   'freeze-leader': freezeLeader,
+  'late-holder': beginLateHolder,
 
   async 'pause-connector'(context, idlePeers) {
     const peer = context.choose.oneIfAny(idlePeers);
