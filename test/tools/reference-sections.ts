@@ -3,9 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import ts from 'typescript';
-import { listCommands } from '../../cli/command-registry.js';
+import { COMMIT_FLAGS, CONSISTENCY } from '../../cli/command.js';
+import { type CommandName, COMMANDS, listCommands } from '../../cli/command-registry.js';
 import { getExitCode } from '../../cli/exit-codes.js';
-import { buildHelp } from '../../cli/command-parser-and-help.js';
+import { buildHelp, GLOBAL_OPTIONS, listOptions, loadTexts } from '../../cli/command-parser-and-help.js';
 import { PROGRAM_NAME } from '../../cli/program-name.js';
 import { configJsonSchema } from '../../src/config/config.js';
 import type { Resource } from '../../src/contract/operation.js';
@@ -32,21 +33,46 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
   return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
 }
 
-async function renderCommands(): Promise<string> {
-  const parts: string[] = [];
+async function readHelp(name?: CommandName): Promise<string> {
   // Commander wraps help text to the terminal width. Hide the terminal so that the page is the same
   // everywhere.
   const { isTTY } = process.stdout;
   process.stdout.isTTY = false;
   try {
-    for (const name of [undefined, ...listCommands().map(([listed]) => listed)]) {
-      const help = stripVTControlCharacters(await buildHelp(name)).replaceAll(PROGRAM_NAME, 'rumeur');
-      if (name) parts.push(`### ${name}`);
-      parts.push(fence('text', help));
-    }
+    return stripVTControlCharacters(await buildHelp(name)).replaceAll(PROGRAM_NAME, 'rumeur');
   } finally {
     process.stdout.isTTY = isTTY;
   }
+}
+
+/** Matches the help of an option, including its wrapped lines. */
+const matchOption = (flags: string): RegExp => new RegExp(`^ {2}${flags} .*\\n(?: {3}.*\\n)*`, 'm');
+
+const COMMON_OPTIONS: typeof GLOBAL_OPTIONS = [...GLOBAL_OPTIONS, ...COMMIT_FLAGS, CONSISTENCY];
+
+async function renderCommonOptions(): Promise<string> {
+  const { describeOption } = await loadTexts();
+  return table(
+    ['Option', 'Description'],
+    COMMON_OPTIONS.map(([flags, text]) => [code(flags), escapeProse(describeOption(flags, text))]),
+  );
+}
+
+/** Renders the help of a command, which only names the common options that it accepts. */
+async function renderCommand(name: CommandName): Promise<string> {
+  let help = (await readHelp(name)).replace(matchOption('-h, --help'), '');
+  const { command } = await COMMANDS[name].load();
+  const common = listOptions(name, command.usage).filter((option) => COMMON_OPTIONS.includes(option));
+  for (const [flags] of common) help = help.replace(matchOption(flags), '');
+  const parts = [`### ${name}`, fence('text', help.replace('Options:\n\n', ''))];
+  const names = common.map(([flags]) => code(flags.replace(/ .*/, '')));
+  if (names.length > 0) parts.push(`[Common options](#common-options): ${names.join(', ')}`);
+  return parts.join('\n\n');
+}
+
+async function renderCommands(): Promise<string> {
+  const parts = [fence('text', await readHelp())];
+  for (const [name] of listCommands()) parts.push(await renderCommand(name));
   return parts.join('\n\n');
 }
 
@@ -132,11 +158,13 @@ function renderCall(entry: CallEntry, { name: transport, form, response, example
   return [`### ${code(form)}`, summary, fence('sh', example), facts.join('\n')];
 }
 
-function renderParameters(transport: CallForm['name']): string {
+function renderParameters(): string {
   const rows = entries
-    .filter(({ forms }) => forms.some(({ name }) => name === transport))
-    .flatMap((entry) => listParameters(entry, transport))
-    .map(({ name, text }) => [code(name), escapeProse(text)]);
+    .flatMap(({ details }) => details)
+    .map(({ name, text, transport }) => {
+      const note = transport === 'HTTP' ? ' (HTTP only)' : '';
+      return [code(name) + note, escapeProse(text)];
+    });
   const rowsByText = new Map(rows.map((row) => [row.join(), row]));
   const unique = [...rowsByText.values()];
   return table(
@@ -213,15 +241,20 @@ function describeAccess(access: string, resource: Resource): string {
   return needsRead ? `read,${access}` : access;
 }
 
-const renderPermissions = (): string =>
-  table(
-    ['Operation', 'Access', 'The grant must cover'],
-    OPERATIONS.map(({ name, access, resource }) => [
-      code(name),
-      code(describeAccess(access, resource)),
-      SCOPES[resource],
-    ]),
+/** Renders one row for all operations that need the same grant. */
+function renderPermissions(): string {
+  const rows = new Map<string, { names: string[]; grant: string[] }>();
+  for (const { name, access, resource } of OPERATIONS) {
+    const grant = [code(describeAccess(access, resource)), SCOPES[resource]];
+    const row = rows.get(grant.join()) ?? { names: [], grant };
+    row.names.push(code(name));
+    rows.set(grant.join(), row);
+  }
+  return table(
+    ['Operations', 'Access', 'The grant must cover'],
+    [...rows.values()].map(({ names, grant }) => [names.join(', '), ...grant]),
   );
+}
 
 function readDocstring(node: ts.Node): string {
   const comment = ts.getJSDocCommentsAndTags(node).filter(ts.isJSDoc).at(-1)?.getText() ?? '';
@@ -257,14 +290,19 @@ const isPublic = (member: ts.ClassElement | ts.TypeElement): boolean =>
   !(ts.getCombinedModifierFlags(member) & ts.ModifierFlags.NonPublicAccessibilityModifier) &&
   !ts.getJSDocTags(member).some(({ tagName }) => tagName.text === 'internal');
 
+/** Whether a docstring only refers to the same method of another interface, as most of those of `Bucket` do. */
+const isCrossReference = (member: ts.Node): boolean => /^See `[\w.]+`\.$/.test(readDocstring(member));
+
 function renderDeclaration(node: ts.Statement): string[] {
   const isExported = node.getText().startsWith('export ');
   if (!isExported) return [];
+  // The implementation of an overloaded function has no docstring, and callers cannot use its signature.
+  if (ts.isFunctionDeclaration(node) && readDocstring(node) === '') return [];
   if (ts.isFunctionDeclaration(node) || ts.isTypeAliasDeclaration(node)) {
     return [`### ${node.name?.text ?? ''}`, readDocstring(node), fence('ts', readSignature(node))];
   }
   if (!ts.isInterfaceDeclaration(node) && !ts.isClassDeclaration(node)) return [];
-  const members = [...node.members].filter(isPublic);
+  const members = [...node.members].filter((member) => isPublic(member) && !isCrossReference(member));
   const heritage = (node.heritageClauses ?? []).map((clause) => code(clause.getText().replace(/\s+/g, ' ')));
   const head = [`### ${node.name?.text ?? ''}`, heritage.join(' '), readDocstring(node)];
   if (members.length === 0) return head;
@@ -326,7 +364,7 @@ type Renderer = (page: MarkdownPage) => string | Promise<string>;
 /** The renderers, keyed by page and then by the name in the marker `<!-- generated: name -->`. */
 export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>>>> = {
   index: { contents: renderContents },
-  'reference/cli': { commands: renderCommands },
+  'reference/cli': { options: renderCommonOptions, commands: renderCommands },
   'reference/config': { fields: renderConfig },
   'reference/library': {
     peer: () =>
@@ -342,8 +380,8 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
         'contract/types/transactions.ts',
       ),
   },
-  'reference/http': { routes: () => renderCalls('HTTP'), parameters: () => renderParameters('HTTP') },
-  'reference/events': { events: () => renderCalls('event'), parameters: () => renderParameters('event') },
+  'reference/http': { routes: () => renderCalls('HTTP'), parameters: renderParameters },
+  'reference/events': { events: () => renderCalls('event') },
   'reference/errors': { codes: renderErrors },
   'reference/limits': { capacities: renderCapacities },
   'reference/metrics': { gauges: renderGauges, counters: renderCounters },
