@@ -4,25 +4,20 @@ import {
   formatConditions,
   formatPromiseTable,
   formatRatioTable,
-  formatTargetTable,
   formatValueTable,
 } from './report/comparison-tables.js';
 import { writeDocs } from './report/docs-report.js';
-import { ROWS, formatResultTable, type RowSpec } from './report/result-table.js';
+import { ROWS, formatResultTable } from './report/result-table.js';
 import { evaluateAll, type BenchResults } from './report/results.js';
 import { calls, leaderCalls, shapes } from './scenarios/core/calls.js';
 import { catchUp, joinManyWriters } from './scenarios/core/catch-up.js';
-import { churn } from './scenarios/core/churn.js';
 import { cliGet } from './scenarios/core/cli-get.js';
-import { events } from './scenarios/core/events.js';
 import { guest } from './scenarios/core/guest.js';
-import { http } from './scenarios/core/http.js';
 import { idle } from './scenarios/core/idle.js';
 import { latency } from './scenarios/core/latency.js';
 import { leader } from './scenarios/core/leader.js';
 import { limits } from './scenarios/core/machine-limits.js';
 import { read, ycsb } from './scenarios/core/read.js';
-import { scale } from './scenarios/core/scale.js';
 import type { BenchScenario } from './scenarios/core/scenario.js';
 import { overwrite, threeWriters, write, writeTtl } from './scenarios/core/write.js';
 
@@ -44,10 +39,6 @@ const SCENARIOS: readonly BenchScenario[] = [
   idle,
   cliGet,
   limits,
-  scale,
-  http,
-  events,
-  churn,
 ];
 const CLIENTS = { 'redis-server': 'ioredis', 'nats-server': '@nats-io/kv' };
 
@@ -58,7 +49,7 @@ export const main = (argv: readonly string[]): Promise<number> =>
     argv,
   );
 
-function formatReport(results: BenchResults, wanted: readonly RowSpec[], notes: readonly string[]): string {
+function formatReport(results: BenchResults, notes: readonly string[]): string {
   const others = [
     'before',
     'redis',
@@ -74,7 +65,6 @@ function formatReport(results: BenchResults, wanted: readonly RowSpec[], notes: 
     formatValueTable(results, others),
     formatRatioTable(results, others),
     formatPromiseTable(results),
-    formatTargetTable(results, wanted),
     [...notes, formatConditions(results)].join('\n'),
   ];
   return `\n${parts.filter((part) => part !== '').join('\n')}`;

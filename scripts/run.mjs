@@ -10,7 +10,10 @@ const PROGRAMS = {
   bench: {
     core: ['dist/bench/main.js', 'writes, latency and catch-up, compared with a plain flooding peer'],
     app: ['dist/bench/scenarios/app/main.js', 'a whole Express application, compared with the same on Redis'],
-    gossip: ['dist/bench/scenarios/gossip/main.js', 'broadcast among 1,000 and 10,000 simulated peers'],
+    gossip: [
+      'dist/bench/scenarios/gossip/main.js',
+      'broadcast trees among simulated peers, compared with flooding',
+    ],
     fleet: [
       'dist/bench/scenarios/fleet/main.js',
       'the cost of a peer among 4, 40 and 100, compared with Serf',
@@ -19,46 +22,12 @@ const PROGRAMS = {
       'dist/bench/scenarios/large-store.js',
       'memory, restart, join, backup and compaction of a large store',
     ],
-    import: ['dist/bench/scenarios/import.js', 'the import of CSV, compared with NDJSON'],
-    leader: ['dist/bench/scenarios/leader/main.js', 'a leader bucket, compared with etcd'],
-    transactions: [
-      'dist/bench/scenarios/transactions.js',
-      'a commit in two buckets, compared with a commit in one',
-    ],
-    adapter: [
-      'dist/bench/scenarios/adapter/main.js',
-      'the Socket.IO adapter, compared with the Redis adapter',
-    ],
-    security: [
-      'dist/bench/scenarios/security/main.js',
-      'a cluster with security on, compared with security off',
-    ],
-    sessions: ['dist/bench/scenarios/web-sessions.js', 'session reads, compared with connect-redis'],
     visible: ['dist/bench/scenarios/visible.js', 'visible writes among 3, 10 and 20 peers'],
     'rate-limit': [
       'dist/bench/scenarios/rate-limit.js',
       'requests that an attacker gets through a rate limit',
     ],
-    backup: ['dist/bench/scenarios/backup.js', 'backup and restore, compared with the join of a fresh peer'],
     sharding: ['dist/bench/scenarios/sharding.js', 'a sharded bucket, compared with full replication'],
-    connectors: [
-      'dist/bench/scenarios/connectors/main.js',
-      'the PostgreSQL sink, compared with hand-written upserts',
-    ],
-    zones: [
-      'dist/bench/scenarios/zones.js',
-      'copies of a write that cross between 3 simulated zones of 10 peers',
-    ],
-    'thin-links': ['dist/bench/scenarios/thin-links.js', 'a join and a leader at 64 kbit/s and at 1 Mbit/s'],
-    'flow-control': ['dist/bench/scenarios/flow-control.js', 'bursts, frozen subscribers and failovers'],
-    ageing: [
-      'dist/bench/scenarios/ageing/main.js',
-      'a store after two years of churn, compared with a new one',
-    ],
-    console: [
-      'dist/bench/scenarios/console/main.js',
-      'size, load time, frame rate and memory of the console',
-    ],
   },
   simulate: {
     replication: ['dist/test/simulation/long/main.js', 'gossip buckets under random faults, seed after seed'],

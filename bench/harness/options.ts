@@ -18,8 +18,6 @@ export interface BenchOptions {
   readonly before: string | undefined;
   /** The commit to build as the `before` system. */
   readonly base: string | undefined;
-  /** Measures only what the table of targets needs. */
-  readonly targets: boolean;
   /** `save` is a result file to write, and `from` is a result file to read instead of measuring. */
   readonly save: string | undefined;
   readonly from: string | undefined;
@@ -43,8 +41,6 @@ What to measure:
                         shapes (large values, many connections, a lone leader write)
                         with a base also write-ttl, three-writers, overwrite, join-ten-writers,
                         guest (event loop delay of a join, feed of a prefix), idle (leader buckets)
-                      These run only when named: scale (10 million keys; takes minutes and 6 GB of memory),
-                        http and events (overhead over the bare framework), churn (disk usage after deletes)
   --rows <pattern>    only the rows whose label matches this regular expression, such as 'shards|cold'
   --systems <names>   comma-separated systems to run beside Rumeur (default all):
                         redis, redis-default, redis-auto, redis-everysec, nats, etcd, plain, buffered, memory;
@@ -54,10 +50,9 @@ What to measure:
   --check             compare only with the base, and repeat each row until its verdict is clear.
                         The default base is the commit at which the branch or the last change began.
                         Exit code 1: a row is worse, or failed. Exit code 3: a row is undecided
-  --targets           run only the scenarios and systems that have a target
   --rounds <n>        rounds per scenario (default 3; 1 with --quick; at most 24 with --check)
   --quick             use smaller sizes and shorter runs
-  --keys <n>          the number of sets or keys in every scenario; scale loads 100 times as many
+  --keys <n>          the number of sets or keys in every scenario
   --duration <ms>     the length of each timed run in read, ycsb and leader (default 2000);
                         calls, leader-calls, shapes and idle scale with it
   --data <folder>     data directory for all systems; use a real disk, not tmpfs
@@ -78,10 +73,8 @@ const FULL: BenchSizes = {
   keys: 100_000,
   missed: 1000,
   gets: 20,
-  churn: 1_000_000,
   readKeys: 1_000_000,
   records: 20_000,
-  scaleKeys: 10_000_000,
   durationMs: 2000,
 };
 const QUICK: BenchSizes = {
@@ -90,10 +83,8 @@ const QUICK: BenchSizes = {
   keys: 50_000,
   missed: 500,
   gets: 3,
-  churn: 20_000,
   readKeys: 100_000,
   records: 5000,
-  scaleKeys: 1_000_000,
   durationMs: 500,
 };
 
@@ -115,7 +106,6 @@ export function parseOptions(argv: readonly string[], defaultRounds = DEFAULT_RO
       duration: { type: 'string' },
       save: { type: 'string' },
       from: { type: 'string' },
-      targets: { type: 'boolean', default: false },
       data: { type: 'string' },
       profile: { type: 'string' },
       check: { type: 'boolean', default: false },
@@ -144,7 +134,6 @@ export function parseOptions(argv: readonly string[], defaultRounds = DEFAULT_RO
     rows: values.rows === undefined ? undefined : new RegExp(values.rows, 'i'),
     base: values.base,
     before: values.before,
-    targets: values.targets,
     save: values.save,
     from: values.from,
     only: values.only?.split(',') ?? [],
@@ -159,10 +148,8 @@ const resize = (defaults: BenchSizes, keys: number): BenchSizes => ({
   ...defaults,
   writes: keys,
   keys,
-  churn: keys,
   readKeys: keys,
   records: keys,
-  scaleKeys: 100 * keys,
   latencies: Math.min(keys, defaults.latencies),
   missed: Math.ceil(keys / 100),
 });

@@ -9,7 +9,7 @@ import {
 } from '../systems/bench-peer.js';
 import { importSystem } from '../systems/import-system.js';
 import { createKeyChooser, scatter, type KeyDistribution } from './key-chooser.js';
-import { destroySockets, getWireBytes } from './wire-bytes.js';
+import { getWireBytes } from './wire-bytes.js';
 import { readOwnCpuMs } from './cpu-time.js';
 import { type CallLoad, fillKeys, type FillLoad, OPERATIONS_PER_TURN, repeatCall } from './repeat-call.js';
 import { connectClient } from '../systems/rumeur-peer.js';
@@ -193,18 +193,6 @@ export class PeerDriver {
       const counts = await Promise.all(this.#peers.map(async (peer) => peer.links()));
       if (counts.every((count) => count >= links)) return;
     }
-  }
-
-  /** Destroys all connections, and resolves when each peer has noticed the disconnect. */
-  async dropConnections({ withinMs }: { withinMs: number }): Promise<void> {
-    const before = await this.#firstPeer.links();
-    destroySockets();
-    await Promise.all(
-      this.#peers.map((peer) => {
-        const countLostLinks = async (): Promise<number> => before - (await peer.links());
-        return waitForCount('lost links', countLostLinks, 1, withinMs);
-      }),
-    );
   }
 
   /** Calls `set` once per key, with up to `inFlight` unacknowledged writes. */

@@ -14,11 +14,10 @@ export interface PlannedScenario {
   readonly rows: readonly RowSpec[];
 }
 
-/** Returns the rows that `--check`, `--targets` and `--rows` leave. */
-export const selectRows = ({ check, targets, rows, sizes }: BenchOptions): RowSpec[] =>
+/** Returns the rows that `--check` and `--rows` leave. */
+export const selectRows = ({ check, rows, sizes }: BenchOptions): RowSpec[] =>
   ALL_ROWS.filter((row) => {
     if (check && row.against !== 'before') return false;
-    if (targets && row.target === undefined) return false;
     return rows?.test(fillSizes(row.label, sizes)) ?? true;
   });
 
@@ -27,17 +26,17 @@ export const selectRows = ({ check, targets, rows, sizes }: BenchOptions): RowSp
  * Unless `--only` or `--rows` selects it, a scenario runs only if it has something to compare.
  */
 export function planRun(scenarios: readonly BenchScenario[], options: BenchOptions): PlannedScenario[] {
-  const { only, systems, check, targets } = options;
+  const { only, systems, check } = options;
   const hasPattern = options.rows !== undefined;
-  const wantsAllRows = !check && !targets && !hasPattern;
+  const wantsAllRows = !check && !hasPattern;
   const wanted = selectRows(options);
   return scenarios.flatMap((scenario) => {
     const rows = wanted.filter((row) => row.scenario === scenario.name);
     if (!wantsAllRows && rows.length === 0) return [];
     const comparable = rows.filter((row) => systems.includes(row.variant) && systems.includes(row.against));
-    // A scenario with a `judge` reports its own verdict, even without a row.
-    const isJudged = wantsAllRows && scenario.judge !== undefined;
-    const hasResults = hasPattern || comparable.length > 0 || isJudged;
+    // A scenario with a note reports it, even without a row.
+    const hasNote = wantsAllRows && scenario.formatNote !== undefined;
+    const hasResults = hasPattern || comparable.length > 0 || hasNote;
     const isDefault = hasResults && !scenario.isExtra;
     const isSelected = only.length > 0 ? only.includes(scenario.name) : isDefault;
     if (!isSelected) return [];

@@ -18,7 +18,7 @@ import {
   type BenchResults,
   type ScenarioResult,
 } from '../report/results.js';
-import type { BenchScenario, BenchVerdict } from '../scenarios/core/scenario.js';
+import type { BenchScenario } from '../scenarios/core/scenario.js';
 import { getServerVersion, isRival, RIVALS } from '../systems/servers/rivals.js';
 import { SYSTEM_NAMES } from '../systems/system-names.js';
 
@@ -31,7 +31,7 @@ interface BenchSuite {
   /** The client package of each server program, whose version the results record. */
   readonly clients: Readonly<Record<string, string>>;
   formatConditions(results: BenchResults): string;
-  formatReport(results: BenchResults, wanted: readonly RowSpec[], notes: readonly string[]): string;
+  formatReport(results: BenchResults, notes: readonly string[]): string;
   writeDocs(results: BenchResults, notes: readonly string[]): void;
 }
 
@@ -60,7 +60,9 @@ export async function runSuite(suite: BenchSuite, argv: readonly string[]): Prom
   const failures: string[] = [];
   const results =
     options.from === undefined ? await measure(suite, options, failures) : readResultFile(options.from);
-  const exitCode = options.check ? printCheck(suite, options, results) : printReport(suite, options, results);
+  let exitCode = 0;
+  if (options.check) exitCode = printCheck(suite, options, results);
+  else printReport(suite, options, results);
   failures.forEach(printNote);
   return failures.length > 0 ? 1 : exitCode;
 }
@@ -84,16 +86,13 @@ function printCheck(suite: BenchSuite, options: BenchOptions, results: BenchResu
   return toExitCode(check);
 }
 
-/** @returns the exit code */
-function printReport(suite: BenchSuite, options: BenchOptions, results: BenchResults): number {
+function printReport(suite: BenchSuite, options: BenchOptions, results: BenchResults): void {
   const wanted = keepOwnRows(suite, selectRows(options));
   const rows = evaluateAll(wanted, results);
-  const verdicts = listVerdicts(suite, results);
-  const notes = verdicts.flatMap(({ lines }) => lines);
+  const notes = listNotes(suite, results);
   if (options.json) process.stdout.write(`${JSON.stringify({ ...results, rows })}\n`);
-  else process.stdout.write(suite.formatReport(results, wanted, notes));
+  else process.stdout.write(suite.formatReport(results, notes));
   if (options.report) suite.writeDocs(results, notes);
-  return verdicts.every(({ passed }) => passed) ? 0 : 1;
 }
 
 function validate(suite: BenchSuite, options: BenchOptions): void {
@@ -208,10 +207,10 @@ async function warnIfTmpfs(folder: string): Promise<void> {
   printNote(`${folder} is on tmpfs: pass a directory on a real disk with --data`);
 }
 
-/** Returns the verdicts of the scenarios that were run. */
-const listVerdicts = (suite: BenchSuite, { scenarios }: BenchResults): BenchVerdict[] =>
-  suite.scenarios.flatMap(({ name, judge }) => {
+/** Returns the notes of the scenarios that were run. */
+const listNotes = (suite: BenchSuite, { scenarios }: BenchResults): string[] =>
+  suite.scenarios.flatMap(({ name, formatNote }) => {
     const result = scenarios[name];
-    if (!result || !judge) return [];
-    return [judge(result.rounds)];
+    if (!result || !formatNote) return [];
+    return [formatNote(result.rounds)];
   });

@@ -21,11 +21,6 @@ export function countWireBytes(): void {
   subscribe('net.server.socket', count);
 }
 
-/** Destroys all sockets without a graceful shutdown. */
-export function destroySockets(): void {
-  for (const socket of sockets) socket.destroy();
-}
-
 /** Bytes read and written so far. */
 export const getWireBytes = (): number =>
   [...sockets].reduce((sum, socket) => sum + getSocketBytes(socket), closed);

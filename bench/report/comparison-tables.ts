@@ -1,9 +1,9 @@
-import { COMPARED_ROWS, FIGURES, fillSizes, toRow, type ComparedFigure } from './figures.js';
+import { FIGURES, fillSizes, toRow, type ComparedFigure } from './figures.js';
 import type { Variant } from '../systems/bench-peer.js';
 import { formatOrigin } from './pages.js';
-import { formatAlignedTable, type ResultRow } from './result-table.js';
+import { formatAlignedTable } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
-import { formatNumber, formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
+import { formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
 import { ACKNOWLEDGEMENTS, SYSTEM_NAMES } from '../systems/system-names.js';
 
 /** Returns the values of one system, or `undefined` if the system was not measured on this figure. */
@@ -80,25 +80,6 @@ export function formatPromiseTable({ scenarios }: BenchResults): string {
     .filter(([variant]) => rounds.some((round) => variant in round))
     .map(([variant, promise]) => [SYSTEM_NAMES[variant as Variant], promise]);
   return rows.length < 2 ? '' : formatAlignedTable(['system', 'when a write is acknowledged'], rows);
-}
-
-/** The median ratio decides. */
-const meetsTarget = ({ ratio, better, target = NaN }: ResultRow): boolean =>
-  better === 'more' ? ratio.median >= target : ratio.median <= target;
-
-/** Formats every target with its measured ratio. Returns no table if no target was measured. */
-export function formatTargetTable(results: BenchResults, wanted = COMPARED_ROWS): string {
-  const specs = wanted.filter(({ target }) => target !== undefined);
-  if (evaluateAll(specs, results).length === 0) return '';
-  const rows = specs.map((spec) => {
-    const [row] = evaluateAll([spec], results);
-    const goal = `${spec.better === 'more' ? 'at least' : 'at most'} ${String(spec.target)}`;
-    const label = fillSizes(spec.label, results.sizes);
-    if (row === undefined) return [label, '', '', goal, 'not measured'];
-    const medians = `${formatNumber(row.ours.median)} / ${formatNumber(row.theirs.median)}`;
-    return [label, medians, formatSummary(row.ratio), goal, meetsTarget(row) ? 'met' : '**missed**'];
-  });
-  return formatAlignedTable(['figure', 'medians', 'ratio', 'target', 'result'], rows);
 }
 
 /** Results are unreliable if other programs use more than this fraction of the CPU. */

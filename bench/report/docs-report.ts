@@ -2,8 +2,6 @@ import { formatBarChart, type ChartPanel } from './chart.js';
 import {
   formatConditions,
   formatPromiseTable,
-  formatRatioTable,
-  formatTargetTable,
   formatValueTable,
   summarizeFigure,
 } from './comparison-tables.js';
@@ -63,16 +61,14 @@ export function renderDocs(
   const origin = formatOrigin(results.machine);
   const sections = {
     rivals: [
-      ...charts.map(({ file, title }) => `${title}\n\n![${title}](${file})\n`),
+      ...charts.map(({ file, title }) => `![${title}](${file})\n`),
       formatPromiseTable(results),
       formatValueTable(results, RIVALS),
-      formatRatioTable(results, RIVALS),
       formatValueTable(results, [], GUEST_FIGURES),
       formatConditions(results),
     ]
       .filter((part) => part !== '')
       .join('\n'),
-    targets: [formatTargetTable(results), origin].join('\n'),
     results: [formatResultTable(evaluateAll(ROWS, results)), ...notes, origin].join('\n'),
   };
   const page = 'docs/internals/benchmarks.md';

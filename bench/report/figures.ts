@@ -11,12 +11,10 @@ import {
 import { SYSTEM_NAMES } from '../systems/system-names.js';
 
 /** A measurement of Rumeur with its defaults, and the systems that it is compared with. */
-export interface ComparedFigure extends Pick<RowSpec, 'scenario' | 'figure' | 'better' | 'baseFigure'> {
+export interface ComparedFigure extends Pick<RowSpec, 'scenario' | 'figure' | 'better'> {
   /** `fillSizes` replaces each name in braces with that size of the run. */
   readonly label: string;
   readonly against: readonly Variant[];
-  /** The goal for the ratio to some of those systems. */
-  readonly target?: { readonly ratio: number; readonly against: readonly Variant[] };
 }
 
 const RIVALS = ['redis', 'nats', 'etcd'] as const;
@@ -28,36 +26,23 @@ const ETCD = ['before', 'etcd'] as const;
 const REDIS_CLIENTS = ['redis-default', 'redis-auto', 'redis'] as const;
 const BEFORE = ['before'] as const;
 
-const goal = (ratio: number, ...against: Variant[]): ComparedFigure['target'] => ({ ratio, against });
-
 /** Returns a function that defines a figure. Its `path` has the form `<scenario>.<figure>`. */
 const define =
   (better: RowSpec['better']) =>
-  (
-    path: string,
-    label: string,
-    against: ComparedFigure['against'],
-    target?: ComparedFigure['target'],
-  ): ComparedFigure => {
+  (path: string, label: string, against: ComparedFigure['against']): ComparedFigure => {
     const [scenario = '', figure = ''] = path.split('.');
-    return { scenario, figure, label, better, against, ...(target && { target }) };
+    return { scenario, figure, label, better, against };
   };
 const rate = define('more');
 const cost = define('less');
 
-/** @param rivals the first one is the reference of the row's target */
-function defineCall(
-  scenario: string,
-  row: CallRow,
-  rivals: readonly [Variant, ...Variant[]],
-): ComparedFigure {
+function defineCall(scenario: string, row: CallRow, rivals: readonly Variant[]): ComparedFigure {
   const label = formatCallRow(row);
-  const target = row.target === undefined ? undefined : goal(row.target, rivals[0]);
-  return rate(`${scenario}.${label}`, label, ['before', ...rivals], target);
+  return rate(`${scenario}.${label}`, label, ['before', ...rivals]);
 }
 
 export const FIGURES: readonly ComparedFigure[] = [
-  rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS], goal(1.2, 'redis', ...OTHER_REDIS)),
+  rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS]),
   cost('write.writerCpu', 'CPU us per set, writer', BEFORE),
   cost('write.receiverCpu', 'CPU us per set, receiver', BEFORE),
   cost('write.bytes', 'wire bytes per set', BEFORE),
@@ -66,18 +51,13 @@ export const FIGURES: readonly ComparedFigure[] = [
   cost('three-writers.cpu', 'CPU us per set, three writers together', BEFORE),
   cost('overwrite.writerCpu', 'CPU us per overwrite, writer', BEFORE),
   cost('overwrite.receiverCpu', 'CPU us per overwrite, receiver', BEFORE),
-  rate(
-    'read.gets',
-    'embedded: gets/s among {readKeys} keys',
-    [...REDIS, 'redis-auto'],
-    goal(2.5, 'redis', 'redis-auto'),
-  ),
+  rate('read.gets', 'embedded: gets/s among {readKeys} keys', [...REDIS, 'redis-auto']),
   rate('ycsb.a', 'YCSB A (50% reads), ops/s', RIVALS),
   rate('ycsb.b', 'YCSB B (95% reads), ops/s', RIVALS),
   rate('ycsb.c', 'YCSB C (only reads), ops/s', RIVALS),
   cost('latency.p50', 'idle replication delay, cold, p50 ms', ALL),
   cost('latency.p99', 'idle replication delay, cold, p99 ms', ALL),
-  cost('latency.warmP50', 'idle replication delay, warm, p50 ms', ALL, goal(0.8, 'redis')),
+  cost('latency.warmP50', 'idle replication delay, warm, p50 ms', ALL),
   cost('latency.warmP99', 'idle replication delay, warm, p99 ms', ALL),
   cost('latency.warmNotified', 'delay without the value, warm, p50 ms', ['redis']),
   cost('latency.warmAcknowledged', 'acknowledgement, warm, p50 ms', ALL),
@@ -87,11 +67,11 @@ export const FIGURES: readonly ComparedFigure[] = [
   cost('catch-up.rejoinFromLaunch', 'restart and rejoin with process start, ms', REDIS),
   cost('catch-up.joinBytes', 'join of {keys} keys, bytes', BEFORE),
   cost('catch-up.rejoinBytes', 'restart and rejoin, bytes', BEFORE),
-  cost('catch-up.memory', 'resident bytes per key, {keys} keys', REDIS, goal(1.1, 'redis')),
-  cost('read.memory', 'resident bytes per key, {readKeys} keys', REDIS, goal(1.1, 'redis')),
+  cost('catch-up.memory', 'resident bytes per key, {keys} keys', REDIS),
+  cost('read.memory', 'resident bytes per key, {readKeys} keys', REDIS),
   rate('leader.writes1', 'leader writes/s, 1 client', ETCD),
-  rate('leader.writes16', 'leader writes/s, 16 clients', ETCD, goal(1, 'etcd')),
-  rate('leader.writes256', 'leader writes/s, 256 clients', ETCD, goal(1, 'etcd')),
+  rate('leader.writes16', 'leader writes/s, 16 clients', ETCD),
+  rate('leader.writes256', 'leader writes/s, 256 clients', ETCD),
   ...CALL_ROWS.map((row) => defineCall('calls', row, REDIS_CLIENTS)),
   ...LEADER_CALL_ROWS.map((row) => defineCall('leader-calls', row, ['etcd'])),
   ...SHAPE_ROWS.map((row) => defineCall('shapes', row, ['redis'])),
@@ -101,26 +81,13 @@ export const FIGURES: readonly ComparedFigure[] = [
   cost('guest.feed', 'later feed of 11 keys among {keys}, ms', BEFORE),
   cost('idle.cpu', 'CPU of 20 idle leader buckets, % of a core', BEFORE),
   cost('cli-get.wall', 'CLI get, ms', BEFORE),
-  {
-    ...rate('scale.large', 'sets/s at {scaleKeys} keys, to those at {keys}', ['fsync'], goal(0.6, 'fsync')),
-    baseFigure: 'small',
-  },
 ];
 
 /** Returns the row that compares Rumeur with one system on one figure. */
 export function toRow(compared: ComparedFigure, against: Variant): RowSpec {
-  const { scenario, figure, baseFigure, better, label, target } = compared;
-  const row: RowSpec = {
-    scenario,
-    figure,
-    baseFigure,
-    better,
-    variant: 'fsync',
-    against,
-    label: against === 'fsync' ? label : `${label}, to ${SYSTEM_NAMES[against]}`,
-  };
-  if (!target) return row;
-  return target.against.includes(against) ? { ...row, target: target.ratio } : row;
+  const { scenario, figure, better } = compared;
+  const label = `${compared.label}, to ${SYSTEM_NAMES[against]}`;
+  return { scenario, figure, better, variant: 'fsync', against, label };
 }
 
 export const COMPARED_ROWS: readonly RowSpec[] = FIGURES.flatMap((figure) =>

@@ -8,10 +8,6 @@ export interface RowSpec {
   readonly figure: string;
   readonly variant: Exclude<Variant, 'plain'>;
   readonly against: Variant;
-  /** The metric of the other system, if it is not `figure`. */
-  readonly baseFigure?: string | undefined;
-  /** The goal for the ratio: a minimum if more is better, and otherwise a maximum. */
-  readonly target?: number;
   readonly label: string;
   readonly better: 'more' | 'less';
 }
@@ -58,7 +54,7 @@ export const ROWS: readonly RowSpec[] = [
 export function evaluate(spec: RowSpec, rounds: readonly BenchRound[] | undefined): ResultRow | undefined {
   const pairs = (rounds ?? []).flatMap((round) => {
     const ours = round[spec.variant]?.[spec.figure];
-    const theirs = round[spec.against]?.[spec.baseFigure ?? spec.figure];
+    const theirs = round[spec.against]?.[spec.figure];
     if (ours === undefined || theirs === undefined) return [];
     // With very few keys, the memory of a server may not grow at all. Such a round has no ratio.
     if (theirs === 0) return [];

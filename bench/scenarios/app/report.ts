@@ -53,9 +53,12 @@ export function formatAppConditions(results: BenchResults): string {
   return formatConditions(results, phases.join(' '));
 }
 
+const formatValues = (results: BenchResults): string =>
+  formatValueTable(results, [...COMPARED, 'none'], APP_FIGURES);
+
 export function formatAppReport(results: BenchResults): string {
   const parts = [
-    formatValueTable(results, [...COMPARED, 'none'], APP_FIGURES),
+    formatValues(results),
     formatRatioTable(results, COMPARED, APP_FIGURES),
     formatAppConditions(results),
   ];
@@ -113,7 +116,11 @@ export function renderAppDocs(
   const panels = METRICS.flatMap((metric) =>
     CHART_COLUMNS.map((column) => buildPanel(results, metric, column)),
   );
-  const section = `![${CHART_TITLE}](${CHART_FILE})\n\n${formatAppReport(results)}`;
+  const section = [
+    `![${CHART_TITLE}](${CHART_FILE})\n`,
+    formatValues(results),
+    formatAppConditions(results),
+  ].join('\n');
   return {
     [`docs/internals/${CHART_FILE}`]: formatBarChart(CHART_TITLE, panels, CHART_NAME_WIDTH),
     'README.md': replaceSection(readPage('README.md'), 'app', formatReadmeSection(results)),

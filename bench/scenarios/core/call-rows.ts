@@ -5,28 +5,26 @@ type Access = 'embedded' | 'one URL' | 'cluster client' | '16 shards' | 'leader 
 
 export interface CallRow extends Pick<CallLoad, 'call' | 'inFlight' | 'value' | 'hasOwnClients'> {
   readonly access: Access;
-  /** The goal for the ratio to Redis with the defaults of ioredis, or to etcd for a leader bucket. */
-  readonly target?: number;
 }
 
 export const CALL_ROWS: readonly CallRow[] = [
-  { access: 'embedded', call: 'get', inFlight: 64, target: 4.5 },
+  { access: 'embedded', call: 'get', inFlight: 64 },
   { access: 'embedded', call: 'get', inFlight: 1 },
-  { access: 'embedded', call: 'set', inFlight: 64, target: 0.6 },
+  { access: 'embedded', call: 'set', inFlight: 64 },
   { access: 'embedded', call: 'set', inFlight: 1 },
-  { access: 'one URL', call: 'get', inFlight: 64, target: 1.2 },
-  { access: 'cluster client', call: 'get', inFlight: 64, target: 1 },
+  { access: 'one URL', call: 'get', inFlight: 64 },
+  { access: 'cluster client', call: 'get', inFlight: 64 },
   { access: 'cluster client', call: 'get', inFlight: 1 },
-  { access: 'cluster client', call: 'set', inFlight: 64, target: 0.35 },
+  { access: 'cluster client', call: 'set', inFlight: 64 },
   { access: 'cluster client', call: 'set', inFlight: 1 },
-  { access: 'cluster client', call: 'incr', inFlight: 64, target: 0.18 },
-  { access: '16 shards', call: 'get', inFlight: 64, target: 0.8 },
-  { access: '16 shards', call: 'set', inFlight: 64, target: 0.22 },
+  { access: 'cluster client', call: 'incr', inFlight: 64 },
+  { access: '16 shards', call: 'get', inFlight: 64 },
+  { access: '16 shards', call: 'set', inFlight: 64 },
 ];
 
 export const LEADER_CALL_ROWS: readonly CallRow[] = [
-  { access: 'leader bucket', call: 'set', inFlight: 256, target: 1 },
-  { access: 'leader bucket', call: 'set', inFlight: 16, target: 1 },
+  { access: 'leader bucket', call: 'set', inFlight: 256 },
+  { access: 'leader bucket', call: 'set', inFlight: 16 },
 ];
 
 /** The calls of an application that caches pages and query results, or that has many processes. */

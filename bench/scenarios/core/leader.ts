@@ -5,19 +5,18 @@ import { locateServer } from '../../systems/servers/rivals.js';
 import { findCheckout } from '../../systems/rumeur-peer.js';
 import { runInterleaved } from './scenario.js';
 
-/** Compares the writes of a leader bucket with those of etcd. `npm run bench -- leader` adds the details. */
+/** Compares the writes of a leader bucket with those of etcd. */
 export const leader = runInterleaved('leader', async (options, { durationMs }) => {
   const { variant, dataDir, profileDir } = options;
   const system =
     variant === 'etcd'
       ? await startEtcd(locateServer('etcd'), dataDir)
-      : await startRumeur({ default: { policy: 'leader' } }, dataDir, profileDir, findCheckout(options));
+      : await startRumeur(dataDir, profileDir, findCheckout(options));
   try {
     await fill(system, durationMs);
     const rates: Record<string, number> = {};
     for (const clients of CLIENT_COUNTS) {
-      const { perSecond } = await measure(system, { kind: 'writes', clients }, durationMs / 1000);
-      rates[`writes${clients}`] = perSecond;
+      rates[`writes${clients}`] = await measure(system, clients, durationMs);
     }
     return rates;
   } finally {

@@ -24,13 +24,12 @@ export const limits: BenchScenario = {
     }
     return results;
   },
-  judge(rounds) {
+  formatNote(rounds) {
     const best = (figure: string): string => {
       const rates = rounds.map(({ fsync }) => fsync?.[figure] ?? 0);
       return formatNumber(Math.max(...rates));
     };
-    const text = `Machine limits: ${best('messages')} small messages/s over one Socket.IO connection, ${best('flushes')} file flushes/s.`;
-    return { lines: [text], passed: true };
+    return `Machine limits: ${best('messages')} small messages/s over one Socket.IO connection, ${best('flushes')} file flushes/s.`;
   },
 };
 

@@ -16,14 +16,10 @@ export interface BenchSizes {
    * Node script once.
    */
   readonly gets: number;
-  /** The number of set-and-delete cycles in the churn scenario. */
-  readonly churn: number;
   /** The number of keys in the `read` scenario. */
   readonly readKeys: number;
   /** The number of keys in the `ycsb` scenario. */
   readonly records: number;
-  /** The number of keys in the large cluster of the `scale` scenario. */
-  readonly scaleKeys: number;
   /** The duration of each measurement that runs for a fixed time. */
   readonly durationMs: number;
 }
@@ -58,18 +54,13 @@ interface BenchContext {
 /** The context of one variant in one round. */
 type BenchStep = Pick<BenchContext, 'figures' | 'progress'>;
 
-export interface BenchVerdict {
-  readonly lines: readonly string[];
-  readonly passed: boolean;
-}
-
 export interface BenchScenario {
   readonly name: string;
   /** Whether the scenario runs only when `--only` selects it. */
   readonly isExtra?: boolean;
   run(context: BenchContext): Promise<BenchRound[]>;
-  /** Returns extra report lines, and whether the scenario met its target. */
-  readonly judge?: (rounds: readonly BenchRound[]) => BenchVerdict;
+  /** Returns an extra line for the report. */
+  readonly formatNote?: (rounds: readonly BenchRound[]) => string;
 }
 
 /** The number of peers, unless a scenario states another. */

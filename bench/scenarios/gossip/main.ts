@@ -1,6 +1,6 @@
 import { describeMachine } from '../../harness/machine-info.js';
 import { writeSection } from '../../report/pages.js';
-import { type GossipBenchOptions, HELP, parseGossipOptions, PUBLISHED_TABLES } from './options.js';
+import { type GossipBenchOptions, HELP, parseGossipOptions } from './options.js';
 import { RunProgress } from './progress.js';
 import {
   formatMarkdownTable,
@@ -34,7 +34,7 @@ function runTable({ quick, seeds, only, json, report }: GossipBenchOptions): voi
     results[table.name] = outcomes;
     const text = formatMarkdownTable(table, outcomes);
     if (!json) process.stdout.write(`${text}\n`);
-    if (report && PUBLISHED_TABLES.includes(table.name)) {
+    if (report) {
       writeSection('docs/internals/gossip.md', table.name, text, describeMachine());
     }
   }
@@ -43,9 +43,8 @@ function runTable({ quick, seeds, only, json, report }: GossipBenchOptions): voi
 }
 
 function measureRow({ name, strategies }: ExperimentTable, row: ExperimentRow, seeds: number): RowResults {
-  const runCount = row.once ? 1 : seeds;
   const figures = Object.entries(strategies).map(([strategy, mode]) => {
-    const runs = Array.from({ length: runCount }, (_, i) => {
+    const runs = Array.from({ length: seeds }, (_, i) => {
       const progress = new RunProgress(`${name}, ${row.label}, ${strategy}, seed ${i + 1}`);
       const result = row.run({ seed: i + 1, strategy: mode, progress: (share) => progress.report(share) });
       progress.end();

@@ -23,8 +23,6 @@ export interface ExperimentRun {
 export interface ExperimentRow {
   readonly label: string;
   readonly goal: string;
-  /** If true, the experiment runs with only the first random seed. Used for large clusters. */
-  readonly once?: boolean;
   readonly run: (run: ExperimentRun) => RunMetrics;
 }
 
@@ -34,8 +32,6 @@ export interface ExperimentTable {
   /** A short description of the experiment. */
   readonly note: string;
   readonly strategies: Readonly<Record<string, BroadcastMode>>;
-  /** Whether each strategy gets its own columns (the default) or its own rows. */
-  readonly layout?: 'columns' | 'rows';
   readonly metrics: readonly Metric[];
   readonly rows: readonly ExperimentRow[];
 }
@@ -50,11 +46,7 @@ export interface RowResults {
   readonly figures: Readonly<Record<string, readonly RunMetrics[]>>;
 }
 
-/**
- * Formats the results as a Markdown table in one of two layouts. The `columns` layout has one column for each
- * combination of metric and strategy. The `rows` layout has one row for each combination of cluster and
- * strategy.
- */
+/** Formats the results as a Markdown table, with a column for each combination of metric and strategy. */
 export function formatMarkdownTable(table: ExperimentTable, outcomes: readonly RowResults[]): string {
   const { title, note } = table;
   const [header = [], ...lines] = formatCells(table, outcomes);
@@ -64,18 +56,8 @@ export function formatMarkdownTable(table: ExperimentTable, outcomes: readonly R
 
 /** Returns the header and the rows. */
 function formatCells(table: ExperimentTable, outcomes: readonly RowResults[]): string[][] {
-  const { strategies, layout = 'columns', metrics } = table;
+  const { strategies, metrics } = table;
   const names = Object.keys(strategies);
-  if (layout === 'rows') {
-    const rows = outcomes.flatMap(({ label, goal, figures }) =>
-      names.map((name) => [
-        `${label}: ${name}`,
-        goal,
-        ...metrics.map((metric) => formatCell(metric, figures[name] ?? [])),
-      ]),
-    );
-    return [['cluster', 'goal', ...metrics.map(({ name }) => name)], ...rows];
-  }
   const columns = metrics.flatMap((metric) => names.map((name) => ({ metric, name })));
   const titles = columns.map(({ metric, name }) =>
     names.length > 1 ? `${metric.name}: ${name}` : metric.name,

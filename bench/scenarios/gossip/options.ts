@@ -10,18 +10,15 @@ export interface GossipBenchOptions {
   readonly only: readonly string[];
 }
 
-/** The tables that docs/internals/gossip.md shows. */
-export const PUBLISHED_TABLES = ['redundancy', 'background', 'loss'];
-
 export const HELP = `npm run bench -- gossip [options]
 
-Compares broadcast trees with flooding in simulated clusters of up to 10,000 peers, and prints Markdown
-tables. Except for \`speed\`, the same seeds give the same results on any machine.
+Compares broadcast trees with flooding in simulated clusters, and prints Markdown tables.
+The same seeds give the same results on any machine.
 
   --quick         use smaller clusters, which is much faster
-  --seeds <n>     run seeds 1 to n for each row (default 1); the largest clusters run once
-  --only <names>  comma-separated tables: redundancy, background, hops, crash, loss, prune, speed
-  --report        write the tables of docs/internals/gossip.md. Without --only, it runs only those
+  --seeds <n>     run seeds 1 to n for each row (default 1)
+  --only <names>  comma-separated tables: redundancy, background, loss
+  --report        write the tables of docs/internals/gossip.md
   --json          print the results of every run as JSON
 `;
 
@@ -39,7 +36,7 @@ export function parseGossipOptions(argv: readonly string[], tables: readonly str
     },
   });
   const { quick, json, report, help } = values;
-  const only = values.only?.split(',') ?? (report ? PUBLISHED_TABLES : []);
+  const only = values.only?.split(',') ?? [];
   const unknown = only.find((name) => !tables.includes(name));
   if (unknown !== undefined) throw new Error(`unknown table '${unknown}'; expected ${tables.join(', ')}`);
   return { help, json, report, quick, seeds: parseSeeds(values.seeds ?? '1'), only };

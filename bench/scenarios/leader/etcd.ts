@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../../../test/tools/eventually.js';
@@ -17,14 +16,6 @@ const buildUrl = (port = 0): string => `http://127.0.0.1:${port}`;
 export interface EtcdCluster extends SystemUnderTest {
   /** Waits for a leader, and returns the client ports, starting with that of the leader. */
   listPorts(): Promise<number[]>;
-}
-
-/** @throws Error if the program is not etcd */
-export function getEtcdVersion(program: string): string {
-  const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
-  const version = /etcd Version: (\S+)/.exec(stdout)?.[1];
-  if (version === undefined) throw new Error(`cannot run '${program}': install etcd, or pass --etcd`);
-  return version;
 }
 
 /**
@@ -57,7 +48,6 @@ export async function startEtcd(program: string, parent: string): Promise<EtcdCl
     return leader;
   };
   return {
-    pids: servers.flatMap(({ pid }) => pid ?? []),
     connect: async () => connectTo(await waitForLeader()),
     async listPorts() {
       const first = await waitForLeader();
@@ -86,7 +76,6 @@ function connectTo(port: number): LeaderConnection {
         '/etcdserverpb.KV/Put',
         Buffer.from(encodeField(KEY_FIELD, key) + encodeField(VALUE_FIELD, json)),
       ),
-    get: (key) => grpc.call('/etcdserverpb.KV/Range', Buffer.from(encodeField(KEY_FIELD, key))),
     close: () => grpc.close(),
   };
 }

@@ -2,7 +2,6 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
-import type { ConfigInput } from '../../../src/index.js';
 import { eventually } from '../../../test/tools/eventually.js';
 import { Cluster, type TestPeer } from '../../../test/tools/test-peer.js';
 import { findFreePorts } from '../../../test/tools/ports.js';
@@ -21,28 +20,19 @@ const CONNECT = '40';
 const EVENT = '42';
 const ACK = '43';
 
-interface RumeurConnection extends LeaderConnection {
-  /** Sends an event. `args` is the JSON of its name and its arguments, separated by commas. */
-  call(args: string): Promise<Buffer>;
-}
-
-export interface RumeurSystem extends SystemUnderTest {
-  connect(): Promise<RumeurConnection>;
-}
-
 /**
- * Starts three peers with default settings, with their data under `parent`.
+ * Starts three peers with a leader bucket, and with their data under `parent`.
  * @param profile A directory for CPU profiles.
  * @param checkout The built checkout that the peers run. Default: this one.
  */
 export async function startRumeur(
-  buckets: ConfigInput['buckets'],
   parent: string,
   profile?: string,
   checkout?: string,
-): Promise<RumeurSystem> {
+): Promise<SystemUnderTest> {
   const cluster = new Cluster(parent);
   const ports = await findFreePorts(VOTERS);
+  const buckets = { default: { policy: 'leader' } } as const;
   const peers = ports.map((port, i) =>
     cluster.configure(`p${i}`, { port, peers: ports.filter((other) => other !== port), buckets }),
   );
@@ -65,14 +55,13 @@ export async function startRumeur(
       // `eventually` retries while the result is 0.
       return ports.find((_, i) => isLeader[i]) ?? 0;
     });
-    return { pids: peers.flatMap(({ pid }) => pid ?? []), connect: () => connectTo(port), stop };
+    return { connect: () => connectTo(port), stop };
   } catch (error) {
     await stop();
     throw error;
   }
 }
 
-/** Without leader buckets, this is true for every peer, so the benchmark uses the first one. */
 async function leadsAllBuckets(peer: TestPeer): Promise<boolean> {
   const { buckets } = await peer.status();
   const leaderships = Object.values(buckets).flatMap(({ leadership }) => leadership ?? []);
@@ -80,7 +69,7 @@ async function leadsAllBuckets(peer: TestPeer): Promise<boolean> {
 }
 
 /** Connects over Socket.IO. Packets are encoded by hand, like the gRPC frames for etcd. */
-async function connectTo(port: number): Promise<RumeurConnection> {
+async function connectTo(port: number): Promise<LeaderConnection> {
   const tcp = connect(port, '127.0.0.1');
   const socket = new WebSocket(`ws://127.0.0.1:${port}/socket.io/?EIO=4&transport=websocket`, {
     createConnection: () => tcp,
@@ -107,16 +96,11 @@ async function connectTo(port: number): Promise<RumeurConnection> {
     waiting.delete(id);
   });
   let calls = 0;
-  const call = (args: string): Promise<Buffer> => {
+  const set = (key: string, json: string): Promise<Buffer> => {
     coalesceWrites(tcp);
     calls++;
-    socket.send(`${EVENT}${calls}[${args}]`);
+    socket.send(`${EVENT}${calls}["set","${key}",${json}]`);
     return new Promise((resolve, reject) => waiting.set(calls, { resolve, reject }));
   };
-  return {
-    call,
-    set: (key, json) => call(`"set","${key}",${json}`),
-    get: (key) => call(`"get","${key}",{"consistency":"linearizable"}`),
-    close: () => socket.terminate(),
-  };
+  return { set, close: () => socket.terminate() };
 }

@@ -5,14 +5,11 @@ export const VOTERS = 3;
 /** A connection to the leader that supports concurrent calls. A failed call rejects. */
 export interface LeaderConnection {
   set(key: string, json: string): Promise<unknown>;
-  /** Makes a linearizable read, and returns the raw response. */
-  get(key: string): Promise<Buffer>;
   close(): void;
 }
 
 /** A cluster of three processes with an elected leader. */
 export interface SystemUnderTest {
-  readonly pids: readonly number[];
   connect(): Promise<LeaderConnection>;
   stop(): Promise<void>;
 }

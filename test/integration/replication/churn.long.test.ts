@@ -2,9 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { runChurn } from '../../../bench/scenarios/core/run-churn.js';
+import { runChurn } from './run-churn.js';
 
-/** For a million rounds, run `npm run bench -- --only churn`. */
 const ROUNDS = 3000;
 /**
  * The value size is chosen so that the total number of bytes written is twice the allowed size of the data
@@ -31,7 +30,6 @@ test('repeatedly setting and deleting keys does not grow the files on disk', asy
     peers: 2,
     durableWatermarkIntervalMs: 50,
     folder,
-    progress: () => undefined,
   });
   for (const { file, live } of [...warm, ...end]) {
     expect(file).toBeGreaterThanOrEqual(live);

@@ -29,8 +29,8 @@ function render(round: BenchRound, read = (path: string) => readPage(path).text)
 
 test('compares each setup only with a Redis that has as many copies', () => {
   const page = render(ROUND)['docs/internals/benchmarks.md'];
-  expect(page).toContain('cluster client: requests/s | 0.500 | 0.250 | | more |');
-  expect(page).toContain('openShared: requests/s | | | 0.200 | more |');
+  expect(page).toContain('cluster client: requests/s | 100 | 200 | 400 | | more |');
+  expect(page).toContain('openShared: requests/s | 100 | | | 500 | more |');
 });
 
 test('the README states the ratios to plain and tuned Redis, also where Rumeur loses', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseGossipOptions, PUBLISHED_TABLES } from '../../../bench/scenarios/gossip/options.js';
+import { parseGossipOptions } from '../../../bench/scenarios/gossip/options.js';
 import { formatMarkdownTable, type ExperimentTable } from '../../../bench/scenarios/gossip/markdown-table.js';
 import { buildExperiments } from '../../../bench/scenarios/gossip/experiments.js';
 import { extractProse, readPage } from '../../tools/markdown.js';
@@ -36,24 +36,11 @@ describe('the tables of `npm run bench -- gossip`', () => {
     ]);
   });
 
-  test('can show each strategy as a row instead of a column', () => {
-    const outcome = { label: 'a', goal: 'none', figures: { trees: [{ mean: 1 }], flooding: [{ mean: 2 }] } };
-    const table: ExperimentTable = { ...TABLE, layout: 'rows', metrics: TABLE.metrics.slice(0, 1) };
-    expect(formatMarkdownTable(table, [outcome]).split('\n').slice(4, -1)).toEqual([
-      '| cluster | goal | mean |',
-      '| --- | --- | --- |',
-      '| a: trees | none | 1.0 |',
-      '| a: flooding | none | 2.0 |',
-    ]);
-  });
-
   // Computing all rows takes minutes, so this test checks only the first row. That is enough to notice when
   // the replica has changed but the page was not regenerated.
   test('match the headers and the first row in docs/internals/gossip.md', () => {
     const text = extractProse(readPage('docs/internals/gossip.md'));
-    const documented = parseGossipOptions(['--report'], PUBLISHED_TABLES).only;
-    expect(documented).toEqual(['redundancy', 'background', 'loss']);
-    for (const table of buildExperiments({ quick: false }).filter(({ name }) => documented.includes(name))) {
+    for (const table of buildExperiments({ quick: false })) {
       expect(text).toContain(formatMarkdownTable(table, []).trimEnd());
     }
     const [table] = buildExperiments({ quick: false });
@@ -69,8 +56,8 @@ describe('the tables of `npm run bench -- gossip`', () => {
 
   test('can be selected by name', () => {
     const names = buildExperiments({ quick: false }).map(({ name }) => name);
-    expect(parseGossipOptions(['--only', 'hops,crash', '--seeds', '3'], names)).toMatchObject({
-      only: ['hops', 'crash'],
+    expect(parseGossipOptions(['--only', 'background,loss', '--seeds', '3'], names)).toMatchObject({
+      only: ['background', 'loss'],
       seeds: 3,
     });
     expect(() => parseGossipOptions(['--only', 'hop'], names)).toThrow("unknown table 'hop'");

@@ -3,9 +3,9 @@ import { parseOptions } from '../../../bench/harness/options.js';
 import { ALL_ROWS, planRun } from '../../../bench/harness/plan.js';
 import { rotate } from '../../../bench/scenarios/core/scenario.js';
 
-const SCENARIOS = ['write', 'write-ttl', 'ycsb', 'leader', 'scale'].map((name) => ({
+const SCENARIOS = ['write', 'write-ttl', 'ycsb', 'leader', 'shop'].map((name) => ({
   name,
-  isExtra: name === 'scale',
+  isExtra: name === 'shop',
   run: () => Promise.resolve([]),
 }));
 
@@ -18,11 +18,7 @@ test('runs a scenario only if one of its other systems is available', () => {
   expect(plan('--systems', 'redis')).toEqual(['write: fsync,redis', 'ycsb: fsync,redis']);
 });
 
-test('--targets and --check run only the systems that their rows need', () => {
-  expect(plan('--targets', '--before', 'old')).toEqual([
-    'write: fsync,redis,redis-auto,redis-everysec',
-    'leader: fsync,etcd',
-  ]);
+test('--check runs only the systems that its rows need', () => {
   expect(plan('--check')).toEqual(['write: before,fsync', 'write-ttl: before,fsync', 'leader: before,fsync']);
 });
 
@@ -33,7 +29,10 @@ test('--rows runs only the scenarios and systems of the matching rows', () => {
 });
 
 test('--only runs a scenario even if it is an extra or has nothing to compare', () => {
-  expect(plan('--only', 'write-ttl,scale')).toEqual(['write-ttl: fsync', 'scale: fsync']);
+  expect(plan('--only', 'write-ttl,shop', '--systems', 'rumeur')).toEqual([
+    'write-ttl: fsync',
+    'shop: fsync',
+  ]);
 });
 
 test('each round starts with the next system', () => {

@@ -2,11 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatBarChart } from '../../../bench/report/chart.js';
-import {
-  formatConditions,
-  formatRatioTable,
-  formatTargetTable,
-} from '../../../bench/report/comparison-tables.js';
+import { formatConditions, formatRatioTable } from '../../../bench/report/comparison-tables.js';
 import { renderDocs } from '../../../bench/report/docs-report.js';
 import { parseOptions } from '../../../bench/harness/options.js';
 import { mergeResults, type BenchResults } from '../../../bench/report/results.js';
@@ -38,7 +34,6 @@ const results: BenchResults = {
       foreign: 0.2,
       rounds: [{ fsync: { join: 400, memory: 100 }, redis: { join: 200, memory: 200 } }],
     },
-    scale: { seconds: 1, rounds: [{ fsync: { large: 70, small: 100 } }] },
   },
 };
 
@@ -59,16 +54,6 @@ describe('the benchmark report', () => {
     expect(findRow(table, 'replicated sets/s')).toEqual(['1.00 (0.500-3.00)', '2.00', 'more']);
   });
 
-  test.each([
-    ['replicated sets/s, to Redis', '1.00 (0.500-3.00)', 'at least 1.2', '**missed**'],
-    ['resident bytes per key, 100,000 keys, to Redis', '0.500', 'at most 1.1', 'met'],
-    ['sets/s at 10,000,000 keys, to those at 100,000', '0.700', 'at least 0.6', 'met'],
-    ['leader writes/s, 16 clients, to etcd', '', 'at least 1', 'not measured'],
-  ])('judges the target for %s by the median ratio', (label, ...cells) => {
-    const row = findRow(formatTargetTable(results), label);
-    expect(row?.slice(1)).toEqual(cells);
-  });
-
   test('names the scenarios that other programs disturbed', () => {
     expect(formatConditions(results).match(/DISTURBED.*/g)).toEqual([
       'DISTURBED: other programs used 20% of the CPU during catch-up.',
@@ -82,7 +67,7 @@ describe('the benchmark report', () => {
     expect(renderDocs(results, [], (path) => files[path] ?? '')).toEqual(files);
   });
 
-  test.each(['rivals', 'targets', 'results'])('names the commit in the section %s', (name) => {
+  test.each(['rivals', 'results'])('names the commit in the section %s', (name) => {
     const files = renderDocs(results, [], (path) => readFileSync(join(ROOT, path), 'utf8'));
     const section = files['docs/internals/benchmarks.md']?.split(`bench:${name} -->`)[1];
     expect(section).toContain('Recorded at commit `abc1234`');

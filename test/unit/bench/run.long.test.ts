@@ -46,15 +46,6 @@ describe('npm run bench', () => {
     expect(await readdir(folder)).toEqual([]);
   }, 600_000);
 
-  test('compares a secure cluster with one that has security off', async () => {
-    const sizes = '--rounds 1 --writes 200 --latencies 20 --peers 3 --mesh 3'.split(' ');
-    const { stdout } = await run(process.execPath, [...BENCH, 'security', ...sizes, '--data', folder]);
-    // A label, followed by three cells with numbers such as 1.5 or 12k.
-    const resultRow = /^\|[^|]+(\| [\d.]+k? +){3}\|/gm;
-    expect(stdout.match(resultRow)).toHaveLength(10);
-    expect(await readdir(folder)).toEqual([]);
-  }, 120_000);
-
   test('rejects an unknown scenario and prints the help', async () => {
     const failure = await run(process.execPath, [...BENCH, '--only', 'speed']).catch(
       (error: unknown) => error,

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { Peer } from '../../../src/index.js';
 import { newId } from '../../../src/runtime/new-id.js';
 import { openStore } from '../../../src/storage/open-store.js';
-import { eventually } from '../../../test/tools/eventually.js';
+import { eventually } from '../../tools/eventually.js';
 
 export interface ChurnOptions {
   /** The total number of set-and-delete cycles, over all keys. */
@@ -23,11 +23,9 @@ export interface ChurnOptions {
   readonly durableWatermarkIntervalMs: number;
   /** An empty directory. */
   readonly folder: string;
-  readonly progress: (text: string) => void;
 }
 
 export interface ChurnReport {
-  readonly seconds: number;
   /** The disk usage of each peer after the warm-up and at the end. */
   readonly warm: readonly DiskUsage[];
   readonly end: readonly DiskUsage[];
@@ -47,13 +45,11 @@ const PROGRESS_MS = 10_000;
 
 /** Repeatedly sets and deletes the same keys on disk-backed peers, to check that deletes free their space. */
 export async function runChurn(options: ChurnOptions): Promise<ChurnReport> {
-  const startedAt = performance.now();
   const sweeps = Math.ceil(options.rounds / options.keys);
   const warmSweeps = Math.ceil(options.warmUp / options.keys);
   const warm = await runPhase(options, 0, warmSweeps);
   const end = await runPhase(options, warmSweeps, sweeps);
   return {
-    seconds: (performance.now() - startedAt) / 1000,
     warm,
     end,
     growth: getLiveBytes(end) / getLiveBytes(warm) - 1,
@@ -77,7 +73,6 @@ async function runPhase(options: ChurnOptions, from: number, to: number): Promis
       await sweepOnce(peers, sweep, options);
       if (performance.now() - reportedAt < PROGRESS_MS) continue;
       reportedAt = performance.now();
-      options.progress(`${sweep * options.keys} of ${options.rounds} rounds`);
     }
     await waitForAll('all tombstones are collected', peers, (peer) => isCollected(peer, options));
   } finally {
