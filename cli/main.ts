@@ -32,7 +32,7 @@ async function runCommandLine(argv: readonly string[]): Promise<number> {
   try {
     // The completion scripts pass an unfinished command line, which `parseArgv` would reject.
     if (argv[0] === 'complete' && argv[1] === '--') {
-      const { printCandidates } = await import('./commands/completion.js');
+      const { printCandidates } = await import('./print-candidates.js');
       await printCandidates(argv.slice(2));
       return EXIT.done;
     }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { ROOT } from '../tools/markdown.js';
 
 /**
- * Maps each module in a folder to its static imports, including type-only imports. Paths have no file
+ * Maps each module in a folder to its imports, including dynamic and type-only ones. Paths have no file
  * extension.
  */
 function readImports(folder: string): Map<string, string[]> {
@@ -14,7 +14,7 @@ function readImports(folder: string): Map<string, string[]> {
   const imports = new Map<string, string[]>();
   for (const file of files) {
     const source = readFileSync(join(ROOT, file), 'utf8');
-    const relativeImports = [...source.matchAll(/ from '(\.[^']*)\.js';$/gm)];
+    const relativeImports = [...source.matchAll(/(?:from |import[ (])'(\.[^']*)\.js'/g)];
     const targets = relativeImports.map(([, path = '']) => join(dirname(file), path));
     imports.set(file.replace(/\.tsx?$/, ''), targets);
   }

@@ -1,6 +1,6 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { listCommands } from '../../../cli/command-registry.js';
-import { printCandidates } from '../../../cli/commands/completion.js';
+import { printCandidates } from '../../../cli/print-candidates.js';
 
 afterEach(() => {
   jest.restoreAllMocks();

@@ -1,0 +1,90 @@
+/** Answers `rumeur complete`, which the scripts of `rumeur completion` run at each Tab. */
+import { readdirSync } from 'node:fs';
+import { type Complete, RootCommand } from '@bomb.sh/tab';
+import { Option } from 'commander';
+import { splitWords } from './argv.js';
+import type { CommandUsage } from './command.js';
+import { GLOBAL_OPTIONS, listOptions, loadTexts } from './command-parser-and-help.js';
+import { COMMANDS, type CommandName, listCommands, resolveCommand, STANDALONE } from './command-registry.js';
+import { listConfigFolders } from './target-peer.js';
+
+const SHARED_CHOICES: CommandUsage['choices'] = { '--consistency': ['linearizable', 'stale'] };
+
+/** Prints the candidates for the last of `words`, which follow the program's name. That word may be empty. */
+export async function printCandidates(words: readonly string[]): Promise<void> {
+  const root = new RootCommand();
+  // Directive 0 lets the shell offer files if nothing else matches. The library always overwrites it.
+  Object.defineProperty(root, 'directive', { get: () => 0, set: () => undefined });
+  const { positions } = splitWords(words.slice(0, -1));
+  const [first, second] = positions.map((at) => words[at]);
+  const hasConfig = first !== undefined && first !== 'help' && resolveCommand(first) === undefined;
+  const commandWord = hasConfig ? second : first;
+  const commandAt = positions[hasConfig ? 1 : 0] ?? -1;
+  const name = resolveCommand(commandWord ?? '');
+  if (name !== undefined) {
+    await addUsage(root, name);
+    root.parse([name, ...words.slice(commandAt + 1)]);
+    return;
+  }
+  await addCommands(root, hasConfig);
+  if (first === undefined) {
+    for (const config of listConfigs()) root.command(config, 'config');
+  }
+  const configAt = hasConfig ? positions[0] : undefined;
+  const helpAt = commandWord === 'help' ? commandAt : undefined;
+  root.parse(words.filter((_, at) => at !== configAt && at !== helpAt));
+}
+
+async function addCommands(root: RootCommand, hasConfig: boolean): Promise<void> {
+  const texts = await loadTexts();
+  for (const [name, { shortSummary }] of listCommands()) {
+    if (hasConfig && STANDALONE.has(name)) continue;
+    root.command(name, shortSummary ?? texts.getSummary(name));
+  }
+  root.command('help', 'shows the options and examples of a command');
+  root.option('version', 'print the version');
+  addOptions(root, GLOBAL_OPTIONS);
+}
+
+async function addUsage(root: RootCommand, name: CommandName): Promise<void> {
+  const { usage } = (await COMMANDS[name].load()).command;
+  const target = root.command(name, '');
+  const choices = { ...SHARED_CHOICES, ...usage.choices };
+  for (const [argument] of usage.arguments) target.argument(argument, offer(choices[argument]));
+  addOptions(target, listOptions(name, usage), choices);
+}
+
+function addOptions(
+  target: Pick<RootCommand, 'option'>,
+  options: NonNullable<CommandUsage['options']>,
+  choices: CommandUsage['choices'] = {},
+): void {
+  for (const [flags, text = ''] of options) {
+    const option = new Option(flags);
+    const handler = option.required ? offer(choices[`--${option.name()}`]) : undefined;
+    target.option(option.name(), text, handler);
+  }
+  target.option('help', 'show the help');
+}
+
+function offer(values: readonly string[] = []): (complete: Complete) => void {
+  return (complete) => {
+    for (const value of values) complete(value, '');
+  };
+}
+
+/** Lists the JSON files that `findConfig` finds by name, unless the shell would have to quote the name. */
+function listConfigs(): string[] {
+  return listConfigFolders()
+    .flatMap(listFiles)
+    .filter((file) => /^[\p{L}\w.-]+\.json$/u.test(file));
+}
+
+function listFiles(folder: string): string[] {
+  try {
+    return readdirSync(folder);
+  } catch {
+    // A missing or unreadable folder has no candidates.
+    return [];
+  }
+}
