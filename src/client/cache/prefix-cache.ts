@@ -4,17 +4,15 @@
  * A read reserves its key before it is sent, and an invalidation cancels the reservation. A late reply therefore
  * cannot overwrite an invalidation. Hazelcast's near cache and Memcached's leases work in the same way.
  */
-import { type CacheEntry, LruMap } from 'toad-cache';
 import type { CacheStats } from '../../contract/types/cache.js';
 import type { KeyValue } from '../../contract/types/options.js';
 import { SortedKeys } from '../../model/base/sorted-keys.js';
 import { measureEntry } from '../entry-size.js';
 import type { ParsedCacheRule } from './cache-rules.js';
+import { RecencyMap } from './recency-map.js';
 
 /** This bounds the effect of any failure that the feed does not report, such as a frozen peer. */
 export const MAX_CACHE_AGE_MS = 60_000;
-/** The limit of an `LruMap` that may have any number of entries. */
-const UNLIMITED = 0;
 
 /** An entry with its value as stored text, or `null` if the key is absent. */
 export type CachedRow = KeyValue<string> | null;
@@ -32,7 +30,7 @@ type Reservation = Set<string | undefined>;
 export class PrefixCache {
   readonly rule: ParsedCacheRule;
   #cursor: string | undefined;
-  readonly #slots = new LruMap<Slot>(UNLIMITED);
+  readonly #slots = new RecencyMap<Slot>();
   /** The keys of `#slots`. Only a client that clears a part of the prefix pays for this index. */
   #sortedKeys: SortedKeys | undefined;
   readonly #reservations = new Map<string, Reservation>();
@@ -95,10 +93,10 @@ export class PrefixCache {
   }
 
   #findKeys(prefix: string): Iterable<string> {
-    if (this.rule.prefix.startsWith(prefix)) return this.#slots.keys() as Iterable<string>;
+    if (this.rule.prefix.startsWith(prefix)) return this.#slots.keys();
     if (!this.#sortedKeys) {
       this.#sortedKeys = new SortedKeys();
-      for (const key of this.#slots.keys()) this.#sortedKeys.add(key as string);
+      for (const key of this.#slots.keys()) this.#sortedKeys.add(key);
     }
     return this.#sortedKeys.within({ prefix });
   }
@@ -121,8 +119,7 @@ export class PrefixCache {
     const bytes = measureEntry(key, row);
     if (bytes > this.rule.maxBytes) return;
     while (this.#counts.bytes + bytes > this.rule.maxBytes) {
-      const oldest = this.#slots.first as CacheEntry<Slot>;
-      this.#remove(oldest.key as string);
+      this.#remove(this.#slots.oldestKey as string);
       this.#counts.evictions++;
     }
     this.#slots.set(key, { row, bytes, storedAt: Date.now() });

@@ -1,0 +1,19 @@
+import { expect, test } from '@jest/globals';
+import fc from 'fast-check';
+import { RecencyMap } from '../../../../src/client/cache/recency-map.js';
+
+test('knows the least recently used key after any sequence of calls', () => {
+  const call = fc.tuple(fc.constantFrom('get', 'set', 'delete'), fc.constantFrom('a', 'b', 'c', 'd'));
+  fc.assert(
+    fc.property(fc.array(call, { minLength: 20 }), (calls) => {
+      const map = new RecencyMap<number>();
+      const oldestFirst = new Set<string>();
+      for (const [method, key] of calls) {
+        map[method](key, 1);
+        const wasPresent = oldestFirst.delete(key);
+        if (method === 'set' || (method === 'get' && wasPresent)) oldestFirst.add(key);
+        expect(map.oldestKey).toBe([...oldestFirst][0]);
+      }
+    }),
+  );
+});
