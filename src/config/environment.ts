@@ -44,7 +44,7 @@ const KUBERNETES_SERVICE_VARIABLE = /_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP|SCT
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
 
 /**
- * Maps `gossip.lazyPushIntervalMs` to `RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS`, and `cluster.name` to
+ * Maps `gossip.maxClockDriftMs` to `RUMEUR_GOSSIP_MAX_CLOCK_DRIFT_MS`, and `cluster.name` to
  * `RUMEUR_CLUSTER`.
  */
 function toVariableName(path: Path): string {

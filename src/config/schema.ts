@@ -137,18 +137,13 @@ const gossip = section(
     discovery: booleanField(
       'Whether peers share the addresses they know and connect to them. If false, a peer links only to the peers in its config, peers added with addPeer, and peers that dial it.',
     ).default(true),
-    lazyPushIntervalMs: integerField(
-      1,
-      60_000,
-      'The longest time until a peer announces new writes to the neighbours that may lack them, in milliseconds. After a link has closed, a write was missed or the broadcast tree has changed, it takes a tenth of that time.',
-    ).default(1000),
     fullMeshMaxPeers: integerField(
       1,
       1024,
       'The maximum number of other peers with which a peer forms a full mesh. In a larger cluster, each peer links to only a few others.',
     ).default(12),
     activeViewSize: integerField(
-      2,
+      3,
       64,
       'The target number of links per peer in a cluster larger than fullMeshMaxPeers. A peer opens new links while it has fewer than 75% of the target, and accepts incoming links up to 150% of the target.',
     ).default(5),
@@ -195,18 +190,13 @@ const gossip = section(
 
 const leader = section(
   {
-    heartbeatMs: integerField(
-      1,
-      HOUR_MS,
-      'How often an idle leader sends a heartbeat to the voters, in milliseconds.',
-    ).default(100),
     electionTimeoutMs: integerField(
       10,
       HOUR_MS,
-      'How long a voter waits without hearing from the leader before it starts an election, in milliseconds. Each wait is randomly extended by up to 50%. Must be at least twice heartbeatMs.',
+      'How long a voter waits without hearing from the leader before it starts an election, in milliseconds. Each wait is randomly extended by up to 50%.',
     ).default(500),
   },
-  'The timing of leader buckets. Use the same values at all voters.',
+  'The timing of leader buckets. Use the same value at all voters.',
 );
 
 const limits = section(

@@ -71,13 +71,10 @@ const auditFields = {
         ['off', 'administration', 'writes', 'reads'],
         'Which events are recorded. Each level includes the levels before it. The `administration` level includes logins and denied requests.',
       ).default('writes'),
-      fileBytes: integerField(1024, 2 ** 32, 'The size at which a file is rotated, in bytes.').default(
-        2 ** 24,
-      ),
       files: integerField(
         1,
         1000,
-        'The number of rotated files to keep, for each kind of audit log file.',
+        'The number of rotated files to keep, for each kind of audit log file. A file is rotated at 16 MiB.',
       ).default(8),
     },
     'The audit log of a secure peer. It is stored in the audit directory inside dataDir.',

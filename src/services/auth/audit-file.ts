@@ -7,6 +7,7 @@ const FLUSH_DELAY_MS = 20;
 /** Milliseconds to wait after a write failure before writing again. */
 const RETRY_MS = 1_000;
 const MAX_PENDING_BYTES = 8 * 1024 * 1024;
+export const MAX_AUDIT_FILE_BYTES = 16 * 1024 * 1024;
 
 /**
  * Appends lines to a rotating file. If the disk fails or hangs, the peer keeps running and the lines are
@@ -21,15 +22,15 @@ export class AuditFile {
   #lost = 0;
   #failedAt = -Infinity;
 
-  constructor(
-    path: string,
-    name: string,
-    { fileBytes, files }: Config['audit'],
-    onLoss: (reason: string) => void,
-  ) {
+  constructor(path: string, name: string, { files }: Config['audit'], onLoss: (reason: string) => void) {
     this.#onLoss = onLoss;
     this.#open = () => {
-      const stream = createStream(name, { path, size: `${fileBytes}B`, rotate: files, mode: 0o600 });
+      const stream = createStream(name, {
+        path,
+        size: `${MAX_AUDIT_FILE_BYTES}B`,
+        rotate: files,
+        mode: 0o600,
+      });
       stream.on('error', (error) => {
         this.#stream = undefined;
         this.#failedAt = performance.now();

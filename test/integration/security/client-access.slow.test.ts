@@ -1,11 +1,21 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect as dial } from 'node:net';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import { WebSocket } from 'ws';
 import type { Peer } from '../../../src/index.js';
+import { MAX_AUDIT_FILE_BYTES } from '../../../src/services/auth/audit-file.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import {
@@ -270,9 +280,15 @@ describe('the audit log', () => {
   });
 
   test('is rotated per category, and rejected requests do not cause a rotation', async () => {
-    const peer = await peers.open('a', { audit: { fileBytes: 12_000, files: 1 } });
+    const roomBytes = 12_000;
+    mkdirSync(getAuditPath(), { recursive: true });
+    for (const name of ['logins.ndjson', 'refusals.ndjson', 'writes.ndjson']) {
+      writeFileSync(getAuditPath(name), '');
+      truncateSync(getAuditPath(name), MAX_AUDIT_FILE_BYTES - roomBytes);
+    }
+    const peer = await peers.open('a', { audit: { files: 1 } });
     const socket = await connectWithToken(peer, await createToken(peer));
-    // The lines of this many writes exceed `fileBytes`. The token may not call `status`.
+    // The lines of this many writes exceed `roomBytes`. The token may not call `status`.
     const calls = Array.from({ length: 115 }, () => [
       call(socket, 'set', 'k', 1),
       call(socket, 'status'),

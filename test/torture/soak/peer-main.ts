@@ -32,6 +32,8 @@ function trackTimers(): void {
 function measureDirectory(directory: string): number {
   let bytes = 0;
   for (const name of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
+    // The audit log grows until its rotation, which a run does not reach.
+    if (name.startsWith('audit')) continue;
     // Compaction may have deleted the file since.
     bytes += statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
   }

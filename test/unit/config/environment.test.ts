@@ -25,7 +25,7 @@ describe('configFromEnv', () => {
       RUMEUR_SECURITY_MODE: 'off',
       RUMEUR_PEERS: 'shop2:3001, 3002,',
       RUMEUR_GOSSIP_ANTI_ENTROPY_MS: '500,2000',
-      RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS: '50',
+      RUMEUR_GOSSIP_MAX_CLOCK_DRIFT_MS: '50',
       RUMEUR_LOG_LEVEL: 'warn',
       RUMEUR_BUCKETS: '{"carts":{"policy":"siblings"}}',
       RUMEUR_ADVERTISE: '',
@@ -37,7 +37,7 @@ describe('configFromEnv', () => {
       dataDir: '/data',
       security: { mode: 'off' },
       peers: ['shop2:3001', 3002],
-      gossip: { antiEntropyMs: [500, 2000], lazyPushIntervalMs: 50 },
+      gossip: { antiEntropyMs: [500, 2000], maxClockDriftMs: 50 },
       log: { level: 'warn' },
       buckets: { carts: { policy: 'siblings' } },
     });
@@ -66,14 +66,14 @@ describe('configFromEnv', () => {
       configFromEnv({
         NODE_ID: 'a b',
         RUMEUR_PEERS: 'shop:3001,shop',
-        RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS: '5s',
+        RUMEUR_GOSSIP_MAX_CLOCK_DRIFT_MS: '5s',
       }),
     );
     expect(message).toContain('CONFIG_INVALID the environment: 4 problems');
     expect(message).toContain('RUMEUR_PORT: missing, expected an integer');
     expect(message).toContain('NODE_ID: found "a b"');
     expect(message).toContain('RUMEUR_PEERS[1]: "shop" is not a valid peer address');
-    expect(message).toContain('RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS: found "5s"');
+    expect(message).toContain('RUMEUR_GOSSIP_MAX_CLOCK_DRIFT_MS: found "5s"');
     const conflict = describeThrown(() =>
       configFromEnv({ PORT: '1', RUMEUR_TRUSTED_PROXIES: '::1', RUMEUR_SECURITY_MODE: 'off' }),
     );
@@ -132,13 +132,13 @@ describe('configFromEnv', () => {
 test('overrides single fields of a config file, and ignores generic variables such as PORT', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'rumeur-env-'));
   const file = join(folder, 'shop.json');
-  writeFileSync(file, JSON.stringify({ port: 3001, gossip: { activeViewSize: 4, lazyPushIntervalMs: 10 } }));
-  const variables = { RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS: '20', PORT: '8080', NODE_ID: 'other' };
+  writeFileSync(file, JSON.stringify({ port: 3001, gossip: { activeViewSize: 4, maxClockDriftMs: 10 } }));
+  const variables = { RUMEUR_GOSSIP_MAX_CLOCK_DRIFT_MS: '20', PORT: '8080', NODE_ID: 'other' };
   const config = await loadConfig(file, undefined, variables);
   expect(config).toMatchObject({
     port: 3001,
     name: 'shop',
-    gossip: { activeViewSize: 4, lazyPushIntervalMs: 20 },
+    gossip: { activeViewSize: 4, maxClockDriftMs: 20 },
   });
   await expect(loadConfig(file, undefined, { RUMEUR_PORT: 'x' })).rejects.toThrow(
     /shop\.json: RUMEUR_PORT: found "x"/,

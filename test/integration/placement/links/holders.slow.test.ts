@@ -131,7 +131,7 @@ test('pruning the tree of one bucket does not stop the pushes of a placed bucket
 
 test('lazy push and anti-entropy reach the one other holder among many neighbours', () => {
   const cluster = new CatalogCluster();
-  const view = { activeViewSize: 2 };
+  const view = { activeViewSize: 3 };
   const peers = Array.from({ length: 14 }, (_, i) => {
     const isHolder = i === 0 || i === 7;
     const settings = isHolder ? { ...view, ...LYON } : view;
@@ -141,12 +141,6 @@ test('lazy push and anti-entropy reach the one other holder among many neighbour
   const a = peers[0] as SimPeer;
   const b = peers[7] as SimPeer;
   const orders = createOrders(cluster, a);
-  // With views of two links, the overlay can be split for its first 40 seconds.
-  cluster.world.run(
-    cluster.world.now + 60_000,
-    () => findLink(a.replica.core, b.replica.peerId)?.shared.has(orders) === true,
-  );
-  cluster.run(20_000);
   const link = findLink(a.replica.core, b.replica.peerId);
   const { counters } = a.replica.core;
   // A full send window skips the push.
