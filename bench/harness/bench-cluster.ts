@@ -26,10 +26,6 @@ export interface JoinedPeer {
 
 interface NewPeerOptions {
   readonly name?: string;
-  /** The peers to dial. Defaults to all existing peers. */
-  readonly peers?: readonly string[];
-  /** An existing process to run in. Defaults to a new process. */
-  readonly sharedProcess?: ChildPeer | undefined;
   /** Runs after the process has loaded its modules. */
   readonly beforeOpen?: (peer: ChildPeer) => Promise<void>;
 }
@@ -39,7 +35,7 @@ const LINK_TIMEOUT_MS = 20_000;
 export const STATE_TIMEOUT_MS = 120_000;
 
 /**
- * A full mesh of peers of one system, by default with one process per peer. For a rival, each peer is a
+ * A full mesh of peers of one system, with one process per peer. For a rival, each peer is a
  * server with a client process, and the first peer is the primary or leader.
  */
 export class BenchCluster {
@@ -82,7 +78,7 @@ export class BenchCluster {
 
   /** The processes in the order in which they were added. */
   get peers(): ChildPeer[] {
-    return [...new Set(this.#members.map(({ peer }) => peer))];
+    return this.#members.map(({ peer }) => peer);
   }
 
   /** Returns the process of the peer that was added in this position, counting from 0. */
@@ -99,15 +95,13 @@ export class BenchCluster {
   /** Starts another peer. */
   async add({
     name = `peer${this.#members.length + 1}`,
-    peers = this.urls,
-    sharedProcess,
     beforeOpen,
   }: NewPeerOptions = {}): Promise<JoinedPeer> {
     const forked = now();
-    const peer = sharedProcess ?? new ChildPeer(this.#options.profileDir);
-    if (!sharedProcess) this.#started.push(peer);
+    const peer = new ChildPeer(this.#options.profileDir);
+    this.#started.push(peer);
     const { variant, config, beforeDir, dataDir } = this.#options;
-    const settings = { variant, name, peers, config, beforeDir, dataDir: join(dataDir, name) };
+    const settings = { variant, name, peers: this.urls, config, beforeDir, dataDir: join(dataDir, name) };
     await peer.call('prepare', settings);
     await beforeOpen?.(peer);
     // A rival's data is in its server, which starts next. Other systems keep it in the forked process.

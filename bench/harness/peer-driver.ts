@@ -77,12 +77,12 @@ const NANOSECONDS_PER_MS = 1e6;
 const DELAY_PERCENTILE = 99;
 
 /**
- * The commands that the runner can send to the peers in this process. Reads and writes use the first peer.
+ * The commands that the runner can send to the peer in this process.
  * All times come from `now()`.
  */
 export class PeerDriver {
   readonly #notify: (arrival: ChangeArrival) => void;
-  readonly #peers: BenchPeer[] = [];
+  #opened: BenchPeer | undefined;
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 1 });
   #client: Database | undefined;
   /** Opens another client like that of this process. */
@@ -92,22 +92,21 @@ export class PeerDriver {
     this.#notify = notify;
   }
 
-  get #firstPeer(): BenchPeer {
-    const [first] = this.#peers;
-    if (first === undefined) throw new Error('no peer is open yet');
-    return first;
+  get #peer(): BenchPeer {
+    if (!this.#opened) throw new Error('no peer is open yet');
+    return this.#opened;
   }
 
   /** The remote client of this process, or else its embedded peer. */
   get #database(): Database {
-    const database = this.#client ?? this.#firstPeer.database;
+    const database = this.#client ?? this.#peer.database;
     if (!database) throw new Error('only Rumeur has this command');
     return database;
   }
 
   /** @param bucket the bucket of Rumeur, or `undefined` for another system */
   #findTarget(bucket: string | undefined): CallTarget {
-    if (bucket === undefined) return this.#firstPeer;
+    if (bucket === undefined) return this.#peer;
     return bucket === 'default' ? this.#database : this.#database.bucket<BenchValue>(bucket);
   }
 
@@ -179,26 +178,20 @@ export class PeerDriver {
     const open = await importSystem(settings);
     const begin = now();
     const peer = await open();
-    this.#peers.push(peer);
+    this.#opened = peer;
     if (settings.server) this.#openClient = open;
     return { url: peer.url, begin };
   }
 
-  /** Resolves when each peer has the given number of links. */
+  /** Resolves when the peer has the given number of links. */
   async waitForLinks({ links, withinMs }: { links: number; withinMs: number }): Promise<void> {
-    // Poll one peer at a time. Polling all peers continuously would cost more CPU than the work being
-    // measured.
-    for (;;) {
-      for (const peer of this.#peers) await waitForCount('links', () => peer.links(), links, withinMs);
-      const counts = await Promise.all(this.#peers.map(async (peer) => peer.links()));
-      if (counts.every((count) => count >= links)) return;
-    }
+    await waitForCount('links', () => this.#peer.links(), links, withinMs);
   }
 
   /** Calls `set` once per key, with up to `inFlight` unacknowledged writes. */
   async write(load: WriteLoad): Promise<TimeSpan & { written: number }> {
     const { prefix, from, count, inFlight, maxMs, ttlMs, isOverwrite = false } = load;
-    const peer = this.#firstPeer;
+    const peer = this.#peer;
     const version = isOverwrite ? 2 : 1;
     let written = 0;
     let isTimeUp = false;
@@ -230,7 +223,7 @@ export class PeerDriver {
   /** Reads and updates keys for a fixed time, and checks every read. Returns the operations per second. */
   async mix(load: MixedLoad): Promise<number> {
     const { prefix, from, count, inFlight, durationMs, readShare, distribution } = load;
-    const peer = this.#firstPeer;
+    const peer = this.#peer;
     const choose = createKeyChooser(distribution, count);
     let operations = 0;
     const begin = performance.now();
@@ -263,7 +256,7 @@ export class PeerDriver {
         const index = at + i * step;
         return [buildKey(prefix, index), buildValue(index, 0, version)] as const;
       });
-      await this.#firstPeer.load(rows);
+      await this.#peer.load(rows);
       await turn();
     }
   }
@@ -273,7 +266,7 @@ export class PeerDriver {
    * peer reached that number.
    */
   async waitForKeys({ keys, withinMs }: { keys: number; withinMs: number }): Promise<number> {
-    return waitForCount('keys', () => this.#firstPeer.keys(), keys, withinMs);
+    return waitForCount('keys', () => this.#peer.keys(), keys, withinMs);
   }
 
   /** Reads a sample of the keys, and throws if a value differs from the written value. */
@@ -284,7 +277,7 @@ export class PeerDriver {
     for (let index = from; index < from + count; index += step) {
       const isOverwritten = overwriteStep !== undefined && (index - from) % overwriteStep === 0;
       const version = isOverwritten ? 2 : 1;
-      const value = JSON.stringify(await this.#firstPeer.get(buildKey(prefix, index)));
+      const value = JSON.stringify(await this.#peer.get(buildKey(prefix, index)));
       if (value !== JSON.stringify(buildValue(index, 0, version))) {
         throw new Error(`${buildKey(prefix, index)} holds ${value}, which is not the last value written`);
       }
@@ -296,7 +289,7 @@ export class PeerDriver {
    * to the benchmark runner.
    */
   async watch({ prefix }: { prefix: string }): Promise<void> {
-    await this.#firstPeer.watch(prefix, ({ at }, notifiedAt) => {
+    await this.#peer.watch(prefix, ({ at }, notifiedAt) => {
       const end = now();
       // Only `setOne` puts the time of the write in a value. All other writes leave it at 0.
       if (at > 0) this.#notify({ valueMs: end - at, notifiedMs: (notifiedAt ?? end) - at });
@@ -306,18 +299,18 @@ export class PeerDriver {
   /** Writes one key, and returns the acknowledgement latency in milliseconds. */
   async setOne({ prefix, index }: { prefix: string; index: number }): Promise<number> {
     const at = now();
-    await this.#firstPeer.set(buildKey(prefix, index), buildValue(index, at));
+    await this.#peer.set(buildKey(prefix, index), buildValue(index, at));
     return now() - at;
   }
 
   disconnect(): Promise<void> {
-    const peer = this.#firstPeer;
+    const peer = this.#peer;
     if (canReconnect(peer)) peer.disconnect();
     return Promise.resolve();
   }
 
   reconnect(): Promise<{ begin: number; bytesBefore: number }> {
-    const peer = this.#firstPeer;
+    const peer = this.#peer;
     const before = { begin: now(), bytesBefore: getWireBytes() };
     if (canReconnect(peer)) peer.reconnect();
     return Promise.resolve(before);
@@ -337,12 +330,12 @@ export class PeerDriver {
       globalThis.gc?.();
       await wait(100);
     }
-    return (await this.#firstPeer.residentBytes?.()) ?? process.memoryUsage().rss;
+    return (await this.#peer.residentBytes?.()) ?? process.memoryUsage().rss;
   }
 
   async close(): Promise<void> {
     await this.#client?.close();
-    await Promise.all(this.#peers.map((peer) => peer.close()));
+    await this.#opened?.close();
   }
 }
 

@@ -7,12 +7,8 @@ import type { SimPeerOptions } from '../sim-peer-options.js';
 import { buildPeerUrl, type World } from '../world.js';
 import { FloodingStrategy } from './flooding.js';
 
-/**
- * The broadcast algorithm: Plumtree or flooding. Plumtree removes a link from a broadcast tree after
- * `pruneAfter` duplicate push messages have arrived over that link.
- */
-export type BroadcastMode =
-  { readonly kind: 'tree'; readonly pruneAfter?: number } | { readonly kind: 'flood' };
+/** The broadcast algorithm: Plumtree or flooding. */
+export type BroadcastMode = { readonly kind: 'tree' } | { readonly kind: 'flood' };
 
 /**
  * The production chunk size for anti-entropy deltas. By default, simulated peers use a much smaller size, so
@@ -40,8 +36,7 @@ export function buildMeasuredSettings(world: World, strategy: BroadcastMode): Pa
     open: world.frames.open,
     internRecord: world.announcements.intern,
     deltaChunkBytes: DELTA_CHUNK_BYTES,
-    broadcast: (isMesh) =>
-      strategy.kind === 'flood' ? new FloodingStrategy() : new Plumtree(isMesh, strategy.pruneAfter),
+    broadcast: (isMesh) => (strategy.kind === 'flood' ? new FloodingStrategy() : new Plumtree(isMesh)),
   };
 }
 

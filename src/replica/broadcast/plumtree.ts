@@ -93,15 +93,12 @@ export class Plumtree implements BroadcastStrategy {
   readonly #links = new Set<LinkId>();
   readonly #trees = new QuickLRU<TreeId, Tree>({ maxSize: MIN_TRACKED_TREES });
   readonly #isFullMesh: () => boolean;
-  readonly #pruneAfter: number;
 
   /**
    * @param isFullMesh whether all peers are connected to each other, or soon will be
-   * @param pruneAfter see `PRUNE_AFTER`
    */
-  constructor(isFullMesh: () => boolean, pruneAfter = PRUNE_AFTER) {
+  constructor(isFullMesh: () => boolean) {
     this.#isFullMesh = isFullMesh;
-    this.#pruneAfter = pruneAfter;
   }
 
   linkUp(link: LinkId): void {
@@ -166,8 +163,8 @@ export class Plumtree implements BroadcastStrategy {
     const count = (duplicates.get(link) ?? 0) + 1;
     // Do not prune `link` if the last new frame arrived on a lazy link. In that case, `link` may be the only
     // eager link left.
-    if (count < this.#pruneAfter || lazyDeliveries > 0) {
-      duplicates.set(link, Math.min(count, this.#pruneAfter));
+    if (count < PRUNE_AFTER || lazyDeliveries > 0) {
+      duplicates.set(link, Math.min(count, PRUNE_AFTER));
       return false;
     }
     // Reset the count. If the `prune` message is lost, further duplicates will trigger another `prune`.

@@ -12,7 +12,6 @@ export function checkZoneTraffic(run: PlacementCluster): void {
   const cluster = new ZonedCluster(run.world.seed, {
     zones: 2,
     peersPerZone: 3,
-    hasLabels: true,
     deltaChunkBytes: 40,
   });
   const check = (phase: string, { copies, delayMs }: ZoneTraffic, maxDelayMs: number): void => {

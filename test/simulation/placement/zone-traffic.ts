@@ -13,8 +13,6 @@ const PING_MS = 1_000;
 export interface ZoneSetup {
   readonly zones: number;
   readonly peersPerZone: number;
-  /** If false, the peers have the same distances but no `zone` label. */
-  readonly hasLabels: boolean;
   /** Default: the production size. */
   readonly deltaChunkBytes?: number;
 }
@@ -22,8 +20,6 @@ export interface ZoneSetup {
 export interface ZoneTraffic {
   /** How often each write has crossed a zone boundary, on average. */
   readonly copies: number;
-  /** The bytes of all messages between zones, including pings and digests, per write. */
-  readonly bytes: number;
   /** The median time until every running peer has a write, in milliseconds. */
   readonly delayMs: number;
 }
@@ -35,7 +31,6 @@ export class ZonedCluster {
   readonly #slow = new Set<SimPeer>();
   /** The writes that each peer has received from other zones, in the last measurement. */
   readonly #received = new Map<SimPeer, number>();
-  #bytes = 0;
   #writes = 0;
 
   constructor(seed: number, setup: ZoneSetup) {
@@ -49,7 +44,6 @@ export class ZonedCluster {
     };
     world.observer.delivered = (from, to, kind, bytes) => {
       if (!this.#isCrossing(from, to)) return;
-      this.#bytes += bytes.length;
       if (kind !== 'push' && kind !== 'chunk' && kind !== 'answer') return;
       this.#received.set(to, (this.#received.get(to) ?? 0) + countWrites(bytes));
     };
@@ -64,17 +58,12 @@ export class ZonedCluster {
 
   #addPeer(seeds = this.world.running): SimPeer {
     const { length } = this.world.peers;
-    const labels = this.#setup.hasLabels ? { zone: `z${length % this.#setup.zones}` } : {};
+    const labels = { zone: `z${length % this.#setup.zones}` };
     return this.world.addPeer({
       peers: seeds.map(({ url }) => url),
       flushMs: [1, 2],
       settings: { labels, pingMs: PING_MS, deltaChunkBytes: this.#setup.deltaChunkBytes ?? 65_536 },
     });
-  }
-
-  #resetCounters(): void {
-    this.#received.clear();
-    this.#bytes = 0;
   }
 
   get #crossings(): number {
@@ -87,7 +76,7 @@ export class ZonedCluster {
     const peers = world.running;
     const pending = new Map<string, { readonly at: number; missing: number }>();
     const delays: number[] = [];
-    this.#resetCounters();
+    this.#received.clear();
     world.observer.handled = (_peer, _input, { persist }) => {
       for (const { key } of persist?.puts ?? []) {
         const write = pending.get(key);
@@ -111,7 +100,7 @@ export class ZonedCluster {
     world.run(world.now + 3 * ZONE_DISTANCE_MS + this.#slow.size * SLOW_LINK_MS);
     delays.sort((a, b) => a - b);
     const delayMs = delays[Math.floor(count / 2)] ?? 0;
-    return { copies: this.#crossings / count, bytes: this.#bytes / count, delayMs };
+    return { copies: this.#crossings / count, delayMs };
   }
 
   /** Returns the peer that has received the most writes from other zones in the last measurement. */
@@ -131,7 +120,7 @@ export class ZonedCluster {
   measureCatchUp(seeds?: SimPeer[]): number {
     const { world } = this;
     const [{ bucket }] = world.running as [SimPeer];
-    this.#resetCounters();
+    this.#received.clear();
     const peer = this.#addPeer(seeds);
     if (!world.run(world.now + 60_000, () => peer.bucket.keys === bucket.keys)) {
       throw new Violation('not converged', 'a new peer does not catch up');
