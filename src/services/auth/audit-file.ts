@@ -7,7 +7,8 @@ const FLUSH_DELAY_MS = 20;
 /** Milliseconds to wait after a write failure before writing again. */
 const RETRY_MS = 1_000;
 const MAX_PENDING_BYTES = 8 * 1024 * 1024;
-export const MAX_AUDIT_FILE_BYTES = 16 * 1024 * 1024;
+/** The size at which a file is rotated. The soak test lowers it. */
+export const AUDIT_LIMITS = { fileBytes: 16 * 1024 * 1024 };
 
 /**
  * Appends lines to a rotating file. If the disk fails or hangs, the peer keeps running and the lines are
@@ -27,7 +28,7 @@ export class AuditFile {
     this.#open = () => {
       const stream = createStream(name, {
         path,
-        size: `${MAX_AUDIT_FILE_BYTES}B`,
+        size: `${AUDIT_LIMITS.fileBytes}B`,
         rotate: files,
         mode: 0o600,
       });

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import { WebSocket } from 'ws';
 import type { Peer } from '../../../src/index.js';
-import { MAX_AUDIT_FILE_BYTES } from '../../../src/services/auth/audit-file.js';
+import { AUDIT_LIMITS } from '../../../src/services/auth/audit-file.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import {
@@ -284,7 +284,7 @@ describe('the audit log', () => {
     mkdirSync(getAuditPath(), { recursive: true });
     for (const name of ['logins.ndjson', 'refusals.ndjson', 'writes.ndjson']) {
       writeFileSync(getAuditPath(name), '');
-      truncateSync(getAuditPath(name), MAX_AUDIT_FILE_BYTES - roomBytes);
+      truncateSync(getAuditPath(name), AUDIT_LIMITS.fileBytes - roomBytes);
     }
     const peer = await peers.open('a', { audit: { files: 1 } });
     const socket = await connectWithToken(peer, await createToken(peer));

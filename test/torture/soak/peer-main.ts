@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapCodeStatistics, writeHeapSnapshot } from 'node:v8';
 import { type ConfigInput, Peer } from '../../../src/index.js';
+import { AUDIT_LIMITS } from '../../../src/services/auth/audit-file.js';
 import { DEFAULT_LOG_LIMITS } from '../../../src/storage/log/log.js';
 import type { ResourceUsage } from './samples.js';
 
@@ -32,8 +33,6 @@ function trackTimers(): void {
 function measureDirectory(directory: string): number {
   let bytes = 0;
   for (const name of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
-    // The audit log grows until its rotation, which a run does not reach.
-    if (name.startsWith('audit')) continue;
     // Compaction may have deleted the file since.
     bytes += statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
   }
@@ -68,8 +67,9 @@ async function write(peer: Peer): Promise<void> {
   ]);
 }
 
-// With the default sizes, a run would see only a few cycles of compaction.
+// With the default sizes, a run would see only a few cycles of compaction, and no rotation.
 Object.assign(DEFAULT_LOG_LIMITS, { segmentBytes: MIB / 8, slackBytes: MIB / 4 });
+AUDIT_LIMITS.fileBytes = 8192;
 if (!config.temporary) trackTimers();
 process.on('SIGTERM', () => stopping.abort());
 process.on('disconnect', () => process.exit(1));

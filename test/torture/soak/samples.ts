@@ -6,7 +6,7 @@ export interface ResourceUsage {
   readonly heapMiB: number;
   /** Bytecode, machine code and their metadata. They grow while V8 optimizes the functions that run rarely. */
   readonly codeMiB: number;
-  /** The data directory without the audit log. */
+  /** The whole data directory. */
   readonly diskMiB: number;
   readonly descriptors: number;
   readonly timers: number;

@@ -44,6 +44,7 @@ export class SoakCluster {
       cluster: { secretFile: join(this.#folder, 'secret') },
       buckets: { sessions: { policy: 'lww' }, visits: { policy: 'counter' } },
       gossip: { evictAfterMs: RETENTION_MS },
+      audit: { files: 2 },
       log: { level: 'warn' },
     };
     const args = ['--expose-gc', compiled('soak/peer-main.js'), JSON.stringify(config)];
