@@ -1,7 +1,7 @@
 import { waitAtMost } from '../contract/abort.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
-import { DrainSignal } from '../contract/drain-signal.js';
+import { ConditionVariable } from '../contract/condition-variable.js';
 import { CLOSE_GRACE_MS } from './client-limits.js';
 
 /** `close` counts its wait in steps, so that a pause of this process counts as one step at most. */
@@ -34,7 +34,7 @@ export class Lifetime {
   readonly #parent: Lifetime | undefined;
   #isOpen = true;
   #pendingCalls = 0;
-  readonly #idle = new DrainSignal();
+  readonly #idle = new ConditionVariable();
 
   /** @param parent closing it also closes this lifetime. It references only the listeners of its children. */
   constructor(parent?: Lifetime, session?: DatabaseSession, onWarning = session?.onWarning) {

@@ -18,7 +18,7 @@ import {
 } from './records.js';
 import type { CopyMarker, Sink } from '../contract/connectors/sink.js';
 import { createChildController } from './target-session.js';
-import { DrainSignal } from '../contract/drain-signal.js';
+import { ConditionVariable } from '../contract/condition-variable.js';
 
 /** How often the runner looks for new buckets, and retries those that it cannot read. */
 const DISCOVERY_MS = 1000;
@@ -74,7 +74,7 @@ export class SourceFeeds {
   #hasListed = false;
   #pages: SourcePage[] = [];
   #queued = { pages: 0, records: 0 };
-  readonly #change = new DrainSignal();
+  readonly #change = new ConditionVariable();
 
   constructor(context: SourceContext, { positions, hasResynced }: ConnectorCheckpoint) {
     this.#context = context;

@@ -1,6 +1,13 @@
 import { Fifo } from '../model/base/collections.js';
 import { RumeurError } from '../model/base/errors.js';
-import { DrainSignal } from './drain-signal.js';
+import { ConditionVariable } from './condition-variable.js';
+
+/** Data that a receiver has not read yet. */
+export interface Backlog {
+  readonly bytes: number;
+  /** Resolves when `bytes` may have fallen, or when the receiver has gone. The caller must then check again. */
+  whenDrained(): Promise<void>;
+}
 
 /**
  * The maximum total size of unread items, in MiB. The data that arrives in one event loop iteration is far
@@ -34,7 +41,7 @@ interface Buffered<T> {
 export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   #items = new Fifo<Buffered<T>>();
   #bufferedBytes = 0;
-  readonly #drained = new DrainSignal();
+  readonly #drained = new ConditionVariable();
   readonly #capacityMib: number;
   readonly #getCursor: (() => string | undefined) | undefined;
   readonly #waiting: { resolve(result: IteratorResult<T>): void; reject(error: RumeurError): void }[] = [];

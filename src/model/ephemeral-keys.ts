@@ -13,10 +13,10 @@ import { hasValue } from './ttl.js';
  *
  * - Readers see the value only while its host is live. Like an expiry, this needs no write.
  * - When the owner is gone, a peer *releases* the value. A release is an invalidation that names the owner.
- * - An owner that returns *restores* the value. A restore ranks directly above the original write and its
+ * - An owner that returns *recreates* the value. A recreation ranks directly above the original write and its
  *   release, so every later set or delete beats it, even one that has not arrived yet.
- * - A restore needs the value or its release in the store. Peers therefore keep a release for an hour. If
- *   both are gone, a user may have deleted the key, and the restore is rejected.
+ * - A recreation needs the value or its release in the store. Peers therefore keep a release for an hour. If
+ *   both are gone, a user may have deleted the key, and the recreation is rejected.
  *
  * See "Ephemeral keys" in docs/internals/decisions.md.
  */
@@ -27,8 +27,8 @@ import { hasValue } from './ttl.js';
  */
 export const EPHEMERAL_EXPIRY = 253_402_300_799_000;
 
-/** How long peers keep a release, and thus how long its owner can restore the value. */
-export const EPHEMERAL_RESTORE_WINDOW_MS = 3_600_000;
+/** How long peers keep a release, and thus how long its owner can recreate the value. */
+export const RECREATION_WINDOW_MS = 3_600_000;
 
 /** A host id consists of a peer id, a dot, and a random id that changes when the peer restarts. */
 export const getHostPeer = (host: string): PeerId => host.split('.', 1)[0] as PeerId;
@@ -43,30 +43,30 @@ export function getOwner(entry: Entry | undefined): Owner | undefined {
 export const isRelease = (entry: Entry): boolean =>
   isTombstoneChecksum(entry.check) && entry.meta?.owner !== undefined;
 
-/** Whether an entry has a value, or represents one that its owner may restore. Bulk deletes must remove it. */
+/** Whether an entry has a value, or represents one that its owner may recreate. Bulk deletes must remove it. */
 export const isDeletable = (entry: Entry): boolean => hasValue(entry) || isRelease(entry);
 
-/** Returns the version that a user's invalidation names. It outranks every release and restore of the value. */
+/** Returns the version that a user's invalidation names. It outranks every release and recreation of the value. */
 export function getVersionToInvalidate(entry: Entry): Version {
   const version = getVersion(entry);
   if (!entry.meta?.owner) return version;
   return { stamp: version.stamp, writerId: version.writerId, seq: Number.MAX_SAFE_INTEGER };
 }
 
-/** The lowest sequence number in the version of a restore. No real write has a number this high. */
-const FIRST_EPHEMERAL_RESTORE_SEQ = 2 ** 52;
+/** The lowest sequence number in the version of a recreation. No real write has a number this high. */
+const FIRST_RECREATION_SEQ = 2 ** 52;
 
 /**
- * Returns the version by which a restore ranks. It is above the original write and its earlier restores.
+ * Returns the version by which a recreation ranks. It is above the original write and its earlier recreations.
  * @param now milliseconds since 1970
  */
-export const toEphemeralRestoreVersion = ({ stamp, writerId }: Version, now: number): Version => ({
+export const toRecreationVersion = ({ stamp, writerId }: Version, now: number): Version => ({
   stamp,
   writerId,
-  seq: FIRST_EPHEMERAL_RESTORE_SEQ + Math.floor(now),
+  seq: FIRST_RECREATION_SEQ + Math.floor(now),
 });
 
-/** Whether the key is empty, or its current version is older than the write that the owner wants to restore. */
+/** Whether the key is empty, or its current version is older than the write that the owner wants to recreate. */
 export function lacksOriginal([current]: Cell, { stamp, writerId }: Version): boolean {
   if (!current) return true;
   const justBeforeOriginal = { stamp, writerId, seq: 0 };
@@ -74,26 +74,26 @@ export function lacksOriginal([current]: Cell, { stamp, writerId }: Version): bo
 }
 
 /**
- * Returns the version for a restore of `cell`, or `undefined` if a user may have changed the key since.
+ * Returns the version for a recreation of `cell`, or `undefined` if a user may have changed the key since.
  * @param mayBeCollected whether this peer may have collected a tombstone that deleted the value
  */
-export function rankEphemeralRestore(
+export function rankRecreation(
   cell: Cell,
-  restore: Version,
+  recreation: Version,
   mayBeCollected: boolean,
 ): Version | undefined {
   const [current] = cell;
-  if (!current || lacksOriginal(cell, restore)) return mayBeCollected ? undefined : restore;
+  if (!current || lacksOriginal(cell, recreation)) return mayBeCollected ? undefined : recreation;
   const version = getVersion(current);
   // A later set or delete has replaced the value.
-  if (version.stamp !== restore.stamp || version.writerId !== restore.writerId) return undefined;
+  if (version.stamp !== recreation.stamp || version.writerId !== recreation.writerId) return undefined;
   // The entry refers to the original write. If it has no owner, a user has invalidated that write.
   if (!current.meta?.owner) return undefined;
-  return { ...restore, seq: Math.max(restore.seq, version.seq + 1) };
+  return { ...recreation, seq: Math.max(recreation.seq, version.seq + 1) };
 }
 
-export const createEphemeralRestoreError = (key: string, reason: string): RumeurError =>
-  new RumeurError('PRECONDITION_FAILED', `cannot restore the ephemeral key '${key}': ${reason}`, {
+export const createRecreationError = (key: string, reason: string): RumeurError =>
+  new RumeurError('PRECONDITION_FAILED', `cannot recreate the ephemeral key '${key}': ${reason}`, {
     hint: 'if the key should exist, set it again',
     details: { key },
   });

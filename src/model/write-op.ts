@@ -92,15 +92,21 @@ export interface PutOp {
   readonly tags?: readonly string[];
   /** See `EntryMeta.fromBackup`. Only for `siblings` buckets. */
   readonly fromBackup?: true;
-  /** Makes the delete of a counter keep as many of the newest totals as a restore can offset. */
-  readonly keepsRecentTotals?: true;
+  /**
+   * Deletes only the oldest per-writer totals of a counter. A restore sets this if the counter has more totals
+   * than its next write can replace (`MAX_RESET_TOTALS`).
+   */
+  readonly deletesOldTotalsOnly?: true;
   /** Replaces the delete of a counter by a pinned copy of this tombstone. See `policies/counter-deletes.ts`. */
   readonly pins?: Dot;
   /** Makes the value ephemeral. Requires the policy feature `ephemeral`. */
   readonly owner?: Owner;
-  /** With `owner`: makes the write a restore that ranks by this version. See `ephemeral-keys.ts`. */
-  readonly restores?: Version;
-  /** With `restores`: the owner's last acknowledged write of the value. */
+  /**
+   * Set if `owner` has reconnected and writes its ephemeral value again. Conflicts are decided by this version
+   * instead of the write's own, so any set or delete since the original write wins. See `ephemeral-keys.ts`.
+   */
+  readonly recreates?: Version;
+  /** With `recreates`: the owner's last acknowledged write of the value. */
   readonly lastWrite?: Version | undefined;
   /**
    * The idempotency key, which makes a retry safe. A retry with the same idempotency key returns the first

@@ -24,7 +24,7 @@ import { processHeap } from '../runtime/js-heap.js';
 import { CallWindow } from '../client/flow/call-window.js';
 import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
-import { DrainSignal } from '../contract/drain-signal.js';
+import { ConditionVariable } from '../contract/condition-variable.js';
 import { measureArguments } from '../contract/measure-arguments.js';
 import type { Options } from '../contract/shared-options.js';
 import { getTextOption } from '../client/flow/call-keys.js';
@@ -196,7 +196,7 @@ class LocalSubscription implements Subscriptions {
 
 /** Returns a stream that reads from `opening` once it has started. */
 function deferSource(opening: Promise<StreamSource>): StreamSource {
-  const ended = new DrainSignal();
+  const ended = new ConditionVariable();
   const openedOrEnded = Promise.race([opening, ended.wait().then(() => undefined)]);
   // Only `next` reports a failed start. `return` and `end` then have nothing to stop.
   const settled = openedOrEnded.catch(() => undefined);

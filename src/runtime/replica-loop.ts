@@ -26,7 +26,7 @@ import { LinkOutbox } from './link-outbox.js';
 import { PendingRequests, type ReplicaRequest, type ReplyTo } from './pending-requests.js';
 import type { MemoryMonitor } from './memory-monitor.js';
 import { MAX_TIMER_MS } from '../contract/limits.js';
-import { DrainSignal } from '../contract/drain-signal.js';
+import { ConditionVariable } from '../contract/condition-variable.js';
 
 /** Creates the error for a call to a closed peer. */
 export const closedError = (): RumeurError =>
@@ -103,7 +103,7 @@ export class ReplicaLoop {
   #failure: RumeurError | undefined;
   #stalled: Stall | undefined;
   /** `leave` waits for it. */
-  readonly #idle = new DrainSignal();
+  readonly #idle = new ConditionVariable();
 
   constructor(replica: Replica, storage: Store, options: LoopOptions) {
     this.#replica = replica;

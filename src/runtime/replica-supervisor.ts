@@ -15,7 +15,7 @@ import { type StoreHandle, type Incarnation, createReadOnlyIncarnation } from '.
 import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace } from './disk-recovery.js';
 import { RunningReplica, type RunningReplicaOptions } from './running-replica.js';
 import { waitAtMost } from '../contract/abort.js';
-import { DrainSignal } from '../contract/drain-signal.js';
+import { ConditionVariable } from '../contract/condition-variable.js';
 
 export interface ReplicaSupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {
   readonly opener: StoreOpener;
@@ -66,7 +66,7 @@ export class ReplicaSupervisor {
   #recovering: Promise<void> = Promise.resolve();
   #stopping: Promise<void> = Promise.resolve();
   #closed = false;
-  readonly #closing = new DrainSignal();
+  readonly #closing = new ConditionVariable();
 
   constructor(first: InitialStore, options: ReplicaSupervisorOptions) {
     this.#options = options;

@@ -51,7 +51,7 @@ import {
   UNUSED_AFTER_MS,
 } from '../client-limits.js';
 import type { ConnectOptions } from '../connect-options.js';
-import { DrainSignal } from '../../contract/drain-signal.js';
+import { ConditionVariable } from '../../contract/condition-variable.js';
 import { isTokenFunctionError } from '../../contract/retry.js';
 
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
@@ -88,7 +88,7 @@ export class EndpointPool {
   #pinned: { readonly endpoint: ClusterEndpoint; readonly connection: Connection | undefined } | undefined;
   /** How long each endpoint has been impaired while a healthy one was available. */
   readonly #impairedMs = new WeakMap<ClusterEndpoint, number>();
-  readonly #change = new DrainSignal();
+  readonly #change = new ConditionVariable();
   #timer: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
   /** How long the client has had no call, no stream and no ephemeral key. */

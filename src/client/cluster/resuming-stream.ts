@@ -15,7 +15,7 @@ import type { StreamStatus } from '../../contract/types/options.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { isTokenFunctionError } from '../../contract/retry.js';
 import type { StreamReceiver } from '../remote-streams.js';
-import { DrainSignal } from '../../contract/drain-signal.js';
+import { ConditionVariable } from '../../contract/condition-variable.js';
 import { isRecord } from '../../model/base/is-json.js';
 
 /** The errors that end a stream at one peer only. */
@@ -42,7 +42,7 @@ export class ResumingStream implements StreamSource {
   readonly started: Promise<RumeurError | undefined>;
   /** The endpoint at which the stream first started. Each status item has the `url` that it refers to. */
   firstUrl: string | undefined;
-  readonly #firstStart = new DrainSignal();
+  readonly #firstStart = new ConditionVariable();
   readonly #buffer: StreamBuffer<StreamItem>;
   readonly #options: unknown;
   readonly #sessionToken: string | undefined;
@@ -59,8 +59,8 @@ export class ResumingStream implements StreamSource {
   /** The value of `#recent` at the last failover. The resumed stream may repeat these changes. */
   #repeatable = new Map<unknown, StreamItem>();
   /** Notified when the reader has emptied the buffer. */
-  readonly #emptied = new DrainSignal();
-  readonly #ended = new DrainSignal();
+  readonly #emptied = new ConditionVariable();
+  readonly #ended = new ConditionVariable();
   #hasBeenUpToDate = false;
   #isDisconnected = false;
   #isEnded = false;

@@ -319,7 +319,7 @@ function remove(cell: Cell, op: PutOp, writer: WriterState): WriteContent | unde
   }
   rejectContext(op);
   if (!cell.some(hasValue)) return undefined;
-  const removed = op.keepsRecentTotals ? listOldTotals(cell) : cell;
+  const removed = op.deletesOldTotalsOnly ? listOldTotals(cell) : cell;
   const dots = new VersionVector();
   for (const { writerId, seq, context } of removed) {
     dots.add(writerId, 1, seq);

@@ -9,12 +9,7 @@ import type { Cell } from '../cell.js';
 import { isSameDot } from '../vector/dot.js';
 import { compareEntries, compareWrites, type Entry } from '../entry.js';
 import { buildMeta, type EntryMeta, type Owner } from '../entry-metadata.js';
-import {
-  createEphemeralRestoreError,
-  EPHEMERAL_EXPIRY,
-  isDeletable,
-  rankEphemeralRestore,
-} from '../ephemeral-keys.js';
+import { createRecreationError, EPHEMERAL_EXPIRY, isDeletable, rankRecreation } from '../ephemeral-keys.js';
 import { hasValue } from '../ttl.js';
 import type { InvalidateOp, PutOp, TouchOp } from '../write-op.js';
 import {
@@ -65,8 +60,8 @@ export const lww: Policy = {
     // With `ifVersion: null`, the caller only checks that the key has no value.
     const isCheck = put.value === null && put.ifVersion === null;
     if (isCheck && !cell.some(isDeletable)) return undefined;
-    const meta = put.restores
-      ? buildEphemeralRestoreMeta(cell, put, put.restores, writer)
+    const meta = put.recreates
+      ? buildRecreationMeta(cell, put, put.recreates, writer)
       : buildValueMeta(put, put.owner);
     return meta ? { value: put.value, above, meta } : { value: put.value, above };
   },
@@ -84,17 +79,12 @@ function buildValueMeta({ expiresAt, tags }: ValueOptions, owner: Owner | undefi
   return { ...buildMeta(expiresAt ?? EPHEMERAL_EXPIRY, tags), owner };
 }
 
-function buildEphemeralRestoreMeta(
-  cell: Cell,
-  put: PutOp,
-  restores: Version,
-  writer: WriterState,
-): EntryMeta {
-  const { lastWrite = restores } = put;
+function buildRecreationMeta(cell: Cell, put: PutOp, recreates: Version, writer: WriterState): EntryMeta {
+  const { lastWrite = recreates } = put;
   const mayBeCollected = writer.vector.covers(lastWrite) || lastWrite.stamp <= writer.droppedUpTo;
-  const version = rankEphemeralRestore(cell, restores, mayBeCollected);
+  const version = rankRecreation(cell, recreates, mayBeCollected);
   if (!version) {
-    throw createEphemeralRestoreError(put.key, 'it was replaced, deleted, or released over an hour ago');
+    throw createRecreationError(put.key, 'it was replaced, deleted, or released over an hour ago');
   }
   return {
     ...buildValueMeta(put, put.owner),
@@ -130,7 +120,7 @@ function prepareInvalidation(cell: Cell, { invalidates, owner }: InvalidateOp): 
   if (!needsInvalidation(cell, invalidates)) return undefined;
   const amends = toVersionRef(invalidates);
   if (!owner) return { value: null, meta: { amends } };
-  // A release keeps the tags, so that an invalidation by tag still prevents the restore.
+  // A release keeps the tags, so that an invalidation by tag still prevents the recreation.
   const tags = cell[0]?.meta?.tags;
   return { value: null, meta: { ...buildMeta(undefined, tags), amends, owner } };
 }

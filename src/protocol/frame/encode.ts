@@ -51,7 +51,7 @@ export interface FrameColumns {
   readonly keys: readonly string[];
   readonly values: PackedValues;
   readonly metas: readonly (EntryMeta | undefined)[];
-  readonly checks: readonly number[];
+  readonly checksums: readonly number[];
 }
 
 /** @param values a tombstone has the empty string */
@@ -100,8 +100,8 @@ export function encodeFrame(
   writes: readonly Entry[],
   hops: number,
 ): Buffer {
-  const { writerId, seq: firstSeq, stamp: firstStamp, values, checks } = columns;
-  const count = checks.length;
+  const { writerId, seq: firstSeq, stamp: firstStamp, values, checksums } = columns;
+  const count = checksums.length;
   const runs = findBatchRuns(writes);
   const hasGaps = writes.some(({ seq }, i) => seq !== firstSeq + i);
   const hasOneStamp = runs.length > 0 && !hasGaps && writes.every(({ stamp }) => stamp === firstStamp);
@@ -157,11 +157,11 @@ export function encodeFrame(
 const hasConsecutiveStamps = (writes: readonly Entry[], first: Stamp): boolean =>
   writes.every(({ stamp }, i) => stamp === first + BigInt(i));
 
-function writeRows(view: DataView, start: number, { values, checks }: FrameColumns): void {
-  for (let i = 0; i < checks.length; i++) {
+function writeRows(view: DataView, start: number, { values, checksums }: FrameColumns): void {
+  for (let i = 0; i < checksums.length; i++) {
     const at = start + ROW_BYTES * i;
     view.setUint32(at, values.ends[i] as number, LITTLE_ENDIAN);
-    view.setUint32(at + ROW_CHECKSUM_OFFSET, checks[i] as number, LITTLE_ENDIAN);
+    view.setUint32(at + ROW_CHECKSUM_OFFSET, checksums[i] as number, LITTLE_ENDIAN);
   }
 }
 

@@ -126,7 +126,7 @@ export class Frame {
       keys: writes.map(({ key }) => key),
       values: packEntries(writes),
       metas: writes.map(({ meta }) => meta),
-      checks: writes.map(({ check }) => check),
+      checksums: writes.map(({ check }) => check),
     };
     return new Frame(encodeFrame(bucket, columns, writes, hops));
   }

@@ -1,7 +1,8 @@
 /*
- * A peer that does not answer may have bootstrapped the bucket already, so silence never shows that a bucket
- * is new (rule "meet before bootstrap" in docs/internals/consensus.md). Each `explain` function returns the
- * reason to wait, which the status shows, or `undefined` if there is none.
+ * These checks prevent a second Raft group for one bucket. A peer that does not answer may have bootstrapped
+ * the bucket already, so silence never shows that a bucket is new (rule "meet before bootstrap" in
+ * docs/internals/consensus.md). Each check returns the reason why the bootstrap must wait, which the status
+ * shows, or `undefined` if there is none.
  */
 import type { PeerId } from '../../model/base/ids.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
@@ -15,7 +16,7 @@ import { resolvePeerId } from '../core/peer-addresses.js';
 const STILL_CONNECTING = 'this peer is still connecting to other peers';
 
 /** Waits until every seed has answered, and every neighbour has reported what it knows of the bucket. */
-export function explainUnmetSeed(context: GroupContext, { now }: Turn): string | undefined {
+export function checkSeedsMet(context: GroupContext, { now }: Turn): string | undefined {
   const { core, log, peers } = context;
   if (core.addresses.awaitsDns) return 'DNS has not returned any address yet';
   for (const address of core.addresses.active()) {
@@ -40,8 +41,11 @@ export const listSeedPeers = (core: ReplicaCore): PeerId[] =>
 const listSeeds = ({ addresses }: ReplicaCore): KnownAddress[] =>
   [...addresses.active()].filter(({ record }) => record.source !== 'gossip');
 
-/** Objects to another peer's bootstrap while a seed of this peer is unreached, and so may have the bucket. */
-export function explainUnknownSeed(core: ReplicaCore): string | undefined {
+/**
+ * Runs when another peer asks whether it may bootstrap. That peer must wait until this peer has reached its own
+ * seeds, because one of them may have the bucket already.
+ */
+export function checkSeedsKnown(core: ReplicaCore): string | undefined {
   const { name } = core.options;
   if (core.addresses.awaitsDns) return `DNS has not returned any address to ${name} yet`;
   for (const seed of listSeeds(core)) {
@@ -76,7 +80,7 @@ const hasIpv4FromDns = ({ addresses }: ReplicaCore): boolean =>
   [...addresses.active()].some(({ record }) => record.source === 'dns' && !isIpv6(record.url));
 
 /** Waits for every member that announces a copy of the bucket. */
-export function explainUnmetHolder(context: GroupContext): string | undefined {
+export function checkHoldersMet(context: GroupContext): string | undefined {
   const { core } = context;
   for (const { peer, name } of listUnmetHolders(context)) {
     if (findLink(core, peer)) return STILL_CONNECTING;
@@ -87,7 +91,7 @@ export function explainUnmetHolder(context: GroupContext): string | undefined {
 }
 
 /** Waits for the holders that a poll has not reached. They may have failed too recently to count as down. */
-export function explainSilentHolder(
+export function checkHoldersAnswered(
   context: GroupContext,
   { holders, answered }: BootstrapPollResult,
 ): string | undefined {
@@ -119,7 +123,7 @@ function announcesMissingWrites({ core, log }: GroupContext, peer: PeerId): bool
 }
 
 /** Waits for the seeds of the neighbours, through which this peer may belong to an existing cluster. */
-export function explainWaitingNeighbour({ peers, options }: GroupContext): string | undefined {
+export function checkNeighboursReady({ peers, options }: GroupContext): string | undefined {
   // If the config lists the voters, the seeds of a non-voter must not block them.
   if (options.voterCount === undefined) return undefined;
   for (const { peer, name } of peers.listPermanent()) {

@@ -6,7 +6,7 @@ import type { BootstrapQuery, BootstrapReply, BootstrapPollResult } from '../../
 import { trySpend } from '../core/rate-limits.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { explainUnknownSeed, listSeedPeers } from './bootstrap-checks.js';
+import { checkSeedsKnown, listSeedPeers } from './bootstrap-checks.js';
 
 /** A poll visits a peer at most twice, and all buckets may be polled at once. */
 const MIN_KEPT_VISITS = 2 * MAX_BUCKETS;
@@ -67,7 +67,7 @@ export class BootstrapEcho {
     }
     let objection = this.#answerLocally(turn, query);
     // Only the candidate's seeds, their seeds and so on may make the candidate wait for an unreached seed.
-    if (viaSeeds) objection ??= explainUnknownSeed(this.#core);
+    if (viaSeeds) objection ??= checkSeedsKnown(this.#core);
     if (objection === undefined) this.#ask(turn, query, reply, link);
     else reply(turn, { ...NOTHING_TO_ADD, objection });
   }

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { BootstrapPollResult } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
-import { describeDistantHolder, explainSilentHolder } from './bootstrap-checks.js';
+import { describeDistantHolder, checkHoldersAnswered } from './bootstrap-checks.js';
 import type { GroupContext } from './group-context.js';
 
 /** The first retry is quick, because peers that start together close their duplicate links. */
@@ -40,7 +40,7 @@ export class BootstrapPoll {
     // Read the result again, because a poll without neighbours ends within `#start`.
     const result = this.#running?.result;
     if (!result) return this.#reason;
-    const objection = result.objection ?? explainSilentHolder(this.#context, result);
+    const objection = result.objection ?? checkHoldersAnswered(this.#context, result);
     if (objection !== undefined) this.#retryLater(turn, objection);
     return objection;
   }

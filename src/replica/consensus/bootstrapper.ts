@@ -8,7 +8,7 @@ import type { VoterHello } from '../../protocol/messages.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import { getClockOffset } from '../core/clock-offset.js';
-import { explainUnmetHolder, explainUnmetSeed, explainWaitingNeighbour } from './bootstrap-checks.js';
+import { checkHoldersMet, checkSeedsMet, checkNeighboursReady } from './bootstrap-checks.js';
 import { BootstrapPoll } from './bootstrap-poll.js';
 import type { GroupContext } from './group-context.js';
 import { chooseBaseIndex, getBaseIndex } from './raft-log.js';
@@ -214,7 +214,7 @@ export class Bootstrapper {
   /** Returns the voters if all are connected and agree, and this peer is the first. Otherwise returns why not. */
   #agreeOnVoters(turn: Turn): Voter[] | string {
     const { core, peers } = this.#context;
-    const unmetSeed = this.#isKnownToBeNew ? undefined : explainUnmetSeed(this.#context, turn);
+    const unmetSeed = this.#isKnownToBeNew ? undefined : checkSeedsMet(this.#context, turn);
     const awaitsSeed = unmetSeed !== undefined;
     const voters = this.#proposeVoters(turn, unmetSeed);
     const proposedVoters = typeof voters === 'string' ? [] : voters.map(({ peer }) => peer);
@@ -245,7 +245,7 @@ export class Bootstrapper {
   #proposeVoters(turn: Turn, unmetSeed: string | undefined): Voter[] | string {
     const voters = this.#resolveVoters(turn);
     if (typeof voters === 'string' || this.#isKnownToBeNew) return voters;
-    return unmetSeed ?? explainUnmetHolder(this.#context) ?? explainWaitingNeighbour(this.#context) ?? voters;
+    return unmetSeed ?? checkHoldersMet(this.#context) ?? checkNeighboursReady(this.#context) ?? voters;
   }
 
   /** In a rebuilt cluster, the config continues the restored log, like the config of a quorum recovery. */

@@ -81,7 +81,8 @@ export class Consensus implements Component {
   };
 
   readonly on: EventListeners = {
-    purge: (turn, { bucket, remote }) => this.#markDirty(bucket.name)?.context.log.onPurged(turn, remote),
+    valuesRemoved: (turn, { bucket, remote }) =>
+      this.#markDirty(bucket.name)?.context.log.onPurged(turn, remote),
     linked: (turn, { link }) => this.#forEachGroup(({ bootstrapper }) => bootstrapper.sendHello(turn, link)),
     unlinked: (turn, { link }) => {
       this.#echo.onLinkDown(turn, link);

@@ -120,7 +120,7 @@ export type ReplicaEvent =
    * Repair has removed values that the remote peer had deleted. The version vector in `remote` includes those
    * deletes.
    */
-  | { readonly kind: 'purge'; readonly bucket: BucketState; readonly remote: RepairStart }
+  | { readonly kind: 'valuesRemoved'; readonly bucket: BucketState; readonly remote: RepairStart }
   /**
    * It may now be worth requesting a delta, because more writes are missing or a source has become available.
    */

@@ -1,5 +1,5 @@
 import type { Entry } from '../../model/entry.js';
-import { isRelease, EPHEMERAL_RESTORE_WINDOW_MS } from '../../model/ephemeral-keys.js';
+import { isRelease, RECREATION_WINDOW_MS } from '../../model/ephemeral-keys.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
 import { isSystemBucket, WRITERS_BUCKET } from '../../model/base/ids.js';
@@ -201,7 +201,7 @@ export class TombstoneCollector {
       const isLease = bucket.policy.usesConsensus && hasTtl && isPlaceholder(row);
       if (isLease && expiresAt + PLACEHOLDER_RETENTION_MS > horizon) continue;
       // The owner of an ephemeral key may reconnect. The release shows that no user has deleted that key.
-      if (isRelease(row) && stampMillis(row.stamp) + EPHEMERAL_RESTORE_WINDOW_MS > horizon) continue;
+      if (isRelease(row) && stampMillis(row.stamp) + RECREATION_WINDOW_MS > horizon) continue;
       const isCounterDelete = bucket.policy.aggregate !== undefined && !hasTtl;
       if (isCounterDelete) pinCounterTombstone(this.#core, turn, bucket, row);
       if (isCounterDelete && mustKeepCounterTombstone(this.#core, this.#members, turn, bucket, row)) continue;

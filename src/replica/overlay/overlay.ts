@@ -20,7 +20,7 @@ import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js
 import { addToView, Dialer, explainLastFailure } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
 import { expireRefusedPeers, hasData } from './generation-check.js';
-import { HelloValidator, createDuplicateIdError } from './hello-validator.js';
+import { HelloExchange, createDuplicateIdError } from './hello-exchange.js';
 import { getRemoteHost, isReachableFrom } from '../core/remote-host.js';
 import { Shuffles } from './shuffles.js';
 import { RingLinks } from './ring-links.js';
@@ -78,7 +78,7 @@ export class Overlay implements Component {
   readonly #successorCheck: SuccessorCheck;
   readonly #unlinkedProbes: UnlinkedProbes;
   readonly #logThrottle = new LogThrottle();
-  readonly #validator: HelloValidator;
+  readonly #hellos: HelloExchange;
   readonly #connectLogBudget = new TokenBucket(0, CONNECT_LOG_RATE);
   readonly #failureLogBudget = new TokenBucket(0, DIAL_FAILURE_LOG_RATE);
   #leaving = false;
@@ -104,7 +104,7 @@ export class Overlay implements Component {
     this.#ringLinks = new RingLinks(core);
     this.#successorCheck = new SuccessorCheck(core, view);
     this.#unlinkedProbes = new UnlinkedProbes(core, failureDetector);
-    this.#validator = new HelloValidator(core, view);
+    this.#hellos = new HelloExchange(core, view);
     this.handlers = {
       // Pings and pongs do not clear the cached wake time, because they schedule nothing.
       ping: (turn, link, message) => heartbeat.onPing(turn, link, message),
@@ -179,7 +179,7 @@ export class Overlay implements Component {
     link.isOnDemand = isPartialView && addresses.isPinned(dialledPeer);
     this.#core.links.set(id, link);
     this.#recheckTrust(turn, link);
-    turn.send(link, this.#validator.buildHello(link, turn.wall));
+    this.#hellos.sendHello(turn, link);
     if (this.#leaving) {
       this.#refuse(turn, link, 'LEAVING', 'this peer is leaving');
     } else if (direction === 'in' && this.#core.links.size > 2 * this.#core.options.links) {
@@ -209,7 +209,7 @@ export class Overlay implements Component {
 
   #recheckTrust(turn: Turn, link: Link): void {
     if (link.closing) return;
-    const rejection = this.#validator.checkTrust(link);
+    const rejection = this.#hellos.checkTrust(link);
     if (rejection) this.#refuse(turn, link, rejection.code, rejection.reason, rejection.level);
   }
 
@@ -219,7 +219,7 @@ export class Overlay implements Component {
     const claimedUrl = hello.url !== null && isReachableFrom(link, hello.url) ? hello.url : null;
     if (received.url !== null) link.advertisedUrl = claimedUrl;
     if (link.url !== undefined) this.#successorCheck.onDialEnded(turn, link.url, hello.peer);
-    const rejection = this.#validator.checkHello(turn, link, hello);
+    const rejection = this.#hellos.checkHello(turn, link, hello);
     if (rejection) {
       const level = rejection.level ?? this.#logThrottle.level(hello.peer, rejection.code, turn.now);
       this.#refuse(turn, link, rejection.code, rejection.reason, level);
@@ -237,7 +237,7 @@ export class Overlay implements Component {
     if (existingLinks.length === 0 && !this.#ensureSlot(turn, link, hello)) return;
     link.hello = hello;
     link.partialViewPeers = hello.partialViewPeers;
-    this.#validator.reportDuplicateUrl(turn, link, hello);
+    this.#hellos.reportDuplicateUrl(turn, link, hello);
     link.clock = { lead: hello.clock - turn.now, gap: turn.wall - turn.now };
     if (link.url !== undefined) {
       this.#core.addresses.dialSucceeded(link.url, hello.peer, hello.name, hello.session);

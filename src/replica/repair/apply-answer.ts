@@ -53,7 +53,7 @@ export function applyAnswer(
     recordDifference(repair.stats, item, superseded.has(item) ? 'superseded' : 'absent');
     // Keep the entry until the write that supersedes it can be applied.
     if (waiting.has(item)) continue;
-    const wasRemoved = purge(turn, repair, item);
+    const wasRemoved = removeIfUnchanged(turn, repair, item);
     if (wasRemoved) dropped.push(item);
   }
   // Add the versions of the removed entries to the local GC watermark, because the remote one may lack them.
@@ -62,7 +62,7 @@ export function applyAnswer(
   const { gcWatermark, vector } = repair.bucket;
   const widened = widenGcWatermark(gcWatermark, VersionVector.fromDots(dropped), vector);
   turn.raiseGcWatermark(repair.bucket, widened);
-  if (dropped.length > 0) recordPurge(turn, repair);
+  if (dropped.length > 0) recordRemovedValues(turn, repair);
   return answered;
 }
 
@@ -71,8 +71,8 @@ export function applyAnswer(
  * knows that it has applied deletes which its vector lacks (rule "whole reads"). It may add those deletes to
  * its vector only once a purge has finished (rule "fresh purge").
  */
-function recordPurge(turn: Turn, { bucket, mode, start }: StartedRepair): void {
-  turn.emit({ kind: 'purge', bucket, remote: start });
+function recordRemovedValues(turn: Turn, { bucket, mode, start }: StartedRepair): void {
+  turn.emit({ kind: 'valuesRemoved', bucket, remote: start });
   if (mode !== 'purge' || bucket.policy.usesConsensus) return;
   bucket.mayHavePurged = true;
   bucket.lastPurge = undefined;
@@ -179,7 +179,7 @@ function cover(turn: Turn, { bucket, localVector }: StartedRepair, { writerId, s
 }
 
 /** Removes a listed entry if it is unchanged since the listing, and returns whether it was removed. */
-function purge(turn: Turn, { bucket, stats }: StartedRepair, item: ListedEntry): boolean {
+function removeIfUnchanged(turn: Turn, { bucket, stats }: StartedRepair, item: ListedEntry): boolean {
   const entry = findListed(turn.get(bucket, item.key), item);
   if (!entry) return false;
   invalidateShadowedBy(turn, bucket, entry);

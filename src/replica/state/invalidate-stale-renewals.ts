@@ -32,7 +32,7 @@ export function invalidateIfCollected(turn: Turn, bucket: BucketState, incoming:
   const version = getVersion(incoming);
   const follows = incoming.meta?.follows;
   if (follows) {
-    // This is the restore of an ephemeral value. Its own version is in no version vector.
+    // This is the recreation of an ephemeral value. Its own version is in no version vector.
     const hasSeenValue = bucket.vector.covers(fromVersionRef(follows));
     if (hasSeenValue && lacksOriginal(turn.get(bucket, incoming.key), version)) {
       invalidate(turn, bucket, incoming);
@@ -63,7 +63,7 @@ export function invalidateShadowedBy(turn: Turn, bucket: BucketState, entry: Ent
     return findShadowed(cell).slice(index);
   };
   const hidden = listHidden();
-  // A release that outlived the delete of its ephemeral key would let the owner restore the value.
+  // A release that outlived the delete of its ephemeral key would let the owner recreate the value.
   for (const stored of hidden) {
     if (isRelease(stored)) turn.remove(bucket, stored);
   }

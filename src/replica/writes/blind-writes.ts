@@ -80,7 +80,7 @@ class FrameDraft {
   readonly #keys: string[] = [];
   readonly #values: StoredValue[] = [];
   readonly #metas: (EntryMeta | undefined)[] = [];
-  readonly #checks: number[] = [];
+  readonly #checksums: number[] = [];
   /** The entries of each key before this frame. */
   readonly #stored: Cell[] = [];
   #bytes = 0;
@@ -112,7 +112,7 @@ class FrameDraft {
     this.#keys.push(key);
     this.#values.push(value ?? '');
     this.#metas.push(meta);
-    this.#checks.push(computeChecksum(value, undefined, meta));
+    this.#checksums.push(computeChecksum(value, undefined, meta));
     this.#stored.push(cell);
     this.#bytes += estimateSize({ key, value, meta });
     return true;
@@ -143,7 +143,7 @@ class FrameDraft {
       keys,
       values: packValues(this.#values),
       metas: this.#metas,
-      checks: this.#checks,
+      checksums: this.#checksums,
     };
     const hops = 1;
     const frame = Frame.ofColumns(bucket.name, columns, hops);
@@ -187,7 +187,7 @@ class FrameDraft {
       stamp: frame.stamp(i),
       value: isText && value !== '' ? value : null,
       meta: this.#metas[i],
-      check: this.#checks[i] as number,
+      check: this.#checksums[i] as number,
     };
     if (isText) return entry;
     // Most callers need only the version, so bytes are decoded on demand.

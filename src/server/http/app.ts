@@ -251,7 +251,7 @@ function buildResponseContext(
   const hasEtag = !combinesWrites;
   // The value follows the key.
   const written = operation.http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
-  const leaderBucket = policy?.usesConsensus ? bucket?.stored[0] : undefined;
+  const leaderBucket = policy?.usesConsensus ? bucket?.storedNames[0] : undefined;
   // This peer may drop its copy while the call runs, which must not fail a call that has succeeded.
   const findGroup: ResponseContext['findGroup'] = () => {
     if (!leaderBucket) return undefined;

@@ -11,7 +11,7 @@ import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { checkProtocol, LibraryClients } from './library-clients.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
 import { ClientConnection, type ServerState } from './client-connection.js';
-import { DrainSignal } from '../../contract/drain-signal.js';
+import { ConditionVariable } from '../../contract/condition-variable.js';
 import { wakeWaiting } from './connection-flow.js';
 import { ConnectionTracker } from './connection-tracker.js';
 import { ConnectionLimiter } from './connection-limiter.js';
@@ -130,7 +130,7 @@ export function attachSocketIo(
 }
 
 async function whenIdle(shared: ServerState): Promise<void> {
-  const requestEnded = new DrainSignal();
+  const requestEnded = new ConditionVariable();
   while (shared.requests > 0) {
     shared.waiting.add(requestEnded);
     await requestEnded.wait();

@@ -6,7 +6,7 @@
  * pending call to `onStart` and `onEnd`. Only a library client waits. Any other client gets `OVERLOADED` at once.
  */
 import { NOT_STARTED, PROBE_EVENT } from '../../contract/client-handshake.js';
-import type { DrainSignal } from '../../contract/drain-signal.js';
+import type { ConditionVariable } from '../../contract/condition-variable.js';
 import { findTraits, namesKeys } from '../../contract/operations/operation-table.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { FairShare } from '../../model/base/fair-share.js';
@@ -30,7 +30,7 @@ export interface ServerLoad {
   /** The size of the held calls. */
   readonly heldBytes: FairShare;
   /** The signals to notify, once, when any pending request ends. */
-  readonly waiting: Set<DrainSignal>;
+  readonly waiting: Set<ConditionVariable>;
   /** The number of pending requests. */
   requests: number;
   /** The size of the pending writes. */

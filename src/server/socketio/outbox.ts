@@ -1,5 +1,5 @@
 import type { Socket } from 'socket.io';
-import { DrainSignal } from '../../contract/drain-signal.js';
+import { ConditionVariable } from '../../contract/condition-variable.js';
 import { isSending, onBatchSent, onFlush, onPacketQueued, terminate } from '../../net/engine-internals.js';
 
 /** Adding up the backlogs visits every client, so it waits until this share of the limit has been written. */
@@ -12,7 +12,7 @@ const CHECK_AFTER_SHARE = 1 / 16;
  */
 export class Outbox {
   /** Notified whenever the transport has sent a batch. */
-  readonly drained = new DrainSignal();
+  readonly drained = new ConditionVariable();
   readonly #connection: Socket['conn'];
   #buffered = 0;
   #sending = 0;

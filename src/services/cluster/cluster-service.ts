@@ -159,15 +159,15 @@ export class ClusterService {
   /**
    * Compares the local data with that of the connected peers, entry by entry and one bucket at a time. No
    * data is changed.
-   * @param stored the stored names of one bucket. Default: all buckets. Only the local copies are compared.
+   * @param storedNames the stored names of one bucket. Default: all buckets. Only the local copies are compared.
    * @throws `NOT_FOUND` for an unknown peer, `PEER_UNREACHABLE` for a peer that is not connected,
    *   `OVERLOADED`
    */
-  async verify(peer: string | undefined, stored?: readonly BucketName[]): Promise<BucketComparison[]> {
+  async verify(peer: string | undefined, storedNames?: readonly BucketName[]): Promise<BucketComparison[]> {
     const engine = this.#engine;
     const named = peer === undefined ? {} : { target: this.#resolveOther(peer) };
     if (named.target !== undefined) await this.dialOnDemand(named.target);
-    const selectors = stored ? this.#selectCopies(stored) : [ALL_BUCKETS];
+    const selectors = storedNames ? this.#selectCopies(storedNames) : [ALL_BUCKETS];
     const comparisons: VerifyResult[] = [];
     for (const selector of selectors) {
       const reply = await engine.request({ kind: 'verify', ...named, ...selector });
@@ -181,11 +181,11 @@ export class ClusterService {
     });
   }
 
-  #selectCopies(stored: readonly BucketName[]): { bucket: BucketName }[] {
+  #selectCopies(storedNames: readonly BucketName[]): { bucket: BucketName }[] {
     const engine = this.#engine;
-    const held = stored.filter((name) => engine.placement.getCopyState(name));
+    const held = storedNames.filter((name) => engine.placement.getCopyState(name));
     // Without any local copy, `engine.bucket` throws an error that names the bucket.
-    const names = held.length > 0 ? held : stored;
+    const names = held.length > 0 ? held : storedNames;
     return names.map((name) => ({ bucket: engine.bucket(name).name }));
   }
 

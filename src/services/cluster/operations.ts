@@ -28,9 +28,9 @@ const INVITATION = defineArgument({
 /** Replaces the stored name in each comparison with the user's name of the bucket, and adds the shard. */
 function toUserNames(comparisons: BucketComparison[], buckets: ResolvedBucket[]): BucketComparison[] {
   const names = new Map<string, Partial<BucketComparison>>();
-  for (const { uniqueName, stored } of buckets) {
-    for (const [shard, name] of stored.entries()) {
-      const shardFields = stored.length > 1 ? { shard, shards: stored.length } : {};
+  for (const { uniqueName, storedNames } of buckets) {
+    for (const [shard, name] of storedNames.entries()) {
+      const shardFields = storedNames.length > 1 ? { shard, shards: storedNames.length } : {};
       names.set(name, { bucket: uniqueName, ...shardFields });
     }
   }
@@ -124,7 +124,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     handler: async (caller, _args, { bucket }) => {
       const { cluster, placement } = caller.services;
       if (bucket === undefined) return { value: await cluster.checkSync() };
-      return { value: await syncBucket(caller, placement.resolve(bucket).stored) };
+      return { value: await syncBucket(caller, placement.resolve(bucket).storedNames) };
     },
   }),
   defineOperation({
@@ -138,7 +138,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     uses: ['cluster', 'engine', 'placement'],
     handler: async (caller, _args, { peer, bucket }) => {
       const { cluster, placement } = caller.services;
-      const shards = bucket === undefined ? undefined : placement.resolve(bucket).stored;
+      const shards = bucket === undefined ? undefined : placement.resolve(bucket).storedNames;
       let comparisons;
       if (peer !== undefined) comparisons = await cluster.verify(peer, shards);
       else if (shards) comparisons = await verifyBucket(caller, shards);

@@ -25,9 +25,9 @@ export const SYNC_COPY = definePeerOperation({
   },
 });
 
-/** @param stored the stored names of one bucket */
-export async function syncBucket(caller: Caller, stored: readonly BucketName[]): Promise<SyncCheck> {
-  const calls = stored.map(async (bucket) => callHolder(SYNC_COPY, caller, [], { bucket }));
+/** @param storedNames the stored names of one bucket */
+export async function syncBucket(caller: Caller, storedNames: readonly BucketName[]): Promise<SyncCheck> {
+  const calls = storedNames.map(async (bucket) => callHolder(SYNC_COPY, caller, [], { bucket }));
   const replies = await Promise.all(calls);
   return { inSync: replies.every(({ value }) => value) };
 }

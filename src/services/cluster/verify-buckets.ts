@@ -62,8 +62,8 @@ export async function verifyAllBuckets(
 ): Promise<BucketComparison[]> {
   const { cluster, engine, placement } = caller.services;
   const comparisons = await cluster.verify(undefined);
-  for (const { stored } of placement.list()) {
-    const remote = stored.filter((name) => engine.placement.getCopyState(name) === undefined);
+  for (const { storedNames } of placement.list()) {
+    const remote = storedNames.filter((name) => engine.placement.getCopyState(name) === undefined);
     const errors = await Promise.all(remote.map((name) => probeHolder(caller, name)));
     for (const [index, name] of remote.entries()) {
       const error = errors[index];

@@ -130,12 +130,12 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     http: { method: 'GET', path: '/trace/{version}' },
     uses: ['diagnostics', 'placement'],
     handler: async ({ services }, [version], options) => {
-      const { stored } = services.placement.resolve(getBucket(options));
-      const lacksShard = stored.length > 1 && options.shard === undefined;
-      const bucket = stored[options.shard ?? 0];
+      const { storedNames } = services.placement.resolve(getBucket(options));
+      const lacksShard = storedNames.length > 1 && options.shard === undefined;
+      const bucket = storedNames[options.shard ?? 0];
       if (lacksShard || bucket === undefined) {
         throw invalidArgument(
-          `option "shard" must be from 0 to ${stored.length - 1}`,
+          `option "shard" must be from 0 to ${storedNames.length - 1}`,
           '`explain` returns the shard of a key',
         );
       }

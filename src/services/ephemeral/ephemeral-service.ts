@@ -8,7 +8,7 @@ import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { isExpiringChecksum } from '../../model/entry-checksum.js';
 import type { Owner } from '../../model/entry-metadata.js';
-import { getHostPeer, getOwner, toEphemeralRestoreVersion } from '../../model/ephemeral-keys.js';
+import { getHostPeer, getOwner, toRecreationVersion } from '../../model/ephemeral-keys.js';
 import { getVersion, type Version } from '../../model/renewals-and-invalidations.js';
 import { type Stamp, stampMillis } from '../../model/timestamp.js';
 import { getExpiry, hasValue, type ReadClock, type WallClock } from '../../model/ttl.js';
@@ -160,14 +160,14 @@ export class EphemeralService implements EngineListener {
 
   /**
    * Runs an ephemeral write within the owner's limit.
-   * @param restores the original write, if the owner is restoring it
+   * @param recreates the original write, if the owner is recreating it
    * @param write receives the fields to add to the op
    * @throws RumeurError `LIMIT_REACHED`, `OVERLOADED`
    */
   async write<T>(
     owner: LocalOwner,
-    { bucket, key, restores }: { bucket: BucketName; key: string; restores: Version | undefined },
-    write: (fields: Pick<PutOp, 'owner' | 'restores'>) => Promise<T>,
+    { bucket, key, recreates }: { bucket: BucketName; key: string; recreates: Version | undefined },
+    write: (fields: Pick<PutOp, 'owner' | 'recreates'>) => Promise<T>,
   ): Promise<T> {
     const current = this.#index.inBucket(bucket)?.get(key);
     const id = toKeyId({ bucket, key });
@@ -179,10 +179,10 @@ export class EphemeralService implements EngineListener {
     }
     this.#hosts.announce();
     try {
-      if (!restores) return await write({ owner: owner.id });
+      if (!recreates) return await write({ owner: owner.id });
       return await write({
         owner: owner.id,
-        restores: toEphemeralRestoreVersion(restores, this.#engine.now()),
+        recreates: toRecreationVersion(recreates, this.#engine.now()),
       });
     } finally {
       owner.pending.delete(id);
@@ -205,7 +205,7 @@ export class EphemeralService implements EngineListener {
     key: string,
     send: () => Promise<R>,
   ): Promise<R> {
-    return this.write(owner, { bucket, key, restores: undefined }, async () => {
+    return this.write(owner, { bucket, key, recreates: undefined }, async () => {
       try {
         const reply = await send();
         this.remoteKeys.add(owner, bucket, key, (reply.value as { version?: string }).version);
@@ -350,10 +350,10 @@ export class EphemeralService implements EngineListener {
       local.markLost(removed);
       return;
     }
-    // Another peer released the key after a long partition. Restore it, because its owner is still connected.
+    // Another peer released the key after a long partition. Recreate it, because its owner is still connected.
     const { bucket, key, version } = removed;
-    const restores = toEphemeralRestoreVersion(version, this.#engine.now());
-    const op = { ...replaced.meta, key, value: replaced.value, restores };
+    const recreates = toRecreationVersion(version, this.#engine.now());
+    const op = { ...replaced.meta, key, value: replaced.value, recreates };
     const written = this.#engine.write(bucket, [op], () => undefined);
     written.catch(() => {
       if (!this.#index.inBucket(bucket)?.has(key)) local.markLost(removed);

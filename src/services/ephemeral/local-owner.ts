@@ -40,7 +40,7 @@ export class LocalOwner {
     this.#lost.delete(toKeyId(held));
   }
 
-  /** Records a key that the client must not restore. The embedded library never restores keys. */
+  /** Records a key that the client must not recreate. The embedded library never recreates keys. */
   markLost(lost: KeyName): void {
     if (!this.isEmbedded && this.#lost.size < MAX_KEYS_PER_CLIENT) this.#lost.add(toKeyId(lost));
   }

@@ -2,18 +2,14 @@ import * as z from 'zod';
 import { flagOption, textOption } from '../../contract/parameter-builders.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { createEphemeralRestoreError } from '../../model/ephemeral-keys.js';
+import { createRecreationError } from '../../model/ephemeral-keys.js';
 import { isDotText } from '../../model/vector/dot.js';
 import type { PutOp } from '../../model/write-op.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
 import { MAX_CLAIMS } from './remote-keys.js';
-import {
-  formatEphemeralRestoreToken,
-  parseEphemeralRestoreToken,
-  type EphemeralRestoreToken,
-} from './ephemeral-restore-token.js';
+import { formatRecreationToken, parseRecreationToken, type RecreationToken } from './recreation-token.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** The options that `set` has for ephemeral keys. */
@@ -34,7 +30,7 @@ interface EphemeralWriteOptions {
 
 /**
  * Runs a write that has one of the `EPHEMERAL_OPTIONS`.
- * @throws RumeurError `ARGUMENT_INVALID`, `OVERLOADED`; for a restore, `PRECONDITION_FAILED`, `CATCHING_UP`
+ * @throws RumeurError `ARGUMENT_INVALID`, `OVERLOADED`; for a recreation, `PRECONDITION_FAILED`, `CATCHING_UP`
  */
 export function writeEphemeral(
   caller: Caller<'ephemeral' | 'status'>,
@@ -57,38 +53,38 @@ export function writeEphemeral(
       'write it with the library or over Socket.IO. Over HTTP, set a TTL and renew it with touch',
     );
   }
-  const token = restores === undefined ? undefined : parseEphemeralRestoreToken(restores);
-  if (token) checkEphemeralRestore(caller, bucket, op.key, token);
-  const target = { bucket: bucket as BucketName, key: op.key, restores: token?.original };
+  const token = restores === undefined ? undefined : parseRecreationToken(restores);
+  if (token) checkRecreation(caller, bucket, op.key, token);
+  const target = { bucket: bucket as BucketName, key: op.key, recreates: token?.original };
   return caller.services.ephemeral.write(caller.getOwner(), target, async (fields) => {
     const reply = await write({ ...op, ...fields, lastWrite: token?.lastWrite });
     const written = reply.value;
     return {
-      value: { ...written, restoreToken: formatEphemeralRestoreToken(bucket, written, token?.original) },
+      value: { ...written, restoreToken: formatRecreationToken(bucket, written, token?.original) },
     };
   });
 }
 
-/** Checks that this peer's copy can decide on a restore. The bucket's policy then decides. */
-function checkEphemeralRestore(
+/** Checks that this peer's copy can decide on a recreation. The bucket's policy then decides. */
+function checkRecreation(
   { services }: Caller<'ephemeral' | 'status'>,
   bucket: string,
   key: string,
-  token: EphemeralRestoreToken,
+  token: RecreationToken,
 ): void {
-  if (token.bucket !== bucket) throw createEphemeralRestoreError(key, 'its bucket was deleted');
+  if (token.bucket !== bucket) throw createRecreationError(key, 'its bucket was deleted');
   if (services.ephemeral.hasReceived(bucket, token.lastWrite)) return;
   // The first sync may show that the key was deleted.
   const { sync } = services.status.readiness();
-  if (sync !== undefined) throw createEarlyEphemeralRestoreError(key, sync);
-  // A restore with a lower timestamp than the original write would lose to that write and its release.
+  if (sync !== undefined) throw createEarlyRecreationError(key, sync);
+  // A recreation with a lower timestamp than the original write would lose to that write and its release.
   if (services.ephemeral.isClockBehind(token.original.stamp)) {
-    throw createEarlyEphemeralRestoreError(key, 'the clock of this peer is behind the timestamp of the key');
+    throw createEarlyRecreationError(key, 'the clock of this peer is behind the timestamp of the key');
   }
 }
 
-const createEarlyEphemeralRestoreError = (key: string, reason: string): RumeurError =>
-  new RumeurError('CATCHING_UP', `cannot restore the ephemeral key '${key}' yet: ${reason}`, {
+const createEarlyRecreationError = (key: string, reason: string): RumeurError =>
+  new RumeurError('CATCHING_UP', `cannot recreate the ephemeral key '${key}' yet: ${reason}`, {
     hint: 'retry in a second',
   });
 

@@ -30,7 +30,7 @@ export interface ResolvedBucket extends BucketRef {
   /** Absent for a bucket that only config files declare. */
   readonly definition: BucketDefinition | undefined;
   /** The stored name of each shard in order, or the one stored name of an unsharded bucket. */
-  readonly stored: readonly BucketName[];
+  readonly storedNames: readonly BucketName[];
 }
 
 /** A bucket that only config files declare counts as the oldest. */
@@ -90,8 +90,8 @@ export class BucketNames {
       const uniqueName = named.length > 1 ? toQualifiedName(ref) : name;
       const settings = definition ?? this.#configured[name];
       const policy = getPolicy(settings?.policy ?? 'lww');
-      const stored = listStoredNames(definition ?? ref);
-      return { name, id, uniqueName, policy, definition, stored };
+      const storedNames = listStoredNames(definition ?? ref);
+      return { name, id, uniqueName, policy, definition, storedNames };
     });
     return buckets.sort((a, b) => getCreationTime(a) - getCreationTime(b));
   }
@@ -118,8 +118,8 @@ export class BucketNames {
    * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `CROSS_SHARD` if the bucket has several shards
    */
   resolveOne(userName: string): BucketName {
-    const { stored } = this.resolve(userName);
-    if (stored.length === 1) return stored[0] as BucketName;
+    const { storedNames } = this.resolve(userName);
+    if (storedNames.length === 1) return storedNames[0] as BucketName;
     throw new RumeurError('CROSS_SHARD', `this operation does not support the sharded bucket '${userName}'`, {
       hint: 'docs/guides/placement.md lists what works on a sharded bucket',
     });

@@ -111,7 +111,7 @@ export async function updateBucket(
   userName: string,
   options: UpdateBucketOptions & Pick<CreateBucketOptions, 'policy' | 'shards'>,
 ): Promise<BucketDetails> {
-  const { name, id, policy, definition, stored } = placement.resolve(userName);
+  const { name, id, policy, definition, storedNames } = placement.resolve(userName);
   const { everywhere = false, replicas, recover = false } = options;
   if (options.policy !== undefined && options.policy !== policy.name) {
     throw createImmutableError('policy', userName);
@@ -132,7 +132,7 @@ export async function updateBucket(
   }
   if (recover) {
     const survey = await cluster.survey();
-    checkCopiesAreLost(engine.placement, survey, stored);
+    checkCopiesAreLost(engine.placement, survey, storedNames);
     if (definition && policy.usesConsensus && !options.force) {
       checkInMemoryVotersAreGone(engine, survey, definition);
     }

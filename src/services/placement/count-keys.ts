@@ -22,12 +22,12 @@ export const COUNT_KEYS = definePeerOperation({
 /** Returns only the policy if a shard is out of reach, because a partial sum would look like missing data. */
 export function countKeys(
   caller: Caller<'kv' | 'placement'>,
-  { policy, stored, definition }: ResolvedBucket,
+  { policy, storedNames, definition }: ResolvedBucket,
 ): MaybePromise<BucketListing> {
   const { placement, kv } = caller.services;
-  const [first = ''] = stored;
+  const [first = ''] = storedNames;
   if (!definition && placement.isPlain(first)) return kv.describe(first);
-  const counts = stored.map(async (bucket) => {
+  const counts = storedNames.map(async (bucket) => {
     const { value } = await caller.router.run(COUNT_KEYS, caller, [], {
       bucket,
       timeoutMs: MAX_HOLDER_WAIT_MS,

@@ -26,7 +26,7 @@ export function describeBucket(
   named: readonly ResolvedBucket[],
 ): BucketDetails {
   const { definition } = bucket;
-  const placement = bucket.stored.map((stored) => ({
+  const placement = bucket.storedNames.map((stored) => ({
     shard: parseStoredName(stored).shard ?? null,
     holders: listHolders(engine, stored),
   }));

@@ -10,7 +10,7 @@ import type { BucketName } from '../../model/base/ids.js';
 export function* findPlacementWarnings(
   { placement, inspector, peerId }: Engine,
   config: Config,
-  { name, uniqueName, definition, stored }: ResolvedBucket,
+  { name, uniqueName, definition, storedNames }: ResolvedBucket,
   details: BucketDetails,
 ): Iterable<BucketWarning> {
   const declared = config.buckets[name];
@@ -45,7 +45,7 @@ export function* findPlacementWarnings(
     return holders.some(({ id, reachable }) => id !== peerId && reachable);
   };
   // With discovery, a peer dials the other holders by itself.
-  if (!config.gossip.discovery && stored.some(isIsolated)) {
+  if (!config.gossip.discovery && storedNames.some(isIsolated)) {
     yield {
       code: 'isolated',
       message: `${config.name} has no link to another holder of bucket '${uniqueName}'`,

@@ -27,14 +27,14 @@ type ShardCall<R> = () => MaybePromise<R>;
 const getKey = (item: Keyed): string => (typeof item === 'string' ? item : item.key);
 
 /** Returns the stored name of the shard that holds a key. */
-export function pickShard(stored: readonly BucketName[], key: string): BucketName {
-  const shard = stored.length === 1 ? 0 : findShard(key, stored.length);
-  return stored[shard] as BucketName;
+export function pickShard(storedNames: readonly BucketName[], key: string): BucketName {
+  const shard = storedNames.length === 1 ? 0 : findShard(key, storedNames.length);
+  return storedNames[shard] as BucketName;
 }
 
 /** Lists the shards that can hold keys with a prefix. A complete hash tag in the prefix selects one shard. */
-export const pickShards = (stored: readonly BucketName[], prefix = ''): readonly BucketName[] =>
-  findHashTag(prefix) === undefined ? stored : [pickShard(stored, prefix)];
+export const pickShards = (storedNames: readonly BucketName[], prefix = ''): readonly BucketName[] =>
+  findHashTag(prefix) === undefined ? storedNames : [pickShard(storedNames, prefix)];
 
 /** Validates the first argument, and returns its keys. */
 function parseKeys(operation: Operation, caller: Caller, argument: unknown, options: Options): string[] {
@@ -47,24 +47,24 @@ function parseKeys(operation: Operation, caller: Caller, argument: unknown, opti
 export function routeByKey<R extends Reply>(call: BucketCall<R>): MaybePromise<R> {
   const { operation, caller, args, options, name } = call;
   const { placement } = caller.services;
-  const { stored } = placement.resolve(name);
+  const { storedNames } = placement.resolve(name);
   const run = (bucket: BucketName) => caller.router.run(operation, caller, args, { ...options, bucket });
   const [subject] = args;
-  if (stored.length === 1) return run(stored[0] as BucketName);
-  if (typeof subject === 'string') return run(pickShard(stored, subject));
+  if (storedNames.length === 1) return run(storedNames[0] as BucketName);
+  if (typeof subject === 'string') return run(pickShard(storedNames, subject));
   if (operation.resource === 'range' || operation.resource === 'rangeContent') {
     return run(placement.resolveOne(name));
   }
   const [first = '', ...others] = parseKeys(operation, caller, subject, options);
-  const shard = pickShard(stored, first);
-  const stray = others.find((key) => pickShard(stored, key) !== shard);
+  const shard = pickShard(storedNames, first);
+  const stray = others.find((key) => pickShard(storedNames, key) !== shard);
   if (stray === undefined) return run(shard);
   throw new RumeurError(
     'CROSS_SHARD',
     `the keys ${quote(first)} and ${quote(stray)} are in different shards of bucket '${name}'; nothing was written`,
     {
       hint: 'give the keys of a batch the same hash tag, as in `{user7}/cart`, or write them one by one',
-      details: { shards: stored.length },
+      details: { shards: storedNames.length },
     },
   );
 }
@@ -99,12 +99,12 @@ export async function gather<R extends Reply>(
 export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (call) => {
   const { operation, caller, args, options, name } = call;
   const { placement, sessions } = caller.services;
-  const { stored } = placement.resolve(name);
-  if (stored.length === 1) return routeByKey(call);
+  const { storedNames } = placement.resolve(name);
+  if (storedNames.length === 1) return routeByKey(call);
   const keys = parseKeys(operation, caller, args[0], options);
   const groups = new Map<BucketName, string[]>();
   for (const key of keys) {
-    const shard = pickShard(stored, key);
+    const shard = pickShard(storedNames, key);
     getOrCreate(groups, shard, () => []).push(key);
   }
   const calls = [];
@@ -146,8 +146,8 @@ export function fanOut<R extends Reply>(
 ): MaybePromise<R> {
   runShard ??= (shardOptions, shardCaller) => caller.router.run(operation, shardCaller, args, shardOptions);
   const { placement, sessions } = caller.services;
-  const { stored } = placement.resolve(name);
-  const shards = pickShards(stored, options.prefix);
+  const { storedNames } = placement.resolve(name);
+  const shards = pickShards(storedNames, options.prefix);
   if (shards.length === 1) {
     return runShard({ ...options, bucket: shards[0] as BucketName }, caller);
   }

@@ -5,7 +5,7 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';
-import type { Backlog } from '../../contract/drain-signal.js';
+import type { Backlog } from '../../contract/stream-buffer.js';
 import { SubscriberStalls } from './subscriber-stalls.js';
 
 interface TopicListener {

@@ -56,7 +56,7 @@ export function planKey(
   if (firstWanted.expiresAt !== firstCurrent.expiresAt) return { outcome: 'replaced', ops: [remove, ...ops] };
   if (listTotals(visible).length <= MAX_RESET_TOTALS) return { outcome: 'replaced', ops };
   // One write cannot offset the totals of all past writers, so the oldest totals are deleted instead.
-  return { outcome: 'replaced', ops: [{ ...remove, keepsRecentTotals: true }, ...ops] };
+  return { outcome: 'replaced', ops: [{ ...remove, deletesOldTotalsOnly: true }, ...ops] };
 }
 
 const isEqual = (a: RestoreEntry, b: RestoreEntry | undefined): boolean =>

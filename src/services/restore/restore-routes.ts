@@ -16,8 +16,8 @@ import { invalidArgument } from '../../model/base/errors.js';
 /** Asks a holder of every shard, so that a restore starts only if it can reach them all. */
 export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (call) => {
   const { operation, caller, args, options, name } = call;
-  const { stored, definition } = caller.services.placement.resolve(name);
-  const calls = stored.map((bucket) => {
+  const { storedNames, definition } = caller.services.placement.resolve(name);
+  const calls = storedNames.map((bucket) => {
     return () => caller.router.run(operation, caller, args, { ...options, bucket });
   });
   const { replies } = await gather(caller, options, operation.access, calls);
@@ -34,13 +34,13 @@ export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (call) => {
 /** Sends each entry to its shard. All members of a set belong to the shard of the set's key. */
 export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (call) => {
   const { operation, caller, args, options, name } = call;
-  const { stored, policy } = caller.services.placement.resolve(name);
-  if (stored.length === 1) return routeByKey(call);
+  const { storedNames, policy } = caller.services.placement.resolve(name);
+  if (storedNames.length === 1) return routeByKey(call);
   const groups = new Map<BucketName, RestoreEntry[]>();
   const entries = operation.args[0]?.parse(args[0], caller, options) as RestoreEntry[];
   for (const entry of entries) {
     const key = policy.features.has('sets') ? splitSetMemberKey(entry.key).key : entry.key;
-    getOrCreate(groups, pickShard(stored, key), () => []).push(entry);
+    getOrCreate(groups, pickShard(storedNames, key), () => []).push(entry);
   }
   const calls = [...groups].map(([bucket, group]) => {
     return () => caller.router.run(operation, caller, [group], { ...options, bucket });
@@ -53,12 +53,14 @@ export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (call) => {
 
 /** Each shard has its own position in the range, so the caller prunes one shard at a time. */
 export const routePrune: CallRouter<ReplyOf<'prune'>> = ({ operation, caller, args, options, name }) => {
-  const { stored } = caller.services.placement.resolve(name);
+  const { storedNames } = caller.services.placement.resolve(name);
   const { shard } = options as { readonly shard?: number };
-  const isAmbiguous = shard === undefined && stored.length > 1;
-  const bucket = stored[shard ?? 0];
+  const isAmbiguous = shard === undefined && storedNames.length > 1;
+  const bucket = storedNames[shard ?? 0];
   if (isAmbiguous || bucket === undefined) {
-    throw invalidArgument(`the option shard must be from 0 to ${stored.length - 1} for the bucket '${name}'`);
+    throw invalidArgument(
+      `the option shard must be from 0 to ${storedNames.length - 1} for the bucket '${name}'`,
+    );
   }
   return caller.router.run(operation, caller, args, { ...options, bucket });
 };

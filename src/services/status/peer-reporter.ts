@@ -122,10 +122,10 @@ export class PeerReporter {
   #listCopies(): Summary['copies'] {
     const { placement } = this.#engine;
     return placement.catalog.list().flatMap((definition) => {
-      const stored = listStoredNames(definition);
-      const serving = stored.map((shard) => placement.getCopyState(shard) === 'serving');
-      const firstServed = stored.find((_, i) => serving[i]);
-      const shard = firstServed ?? stored[0];
+      const storedNames = listStoredNames(definition);
+      const serving = storedNames.map((shard) => placement.getCopyState(shard) === 'serving');
+      const firstServed = storedNames.find((_, i) => serving[i]);
+      const shard = firstServed ?? storedNames[0];
       if (shard === undefined || !placement.isPlaced(shard)) return [];
       const digits = serving.map((isServing) => (isServing ? SERVED : NOT_SERVED)).join('');
       return [[toDisplayName(placement, shard), digits] as const];

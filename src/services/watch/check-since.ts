@@ -43,7 +43,7 @@ function isBehind({ placement, watch }: SinceServices, options: Options): boolea
   if (since === undefined) return false;
   const stored = getBucket(options) as BucketName;
   const bucket = toQualifiedName(parseStoredName(stored));
-  const shards = pickShards(placement.resolve(bucket).stored, prefix);
+  const shards = pickShards(placement.resolve(bucket).storedNames, prefix);
   const cursors = shards.length === 1 ? [since] : splitCursor(bucket, shards.length, since);
   const cursor = cursors[shards.indexOf(stored)];
   // A feed whose prefix selects another shard has delivered nothing from this one.

@@ -1,5 +1,4 @@
 import { nanoid } from 'nanoid';
-import type { Backlog } from '../../contract/drain-signal.js';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { CursorCache } from './cursor-cache.js';
 import {
@@ -9,7 +8,7 @@ import {
   type TopicMessage,
 } from '../../contract/types/watch-and-topic-events.js';
 import { formatChange } from '../../contract/value-codec.js';
-import { createOverflowError } from '../../contract/stream-buffer.js';
+import { type Backlog, createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
 import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
 import { WrittenChanges } from './written-changes.js';

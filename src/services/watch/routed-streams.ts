@@ -107,7 +107,7 @@ const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code =
 export function resolveStreamBucket(caller: Caller<'placement'>, name: string, prefix = ''): string {
   const { placement } = caller.services;
   const bucket = placement.resolve(name);
-  const shards = pickShards(bucket.stored, prefix);
+  const shards = pickShards(bucket.storedNames, prefix);
   return shards.length === 1 ? (shards[0] as BucketName) : toQualifiedName(bucket);
 }
 

@@ -14,7 +14,7 @@ import {
 import type { Options } from '../../contract/shared-options.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { checkCursorBucket, createInvalidCursorError, toCursorBucket } from './cursor-codec.js';
-import { DrainSignal } from '../../contract/drain-signal.js';
+import { ConditionVariable } from '../../contract/condition-variable.js';
 
 /** One merged batch contains at most this many batches of shards. */
 const MAX_MERGED_BATCHES = 16;
@@ -67,7 +67,7 @@ class ShardReader {
   hasEnded = false;
   error: Error | undefined;
   /** Notified when a pull has finished. */
-  readonly pulled = new DrainSignal();
+  readonly pulled = new ConditionVariable();
   readonly #feeds: readonly ShardFeed[];
 
   constructor(feeds: readonly ShardFeed[]) {

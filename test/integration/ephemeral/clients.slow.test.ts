@@ -27,7 +27,7 @@ test(
 );
 
 test(
-  'a reconnect restores no key that was deleted or overwritten',
+  'a reconnect recreates no key that was deleted or overwritten',
   withFixture(async (fixture) => {
     const peer = await fixture.openPeer();
     const { db, proxy } = await fixture.connect(peer);
@@ -44,7 +44,7 @@ test(
       await peer.delete('deleted later');
       await peer.set('set later', 2);
       proxy.heal();
-      // The client restores its keys in order, so `kept` returns last.
+      // The client recreates its keys in order, so `kept` returns last.
       await waitForValue(peer, 'kept', 1);
       const remaining: Partial<Record<string, number>> = { 'own batch': 2, 'set later': 2, kept: 1 };
       expect(await peer.getMany(keys)).toEqual(keys.map((key) => remaining[key]));
@@ -53,7 +53,7 @@ test(
 );
 
 test(
-  'a client does not restore a key whose tombstone was collected while it was connected',
+  'a client does not recreate a key whose tombstone was collected while it was connected',
   withFixture(async (fixture) => {
     const peer = await fixture.openPeer({
       gossip: { durableWatermarkIntervalMs: 1_000, evictAfterMs: 6_000 },
@@ -110,7 +110,7 @@ test(
     const next = fixture.track(await connectSocket(second.url));
     const written = (await callForValue(old, 'set', 'k', 1, EPHEMERAL)) as Record<string, string>;
     const recreateOptions = { ...EPHEMERAL, restores: written['restoreToken'] };
-    await eventually('the second peer accepts the restore', () =>
+    await eventually('the second peer accepts the recreation', () =>
       callForValue(next, 'set', 'k', 1, recreateOptions),
     );
     old.close();
@@ -167,7 +167,7 @@ test(
 );
 
 test(
-  'a reconnect does not restore a key that the client tried to delete during the outage',
+  'a reconnect does not recreate a key that the client tried to delete during the outage',
   withFixture(async (fixture) => {
     const peer = await fixture.openPeer();
     const { db, proxy } = await fixture.connect(peer);

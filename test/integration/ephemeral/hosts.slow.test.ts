@@ -90,7 +90,7 @@ test(
 );
 
 test(
-  'other peers release the keys of a silent host, which restores them if it returns',
+  'other peers release the keys of a silent host, which recreates them if it returns',
   withFixture(async (fixture) => {
     const observer = await fixture.openPeer({ gossip: { evictAfterMs: 6_000 } });
     const { peer: host, proxy } = await fixture.openBehindProxy(observer);

@@ -1,8 +1,9 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
+import { DecommissionState } from '../../../src/services/lifecycle/decommission-state.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, type CliResult } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
@@ -222,26 +223,39 @@ test.each(['running', 'dead'])(
   90_000,
 );
 
-test('a peer is not evicted while no other member has its last write', async () => {
+test('a peer is evicted only after another member has its last write', async () => {
   const config = { buckets: {}, gossip: { discovery: false } };
   const stayer = await open(0, 1, config);
-  const proxy = await Proxy.to(stayer.port);
-  try {
-    const leaver = await open(1, 1, { ...config, peers: [proxy.port] });
-    await waitUntilAllAreMembers([stayer, leaver]);
+  const proxy = peers.track(await Proxy.to(stayer.port));
+  const leaver = await open(1, 1, { ...config, peers: [proxy.port] });
+  await waitUntilAllAreMembers([stayer, leaver]);
+  const runNextStep = async (): Promise<Record<string, unknown>> => {
+    const [, reply] = await http('POST', `${leaver.url}/peers/p1/decommission`);
+    return reply;
+  };
+
+  // Without a working link, the decommission does not start.
+  proxy.hold('both');
+  expect(await runNextStep()).toMatchObject({
+    code: 'INVALID_STATE',
+    detail: expect.stringContaining('last copy'),
+  });
+  proxy.heal();
+
+  // The link fails after the checks have passed, just before the peer starts to refuse writes.
+  const enter = jest.spyOn(DecommissionState.prototype, 'enter');
+  enter.mockImplementation(async function (this: DecommissionState, stage) {
+    enter.mockRestore();
     proxy.hold('both');
     await leaver.set('last', 'write');
-    const step = async (): Promise<string> => {
-      const response = await fetch(`${leaver.url}/peers/p1/decommission`, { method: 'POST' });
-      return response.text();
-    };
-    expect(await step()).toContain('last copy');
-    // The link can also fail after the checks have passed.
-    await leaver.close();
-    peers.write('p1/decommissioned', 'draining');
-    await open(1, 1, { ...config, peers: [proxy.port] });
-    expect(await step()).toContain('QUORUM_NOT_REACHED');
-  } finally {
-    await proxy.close();
-  }
+    await this.enter(stage);
+  });
+  await eventually('the decommission starts', async () => 'performed' in (await runNextStep()));
+  expect(await runNextStep()).toMatchObject({ code: 'QUORUM_NOT_REACHED' });
+  expect(await stayer.get('last')).toBeUndefined();
+
+  proxy.heal();
+  await eventually('the command succeeds', async () => (await decommission(leaver)).code === 0);
+  await waitUntilForgotten(leaver, [stayer]);
+  expect(await stayer.get('last')).toBe('write');
 }, 90_000);

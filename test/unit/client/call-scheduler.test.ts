@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { MAX_WAITING_BYTES } from '../../../src/client/client-limits.js';
 import { CallOrder, type KeyAccess } from '../../../src/client/flow/call-order.js';
 import { CallWindow, type QueuedCall } from '../../../src/client/flow/call-window.js';
-import { DrainSignal } from '../../../src/contract/drain-signal.js';
+import { ConditionVariable } from '../../../src/contract/condition-variable.js';
 
 describe('the order of calls', () => {
   test.each<[KeyAccess, KeyAccess, boolean]>([
@@ -49,7 +49,7 @@ describe('a full window', () => {
 
   function fillWindow() {
     const window = new CallWindow({ calls: 1, bytes: 1 });
-    const released = new DrainSignal();
+    const released = new ConditionVariable();
     const promise = released.wait();
     const release = (): void => released.notify();
     void window.run(CALL, () => promise);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { DrainSignal } from '../../../src/contract/drain-signal.js';
+import { ConditionVariable } from '../../../src/contract/condition-variable.js';
 import { FairShare } from '../../../src/model/base/fair-share.js';
 import { HeldCalls } from '../../../src/services/held-calls.js';
 
@@ -14,7 +14,7 @@ afterEach(() => {
 function holdTwoCalls() {
   const state = { room: 0, released: [] as unknown[] };
   const memory = new FairShare(10_000);
-  const drained = new DrainSignal();
+  const drained = new ConditionVariable();
   const host = {
     whenDrained: () => drained.wait(),
     isFull: () => state.released.length >= state.room,

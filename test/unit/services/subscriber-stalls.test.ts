@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { DrainSignal } from '../../../src/contract/drain-signal.js';
+import { ConditionVariable } from '../../../src/contract/condition-variable.js';
 import { SubscriberStalls } from '../../../src/services/pubsub/subscriber-stalls.js';
 
 const MIB = 2 ** 20;
-const drained = new DrainSignal();
+const drained = new ConditionVariable();
 const whenDrained = () => drained.wait();
 
 test('a slow reader stalls the publishers once, and again only after it has caught up', async () => {

@@ -12,7 +12,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import { formatWriteId } from '../reads/rows.js';
 import { writeInParts } from '../writes/write-in-parts.js';
-import { DrainSignal } from '../../../contract/drain-signal.js';
+import { ConditionVariable } from '../../../contract/condition-variable.js';
 
 /**
  * The engine of a gossip bucket that stores each member of a set under its own key.
@@ -71,7 +71,7 @@ export class SetEngine implements BucketEngine {
   }
 
   async #runDelete(ops: readonly WriteOp[]): Promise<WriteResult[]> {
-    const ending = new DrainSignal();
+    const ending = new ConditionVariable();
     const ended = ending.wait();
     const deleted = this.#afterDeletes(() => this.#deleteSets(ops));
     // Set it only after `#afterDeletes` has read it, or this delete would wait for itself.

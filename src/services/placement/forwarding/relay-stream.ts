@@ -4,7 +4,7 @@
  */
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
-import { DrainSignal } from '../../../contract/drain-signal.js';
+import { ConditionVariable } from '../../../contract/condition-variable.js';
 import { ERROR_CODES, RumeurError } from '../../../model/base/errors.js';
 import type { LinkId } from '../../../model/base/ids.js';
 import { MAX_ELEMENTS } from '../../../protocol/limits.js';
@@ -77,7 +77,7 @@ export type PacketOf<T extends Packet['type']> = Extract<Packet, { type: T }>;
 export class RelayStream {
   readonly link: LinkId;
   /** Notified when `backlog` has fallen, or when a channel has closed. */
-  readonly drained = new DrainSignal();
+  readonly drained = new ConditionVariable();
   readonly #engine: Engine;
   #outgoing: string[] = [];
   #outgoingLength = 0;

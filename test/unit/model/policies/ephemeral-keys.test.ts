@@ -3,7 +3,7 @@ import type { WriterId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { Owner } from '../../../../src/model/entry-metadata.js';
-import { getVersionToInvalidate, toEphemeralRestoreVersion } from '../../../../src/model/ephemeral-keys.js';
+import { getVersionToInvalidate, toRecreationVersion } from '../../../../src/model/ephemeral-keys.js';
 import { lww } from '../../../../src/model/policies/lww.js';
 import type { WriteContent } from '../../../../src/model/policies/policy.js';
 import { getVersion } from '../../../../src/model/renewals-and-invalidations.js';
@@ -50,7 +50,7 @@ describe('ephemeral values', () => {
   const release = (ms: number, entry: Entry): Entry =>
     write(ms, [entry], { key, invalidates: getVersion(entry), owner: FIRST });
   const recreate = (ms: number, cell: Cell): Entry =>
-    write(ms, cell, { key, value: '1', owner: SECOND, restores: toEphemeralRestoreVersion(original, ms) });
+    write(ms, cell, { key, value: '1', owner: SECOND, recreates: toRecreationVersion(original, ms) });
 
   test('are visible only while their host is live, even after a touch', () => {
     const entries = [original, write(20, [original], { key, touch: true })];

@@ -36,7 +36,7 @@ test('one token can use only half of the keys of a peer, however many connection
   };
   /** Returns whether the service accepted the write. */
   const write = (owner: LocalOwner, key = nextKey()): Promise<boolean> => {
-    const writing = service.write(owner, { bucket, key, restores: undefined }, () => store(key, owner));
+    const writing = service.write(owner, { bucket, key, recreates: undefined }, () => store(key, owner));
     return writing.then(() => true).catch(() => false);
   };
   try {

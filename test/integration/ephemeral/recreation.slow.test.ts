@@ -1,4 +1,4 @@
-/** A reconnecting client restores its ephemeral keys, but never one that a user has deleted meanwhile. */
+/** A reconnecting client recreates its ephemeral keys, but never one that a user has deleted meanwhile. */
 import { expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import type { Database, Peer } from '../../../src/index.js';
@@ -13,7 +13,7 @@ const openDurable = (fixture: Fixture): Promise<Peer> =>
 const waitForCollection = (db: Database, key: string): Promise<boolean> =>
   eventually(`the tombstone of ${key} is collected`, async () => (await db.explain(key)).writes.length === 0);
 
-/** Writes a key over a connection that then closes. Returns the options of its restore. */
+/** Writes a key over a connection that then closes. Returns the options of its recreation. */
 async function writeAndLeave(peer: Peer, key: string): Promise<{ restores: string }> {
   const socket = await connectSocket(peer.url);
   const { restoreToken } = (await callForValue(socket, 'set', key, 1, EPHEMERAL)) as { restoreToken: string };
@@ -37,7 +37,7 @@ test(
     await peer.invalidate({ prefix: 'by-prefix' });
     for (const key of deleted) await waitForCollection(peer, key);
     proxy.heal();
-    // The client restores its keys in order, so `kept` returns last.
+    // The client recreates its keys in order, so `kept` returns last.
     await waitForValue(peer, 'kept', 1);
     expect(await peer.keys().toArray()).toEqual(['kept']);
     await eventually('the client reports the lost keys', () => warnings.length === deleted.length);
@@ -89,7 +89,7 @@ test(
 );
 
 test(
-  'a peer that joins after the collection restores a released key, but not a deleted one',
+  'a peer that joins after the collection recreates a released key, but not a deleted one',
   withFixture(async (fixture) => {
     const first = await openDurable(fixture);
     const kept = await writeAndLeave(first, 'kept');
@@ -124,7 +124,7 @@ test(
 );
 
 test(
-  'a peer that lacks a key delays its restore while its clock is behind',
+  'a peer that lacks a key delays its recreation while its clock is behind',
   withFixture(async (fixture) => {
     const peer = await fixture.openPeer();
     const socket = fixture.track(await connectSocket(peer.url));

@@ -1,5 +1,5 @@
 /**
- * A restore token lets the owner of an ephemeral value write it again over another connection. It is not
+ * A `restoreToken` lets the owner of an ephemeral value write it again over another connection. It is not
  * signed, because a forged token can do no more than a plain `set`.
  */
 import type { SetResult } from '../../contract/types/options.js';
@@ -8,24 +8,24 @@ import { stampFromText, stampToText } from '../../model/timestamp.js';
 import { dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
 import { invalidArgument } from '../../model/base/errors.js';
 
-export interface EphemeralRestoreToken {
+export interface RecreationToken {
   /** The stored name. A bucket that is deleted and created again has another one. */
   readonly bucket: string;
-  /** The application's own write. In a conflict, a restore is ordered by this write's version. */
+  /** The application's own write. In a conflict, a recreation is ordered by this write's version. */
   readonly original: Version;
-  /** The original write, or its latest restore. */
+  /** The original write, or its latest recreation. */
   readonly lastWrite: Version;
 }
 
-/** @param original the write of the application, if `written` is a restore */
-export function formatEphemeralRestoreToken(bucket: string, written: SetResult, original?: Version): string {
+/** @param original the write of the application, if `written` is a recreation */
+export function formatRecreationToken(bucket: string, written: SetResult, original?: Version): string {
   const last = `${written.timestamp}:${written.version}`;
   const first = original ? `${stampToText(original.stamp)}:${dotToText(original)}` : last;
   return `${bucket}~${first}~${last}`;
 }
 
 /** @throws RumeurError `ARGUMENT_INVALID` */
-export function parseEphemeralRestoreToken(text: string): EphemeralRestoreToken {
+export function parseRecreationToken(text: string): RecreationToken {
   const [bucket = '', first = '', last = ''] = text.split('~');
   return { bucket, original: parseWrite(first), lastWrite: parseWrite(last) };
 }

@@ -34,8 +34,8 @@ const UPGRADE_TO_TLS: LinkRejection = {
   level: 'debug',
 };
 
-/** Builds this peer's `hello` message, and validates the remote peer's `hello`. */
-export class HelloValidator {
+/** Sends this peer's `hello` message, and validates the remote peer's `hello`. */
+export class HelloExchange {
   readonly #core: ReplicaCore;
   readonly #view: PartialView;
   readonly #logThrottle = new LogThrottle();
@@ -45,7 +45,8 @@ export class HelloValidator {
     this.#view = view;
   }
 
-  buildHello(link: Link, wall: number): Hello {
+  /** Sends the `hello`, and records in the link what it has announced. */
+  sendHello(turn: Turn, link: Link): void {
     const { self, options, generation } = this.#core;
     const buckets = [...this.#core.buckets.values()].filter((bucket) => mayShare(link, bucket));
     for (const { name, copy } of buckets) link.announced.set(name, copy);
@@ -57,7 +58,7 @@ export class HelloValidator {
     const { zone } = this.#core.placement.getLabels(self.peer);
     link.zone = zone;
     const emptyAt = findEmptyAt(this.#core);
-    return {
+    turn.send(link, {
       type: 'hello',
       protocol: self.protocol,
       cluster: self.cluster,
@@ -65,7 +66,7 @@ export class HelloValidator {
       session: self.session,
       name: options.name,
       url: options.url,
-      clock: wall,
+      clock: turn.wall,
       version: options.version,
       buckets: buckets.map((bucket) => ({ ...buildDigest(bucket), policy: bucket.policy.name })),
       links: gossipLinks(this.#core).length,
@@ -77,7 +78,7 @@ export class HelloValidator {
       ...(copies.length > 0 && { copies }),
       ...(zone !== undefined && { zone }),
       ...(link.isOnDemand && { onDemand: true }),
-    };
+    });
   }
 
   /**
