@@ -110,9 +110,16 @@ function normalizeBuckets(buckets: Fields['buckets']): Config['buckets'] {
   return normalized;
 }
 
-/** Validates the fields that apply only to some buckets. */
-function findLeaderProblems({ buckets }: Fields): ConfigProblem[] {
+/** Validates the election timing, and the fields that apply only to some buckets. */
+function findLeaderProblems({
+  buckets,
+  leader: { heartbeatMs, electionTimeoutMs },
+}: Fields): ConfigProblem[] {
   const problems: ConfigProblem[] = [];
+  if (electionTimeoutMs < 2 * heartbeatMs) {
+    const text = `found ${electionTimeoutMs}, expected at least twice heartbeatMs, which is ${heartbeatMs}`;
+    problems.push({ path: ['leader', 'electionTimeoutMs'], text });
+  }
   for (const [name, { policy, voters, forward, shards, replicas }] of Object.entries(buckets)) {
     if (shards !== undefined && getPolicy(policy).usesConsensus) {
       problems.push({

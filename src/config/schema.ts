@@ -190,13 +190,18 @@ const gossip = section(
 
 const leader = section(
   {
+    heartbeatMs: integerField(
+      1,
+      HOUR_MS,
+      'How often an idle leader sends a heartbeat to the voters, in milliseconds.',
+    ).default(100),
     electionTimeoutMs: integerField(
       10,
       HOUR_MS,
-      'How long a voter waits without hearing from the leader before it starts an election, in milliseconds. Each wait is randomly extended by up to 50%.',
+      'How long a voter waits without hearing from the leader before it starts an election, in milliseconds. Each wait is randomly extended by up to 50%. Must be at least twice heartbeatMs.',
     ).default(500),
   },
-  'The timing of leader buckets. Use the same value at all voters.',
+  'The timing of leader buckets. Use the same values at all voters.',
 );
 
 const limits = section(

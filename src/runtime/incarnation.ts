@@ -18,9 +18,6 @@ const MAX_KNOWN_ADDRESSES = 512;
 const DELTA_CHUNK_BYTES = 2 ** 17;
 /** The longest time until a peer announces new writes to the neighbours that may lack them. */
 const LAZY_PUSH_INTERVAL_MS = 1_000;
-/** How often an idle leader sends a heartbeat, unless a short election timeout needs more of them. */
-const MAX_HEARTBEAT_MS = 100;
-const MIN_HEARTBEATS_PER_TIMEOUT = 5;
 
 /** One open handle to the store. */
 export interface StoreHandle {
@@ -70,13 +67,10 @@ export function createReplica(
   stored: StoredState,
   view: StoreView,
 ): Replica {
-  const { electionTimeoutMs } = config.leader;
-  const heartbeatMs = Math.min(MAX_HEARTBEAT_MS, electionTimeoutMs / MIN_HEARTBEATS_PER_TIMEOUT);
   const settings = {
     ...config,
     ...config.gossip,
     ...config.limits,
-    leader: { electionTimeoutMs, heartbeatMs },
     lazyPushIntervalMs: LAZY_PUSH_INTERVAL_MS,
     addresses: MAX_KNOWN_ADDRESSES,
     deltaChunkBytes: DELTA_CHUNK_BYTES,

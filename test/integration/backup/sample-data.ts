@@ -12,7 +12,7 @@ export async function openSamplePeer(fixture: PeerFixture): Promise<Peer> {
     port,
     name: 'sample',
     storage: 'memory',
-    leader: { electionTimeoutMs: 50 },
+    leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
     buckets: {
       names: { policy: 'fww' },
       carts: { policy: 'siblings' },

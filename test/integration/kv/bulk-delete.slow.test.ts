@@ -106,7 +106,7 @@ test.each(['clear', 'invalidate'] as const)(
     const leader = await fixture.openWith({
       port,
       storage: 'memory',
-      leader: { electionTimeoutMs: 50 },
+      leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
       buckets: { default: { policy: 'leader', voters: [port] } },
     });
     try {

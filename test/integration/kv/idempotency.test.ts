@@ -273,7 +273,7 @@ describe.each(['counter', 'leader'] as const)('the idempotency memory limit in a
       port,
       storage: 'memory',
       limits: { idempotencyBytes: 65_536 },
-      leader: { electionTimeoutMs: 50 },
+      leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
       buckets: { default: policy === 'leader' ? { policy, voters: [port] } : { policy } },
     });
     await peer.whenSynced();

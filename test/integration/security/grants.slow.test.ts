@@ -161,7 +161,7 @@ beforeAll(async () => {
   peer = await peers.open('alpha', {
     port,
     storage: 'memory',
-    leader: { electionTimeoutMs: 50 },
+    leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
     buckets: {
       hidden: { policy: 'counter' },
       carts: {},

@@ -11,7 +11,7 @@ import { eventually } from '../../tools/eventually.js';
 import { call, connect } from '../../tools/socket-client.js';
 import { commit, holdCommands, interceptCommands, LINEARIZABLE } from './steps.js';
 
-const leader = { electionTimeoutMs: 200 };
+const leader = { heartbeatMs: 20, electionTimeoutMs: 200 };
 const cluster = new PeerFixture(buildFastDefaults());
 /** `eu` and `us` each hold the bucket with their name. `office` holds neither. */
 let office: Peer;

@@ -49,7 +49,7 @@ describe('defaults', () => {
         durableWatermarkIntervalMs: 5000,
         evictAfterMs: 604_800_000,
       },
-      leader: { electionTimeoutMs: 500 },
+      leader: { heartbeatMs: 100, electionTimeoutMs: 500 },
       limits: {
         valueBytes: 1048576,
         valueDepth: 256,

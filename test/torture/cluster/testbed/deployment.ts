@@ -121,7 +121,7 @@ export class Deployment {
         ...(isAgeing && { evictAfterMs: SHORT_RETENTION_MS }),
       },
       // All peers share one machine, whose load must not cause elections.
-      leader: { electionTimeoutMs: 1000 },
+      leader: { heartbeatMs: 200, electionTimeoutMs: 1000 },
     };
   }
 
