@@ -52,7 +52,7 @@ export class FakeService {
     const names = ['kv', 'watch', 'pubsub', 'consensus', 'cluster', 'status', 'diagnostics'] as const;
     const services = Object.fromEntries(names.map((name) => [name, this as unknown]));
     const list = (): object[] =>
-      [...this.#buckets.keys()].map((name) => ({ name, label: name, policy: lww, stored: [name] }));
+      [...this.#buckets.keys()].map((name) => ({ name, label: name, policy: lww, storedNames: [name] }));
     const resolveOne = (name: string): string => {
       this.#rows(name);
       return name;
