@@ -238,7 +238,7 @@ test('a peer is evicted only after another member has its last write', async () 
   proxy.hold('both');
   expect(await runNextStep()).toMatchObject({
     code: 'INVALID_STATE',
-    detail: expect.stringContaining('last copy'),
+    error: expect.stringContaining('last copy'),
   });
   proxy.heal();
 

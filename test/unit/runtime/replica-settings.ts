@@ -5,6 +5,7 @@ const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
 /** The settings of a durable replica that dials no peer. */
 export const REPLICA_SETTINGS = {
   ...gossip,
+  lazyPushIntervalMs: 1_000,
   name: 'a',
   version: '0',
   url: null,

@@ -58,32 +58,33 @@ describe('ephemeral values', () => {
     expect(readInEveryOrder(entries, [])).toEqual([null]);
   });
 
-  test('a restore beats a release that the former host writes later', () => {
+  test('a recreation beats a release that the former host writes later', () => {
     expect(readInEveryOrder([original, recreate(20, []), release(30, original)], ['second'])).toEqual(['1']);
   });
 
-  test('a restore can be released and restored again', () => {
+  test('a recreation can be released and recreated again', () => {
     const recreated = recreate(20, [original]);
     const released = release(30, recreated);
     expect(readInEveryOrder([original, recreated, released])).toEqual([null]);
     expect(readInEveryOrder([original, recreated, released, recreate(40, [released])])).toEqual(['1']);
   });
 
-  test.each(['2', null])('a restore loses to a write of %s that its peer has not received', (value) => {
+  test.each(['2', null])('a recreation loses to a write of %s that its peer has not received', (value) => {
     const later = write(15, [original], { key, value });
     expect(readInEveryOrder([original, later, release(20, original), recreate(30, [])])).toEqual([value]);
   });
 
-  test('an invalidation beats a concurrent release and a concurrent restore', () => {
+  test('an invalidation beats a concurrent release and a concurrent recreation', () => {
     const invalidated = write(15, [original], { key, invalidates: getVersionToInvalidate(original) });
     expect(readInEveryOrder([original, invalidated, release(20, original), recreate(30, [])])).toEqual([
       null,
     ]);
   });
 
-  test('a restore is rejected after an invalidation, and after a delete of the released key', () => {
+  test('a recreation is rejected after an invalidation, and after a delete of the released key', () => {
     const invalidated = write(20, [original], { key, invalidates: original });
     const deleted = write(25, [release(20, original)], { key, value: null });
-    for (const entry of [invalidated, deleted]) expect(() => recreate(30, [entry])).toThrow('cannot restore');
+    for (const entry of [invalidated, deleted])
+      expect(() => recreate(30, [entry])).toThrow('cannot recreate');
   });
 });
