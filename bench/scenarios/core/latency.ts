@@ -21,7 +21,7 @@ const MAX_WARM_UP_MS = 6000;
  * writes of the processes.
  * With `isWarmToo`, it also takes samples after the JIT compiler has optimised the path of a single write
  */
-export const measureLatency = (
+const measureLatency = (
   options: BenchClusterOptions,
   { latencies }: Pick<BenchSizes, 'latencies'>,
   { isWarmToo = false } = {},

@@ -26,7 +26,7 @@ export interface WriteRun extends Omit<WriteLoad, 'inFlight' | 'from'> {
  * Writes at the first peers of a cluster, and waits until every peer has the writes. Every system is asked
  * for its key count, and only after the last acknowledgement, so that polling does not slow the writes.
  */
-export async function timeWrites(
+async function timeWrites(
   cluster: BenchCluster,
   { held, writers = 1, ...run }: WriteRun,
 ): Promise<BenchMetrics & { readonly keys: number }> {
@@ -72,7 +72,7 @@ export async function timeWrites(
 }
 
 /** Measures write throughput in a new cluster of three peers. */
-export const measureWrites = (
+const measureWrites = (
   options: BenchClusterOptions,
   { writes }: Pick<BenchSizes, 'writes'>,
   kind: Pick<WriteRun, 'ttlMs' | 'writers'> = {},
