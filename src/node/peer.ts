@@ -45,7 +45,8 @@ export interface Peer extends Database {
   /**
    * Resolves when the local peer is ready, as reported by `/readyz`. The peer is ready once it has fetched
    * the writes of the peers that it can reach, and has caught up as a voter. Unreachable peers and a missing
-   * leader delay readiness by 10 seconds. An empty peer that reaches none of its `peers` is never ready.
+   * leader delay readiness by 10 seconds. A new peer waits without a limit for a peer that is not new or, in a
+   * new cluster, for all its `peers`.
    * @param options `timeoutMs` is the time limit. Default: none
    * @throws `TIMEOUT`
    */

@@ -16,6 +16,8 @@ import type { MemoryStatus } from '../model/memory-state.js';
 const MAX_KNOWN_ADDRESSES = 512;
 /** The size of the chunks that are sent to a peer that is catching up. */
 const DELTA_CHUNK_BYTES = 2 ** 17;
+/** The longest time until a peer announces new writes to the neighbours that may lack them. */
+const LAZY_PUSH_INTERVAL_MS = 1_000;
 
 /** One open handle to the store. */
 export interface StoreHandle {
@@ -69,6 +71,7 @@ export function createReplica(
     ...config,
     ...config.gossip,
     ...config.limits,
+    lazyPushIntervalMs: LAZY_PUSH_INTERVAL_MS,
     addresses: MAX_KNOWN_ADDRESSES,
     deltaChunkBytes: DELTA_CHUNK_BYTES,
     buckets: {

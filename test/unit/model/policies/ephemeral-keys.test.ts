@@ -3,7 +3,7 @@ import type { WriterId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { Owner } from '../../../../src/model/entry-metadata.js';
-import { getVersionToInvalidate, toEphemeralRestoreVersion } from '../../../../src/model/ephemeral-keys.js';
+import { getVersionToInvalidate, toRecreationVersion } from '../../../../src/model/ephemeral-keys.js';
 import { lww } from '../../../../src/model/policies/lww.js';
 import type { WriteContent } from '../../../../src/model/policies/policy.js';
 import { getVersion } from '../../../../src/model/renewals-and-invalidations.js';
@@ -50,7 +50,7 @@ describe('ephemeral values', () => {
   const release = (ms: number, entry: Entry): Entry =>
     write(ms, [entry], { key, invalidates: getVersion(entry), owner: FIRST });
   const recreate = (ms: number, cell: Cell): Entry =>
-    write(ms, cell, { key, value: '1', owner: SECOND, restores: toEphemeralRestoreVersion(original, ms) });
+    write(ms, cell, { key, value: '1', owner: SECOND, recreates: toRecreationVersion(original, ms) });
 
   test('are visible only while their host is live, even after a touch', () => {
     const entries = [original, write(20, [original], { key, touch: true })];
@@ -58,32 +58,33 @@ describe('ephemeral values', () => {
     expect(readInEveryOrder(entries, [])).toEqual([null]);
   });
 
-  test('a restore beats a release that the former host writes later', () => {
+  test('a recreation beats a release that the former host writes later', () => {
     expect(readInEveryOrder([original, recreate(20, []), release(30, original)], ['second'])).toEqual(['1']);
   });
 
-  test('a restore can be released and restored again', () => {
+  test('a recreation can be released and recreated again', () => {
     const recreated = recreate(20, [original]);
     const released = release(30, recreated);
     expect(readInEveryOrder([original, recreated, released])).toEqual([null]);
     expect(readInEveryOrder([original, recreated, released, recreate(40, [released])])).toEqual(['1']);
   });
 
-  test.each(['2', null])('a restore loses to a write of %s that its peer has not received', (value) => {
+  test.each(['2', null])('a recreation loses to a write of %s that its peer has not received', (value) => {
     const later = write(15, [original], { key, value });
     expect(readInEveryOrder([original, later, release(20, original), recreate(30, [])])).toEqual([value]);
   });
 
-  test('an invalidation beats a concurrent release and a concurrent restore', () => {
+  test('an invalidation beats a concurrent release and a concurrent recreation', () => {
     const invalidated = write(15, [original], { key, invalidates: getVersionToInvalidate(original) });
     expect(readInEveryOrder([original, invalidated, release(20, original), recreate(30, [])])).toEqual([
       null,
     ]);
   });
 
-  test('a restore is rejected after an invalidation, and after a delete of the released key', () => {
+  test('a recreation is rejected after an invalidation, and after a delete of the released key', () => {
     const invalidated = write(20, [original], { key, invalidates: original });
     const deleted = write(25, [release(20, original)], { key, value: null });
-    for (const entry of [invalidated, deleted]) expect(() => recreate(30, [entry])).toThrow('cannot restore');
+    for (const entry of [invalidated, deleted])
+      expect(() => recreate(30, [entry])).toThrow('cannot recreate');
   });
 });
