@@ -15,7 +15,7 @@ const MAX_WRITE_MS = 4000;
 /** Long enough that no key expires during a run. */
 const TTL_MS = 3_600_000;
 
-export interface WriteRun extends Omit<WriteLoad, 'inFlight' | 'from'> {
+interface WriteRun extends Omit<WriteLoad, 'inFlight' | 'from'> {
   /** The number of keys that each peer holds before the run. */
   readonly held: number;
   /** How many peers write at once. They share the keys and the writes in flight. */

@@ -45,7 +45,6 @@ export interface BroadcastStrategy {
 /**
  * A link is pruned from a writer's tree once its count of duplicate frames exceeds its count of new frames by
  * this number. With a value of 1, random jitter would decide between paths of similar length.
- * `npm run bench -- gossip` compares different values.
  */
 const PRUNE_AFTER = 2;
 /**
