@@ -67,7 +67,7 @@ async function openRedisStores({ url, isTuned }: RedisSettings): Promise<AppStor
   };
 }
 
-export async function createRumeurStores(checkout: string, db: Library.Database): Promise<AppStores> {
+async function createRumeurStores(checkout: string, db: Library.Database): Promise<AppStores> {
   const { RumeurStore } = await importLibrary<typeof Sessions>(checkout, './express-session');
   const { RumeurRateLimitStore } = await importLibrary<typeof Limits>(checkout, './rate-limit');
   return {

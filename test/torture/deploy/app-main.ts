@@ -1,5 +1,5 @@
 /**
- * One process of the application: that of the benchmark, with broadcasts and locks. It starts and stops exactly as
+ * One process of the application: a shop with broadcasts and locks. It starts and stops exactly as
  * docs/guides/deploy.md says, so change both together. It prints a line when it is ready.
  */
 import { once } from 'node:events';
@@ -7,14 +7,13 @@ import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import express, { type NextFunction, type Request, type Response } from 'express';
 import { Server } from 'socket.io';
-import { createApp } from '../../../bench/scenarios/app/create-app.js';
-import { createRumeurStores } from '../../../bench/scenarios/app/open-stores.js';
 import { importLibrary } from '../../../bench/systems/rumeur-peer.js';
 import type * as Client from '../../../src/client/connect.js';
 import type * as Library from '../../../src/index.js';
 import type * as Adapter from '../../../src/integrations/socket-io/create-adapter.js';
 import type * as Tls from '../../../src/tls.js';
-import type { AppEvent, AppSettings, UserEvents } from './app-protocol.js';
+import { APP_HEADER, type AppEvent, type AppSettings, type UserEvents } from './app-protocol.js';
+import { createShop } from './shop.js';
 
 const READY_TIMEOUT_MS = 60_000;
 const PAUSE_MS = 250;
@@ -27,10 +26,7 @@ function send(event: AppEvent): void {
 
 function reportFailure(what: string, error: unknown): void {
   const { code, message } = error as Library.RumeurError;
-  send({
-    kind: code === 'LOCK_LOST' ? 'lost locks' : 'failed calls',
-    detail: `${what}: ${code}: ${message}`,
-  });
+  send({ kind: 'failure', code, detail: `${what}: ${code}: ${message}` });
 }
 
 async function openDatabase(): Promise<Library.Database> {
@@ -108,11 +104,15 @@ const server = createServer({ keepAliveTimeout: 75_000 }, app);
 const io = new Server<UserEvents>(server, { adapter: createAdapter(db, { onError: onAdapterError }) });
 
 io.on('connection', (socket) => socket.emit('hello', name));
+app.use((_request, response, next) => {
+  response.setHeader(APP_HEADER, name);
+  next();
+});
 app.put('/news/:id', (request, response) => {
   io.emit('news', Number(request.params.id));
-  response.send(name);
+  response.end();
 });
-app.use(createApp(await createRumeurStores(checkout, db)));
+app.use(await createShop(checkout, db, (error) => reportFailure('rate limit', error)));
 // This also reports a session that could not be saved, although its response had the status 200.
 app.use((error: unknown, _request: Request, _response: Response, next: NextFunction) => {
   reportFailure('request', error);

@@ -21,7 +21,8 @@ export interface AppSettings {
 
 /** A process sends these over its IPC channel. */
 export type AppEvent =
-  { readonly kind: 'job done' } | { readonly kind: 'lost locks' | 'failed calls'; readonly detail: string };
+  | { readonly kind: 'job done' }
+  | { readonly kind: 'failure'; readonly code: string; readonly detail: string };
 
 /** The Socket.IO events that a user receives. */
 export interface UserEvents {
@@ -30,3 +31,19 @@ export interface UserEvents {
   /** The server may have missed broadcasts. */
   reload: () => void;
 }
+
+/** The data of a web session. It is empty after a logout. */
+export interface Cart {
+  user?: string | undefined;
+  items?: number[] | undefined;
+}
+
+/** Names the process that has sent a response. */
+export const APP_HEADER = 'x-app';
+/** The rate limit of `/coupon`. Its window outlasts a run. */
+export const COUPON_LIMIT = { limit: 5, windowMs: 3_600_000 };
+const MAX_ITEMS = 20;
+
+/** Adding an item twice changes nothing, because nginx and the users repeat requests. */
+export const addItem = (items: readonly number[], item: number): number[] =>
+  [...new Set([...items, item])].slice(-MAX_ITEMS);

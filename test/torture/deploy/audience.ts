@@ -15,6 +15,7 @@ const RECONNECTION = { reconnectionDelay: 100, reconnectionDelayMax: 200 };
 interface Broadcast {
   readonly id: number;
   readonly sentAt: number;
+  readonly confirmedAt: number;
   readonly sender: string;
 }
 
@@ -28,7 +29,9 @@ interface UserConnection {
 
 /** The processes of the application that a step affects, by name. */
 export interface StepImpact {
-  readonly stops?: string;
+  readonly stops?: readonly string[];
+  /** Their peer is killed, or may be, so their last broadcasts can be lost without a report. */
+  readonly mayLosePeer?: readonly string[];
   readonly mayChangePeers?: readonly string[] | 'all';
 }
 
@@ -80,16 +83,19 @@ export class Audience {
   }
 
   /** Call it after each step. It waits for the confirmed broadcasts, and records those that do not arrive. */
-  async check({ stops, mayChangePeers = [] }: StepImpact): Promise<void> {
+  async check({ stops = [], mayLosePeer = [], mayChangePeers = [] }: StepImpact): Promise<void> {
     const sockets = [...this.#sockets.values()];
     await eventually('all sockets are connected', () => sockets.every(({ connected }) => connected));
-    const broadcasts = this.#unchecked.splice(0);
+    const mayBeLost = ({ sender, sentAt, confirmedAt }: Broadcast): boolean =>
+      mayLosePeer.includes(sender) && this.#recorder.wasInFlightAtKill(sentAt, confirmedAt);
+    const broadcasts = this.#unchecked.splice(0).filter((broadcast) => !mayBeLost(broadcast));
     const deadline = performance.now() + DELIVERY_TIMEOUT_MS;
     for (const connection of this.#connections) {
       const { appName, openedAt, received } = connection;
       if (connection.isClosed) {
         this.#connections.delete(connection);
-        if (appName !== stops) this.#recorder.addProblem('failed steps', `${appName} dropped a socket`);
+        if (!stops.includes(appName))
+          this.#recorder.addProblem('failed steps', `${appName} dropped a socket`);
         continue;
       }
       const mayReload = mayChangePeers === 'all' || mayChangePeers.includes(appName);

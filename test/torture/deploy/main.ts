@@ -6,7 +6,7 @@ import { Command, Option } from 'commander';
 import { THIS_CHECKOUT } from '../../../bench/systems/rumeur-peer.js';
 import { parsePositive } from '../../tools/parse-positive.js';
 import { Recorder } from './recorder.js';
-import { runDeploy } from './run.js';
+import { type ProfileName, PROFILES, runDeploy } from './run.js';
 import { type SetupName, SETUPS } from './testbed.js';
 
 const SETUP_NAMES = Object.keys(SETUPS);
@@ -18,11 +18,22 @@ const command = new Command('npm run torture -- deploy')
   .addOption(
     new Option('--setup <names...>', 'the setups to run').choices(SETUP_NAMES).default(SETUP_NAMES, 'all'),
   )
+  .addOption(
+    new Option('--profile <name>', 'make planned changes, or kill hosts')
+      .choices(Object.keys(PROFILES))
+      .default('planned'),
+  )
   .option('--repeat <n>', 'number of runs of each setup', parsePositive, 1)
   .option('--checkout <folder>', 'take the build and the config of nginx from another checkout')
   .option('--keep', 'keep the logs and data of a passed run too', false)
   .parse();
-const options = command.opts<{ setup: SetupName[]; repeat: number; checkout?: string; keep: boolean }>();
+const options = command.opts<{
+  setup: SetupName[];
+  profile: ProfileName;
+  repeat: number;
+  checkout?: string;
+  keep: boolean;
+}>();
 const checkout = resolve(options.checkout ?? THIS_CHECKOUT);
 if (!Number.isInteger(options.repeat)) {
   command.error(`error: --repeat must be an integer, got ${options.repeat}`);
@@ -32,12 +43,12 @@ if (!existsSync(join(checkout, 'dist/lib'))) {
 }
 
 async function runAndReport(setup: SetupName, run: number): Promise<Recorder> {
-  const title = `${setup}, run ${run} of ${options.repeat}`;
+  const title = `${setup}, ${options.profile}, run ${run} of ${options.repeat}`;
   const folder = mkdtempSync(join(tmpdir(), 'rumeur-deploy-'));
   const recorder = new Recorder(folder);
   const startedAt = performance.now();
   console.error(`${title}: starting`);
-  await runDeploy({ setup, checkout, folder, recorder });
+  await runDeploy(options.profile, { setup, checkout, folder, recorder });
   const seconds = Math.round((performance.now() - startedAt) / 1000);
   const hasPassed = recorder.problems.length === 0;
   console.log(`${title}: ${hasPassed ? 'passed' : 'FAILED'} in ${seconds} s\n${recorder.formatReport()}`);

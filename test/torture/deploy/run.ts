@@ -4,21 +4,33 @@ import { eventually } from '../../tools/eventually.js';
 import { Audience, type StepImpact } from './audience.js';
 import type { Recorder } from './recorder.js';
 import type { Service } from './service.js';
-import { type Host, SETUPS, Testbed, type TestbedOptions } from './testbed.js';
+import { type Host, SEED_COUNT, SETUPS, Testbed, type TestbedOptions } from './testbed.js';
 import { Users } from './users.js';
 
 /** The traffic continues for this long between two steps. */
 const STEP_PAUSE_MS = 1000;
 const PROXIED_SOCKETS = 3;
+/** The lock of a killed holder lasts for its TTL, and an election restarts that TTL. */
+const JOB_TIMEOUT_MS = 2 * LOCK_TTL_MS;
 
 interface Step extends StepImpact {
   readonly name: string;
   readonly run: () => Promise<void>;
+  /** Whether the step alone must reach the minimum rate, as the whole run must. */
+  readonly mustKeepRate?: boolean;
 }
 
+export const PROFILES = { planned: planChanges, kill: planKills };
+export type ProfileName = keyof typeof PROFILES;
+
 /** Runs one deploy. The recorder receives the result, including a step that has failed. */
-export async function runDeploy(options: TestbedOptions): Promise<void> {
+export async function runDeploy(profile: ProfileName, options: TestbedOptions): Promise<void> {
   const { recorder } = options;
+  const { pace } = SETUPS[options.setup];
+  const checkRate = (rate: number): void => {
+    if (rate < pace.minRate)
+      recorder.addProblem('low rates', `${rate} carts per second, expected ${pace.minRate}`);
+  };
   const testbed = new Testbed(options);
   const audience = new Audience(recorder);
   let users: Users | undefined;
@@ -28,18 +40,26 @@ export async function runDeploy(options: TestbedOptions): Promise<void> {
     // Sockets behind nginx gather at few processes, so each process also gets one of its own.
     for (let i = 0; i < PROXIED_SOCKETS; i++) audience.add(`proxied${i}`, testbed.appProxy.url, testbed.ca);
     listenAt(testbed.apps, testbed, audience);
-    users = new Users(testbed.appProxy.url, testbed.ca, SETUPS[options.setup].pace, audience, recorder);
-    const steps = planSteps(testbed, audience);
+    users = new Users(testbed.appProxy.url, testbed.ca, pace, audience, recorder);
+    const getRunRate = recorder.measureRate();
+    const warmUp: Step = { name: 'warm up', run: () => sleep(STEP_PAUSE_MS) };
+    const steps = [warmUp, ...PROFILES[profile](testbed, audience)];
     for (const [i, step] of steps.entries()) {
       console.error(
         `  step ${i + 1} of ${steps.length}, ${recorder.problems.length} problems so far: ${step.name}`,
       );
       recorder.beginStep(step.name);
+      const getStepRate = recorder.measureRate();
       await step.run();
       await sleep(STEP_PAUSE_MS);
       await waitForJob(recorder);
       await audience.check(step);
+      recorder.endStep(getStepRate());
+      if (step.mustKeepRate) checkRate(getStepRate());
     }
+    recorder.beginStep('end');
+    recorder.rate = getRunRate();
+    checkRate(recorder.rate);
   } catch (error) {
     recorder.addProblem('failed steps', (error as Error).message);
   } finally {
@@ -51,14 +71,45 @@ export async function runDeploy(options: TestbedOptions): Promise<void> {
 
 async function waitForJob(recorder: Recorder): Promise<void> {
   const { jobs } = recorder;
-  await eventually('a process runs the job', () => recorder.jobs > jobs);
+  await eventually('a process runs the job', () => recorder.jobs > jobs, { withinMs: JOB_TIMEOUT_MS });
 }
 
 function listenAt(apps: readonly Service[], { ca }: Testbed, audience: Audience): void {
   for (const { name, port } of apps) audience.add(name, `http://127.0.0.1:${port}`, ca);
 }
 
-function planSteps(testbed: Testbed, audience: Audience): Step[] {
+/** The first hosts are the voters, so one of the kills hits the leader. */
+function planKills(testbed: Testbed, audience: Audience): Step[] {
+  return testbed.hosts.slice(0, SEED_COUNT).flatMap((host) => {
+    const stops = host.apps.map(({ name }) => name);
+    const kill: Step = {
+      name: `kill ${host.name}`,
+      stops,
+      mayLosePeer: host.standalonePeer ? testbed.apps.map(({ name }) => name) : stops,
+      // A killed peer may also have relayed the broadcasts of others.
+      mayChangePeers: 'all',
+      mustKeepRate: true,
+      async run() {
+        await testbed.killHost(host);
+        for (const name of stops) audience.remove(name);
+        await outlastLock();
+      },
+    };
+    const start: Step = {
+      name: `start ${host.name}`,
+      async run() {
+        if (host.standalonePeer) await testbed.startPeer(host);
+        for (const app of host.apps) await app.start();
+        listenAt(host.apps, testbed, audience);
+      },
+    };
+    return [kill, start];
+  });
+}
+
+const outlastLock = (): Promise<void> => sleep(LOCK_TTL_MS - STEP_PAUSE_MS);
+
+function planChanges(testbed: Testbed, audience: Audience): Step[] {
   const { hosts } = testbed;
   const addHost: Step = {
     name: 'add a host',
@@ -70,16 +121,12 @@ function planSteps(testbed: Testbed, audience: Audience): Step[] {
   // The first host is a seed and a voter.
   const removed = [hosts[0], hosts.at(-1)] as Host[];
   return [
-    { name: 'warm up', run: () => sleep(STEP_PAUSE_MS) },
     ...hosts.flatMap((host) => planPeerRestart(testbed, host)),
     ...hosts.flatMap(planAppRestarts),
     addHost,
     addHost,
     ...removed.flatMap((host) => planRemoval(testbed, audience, host)),
-    {
-      name: 'wait until a lock without renewals would be lost',
-      run: () => sleep(LOCK_TTL_MS - STEP_PAUSE_MS),
-    },
+    { name: 'wait until a lock without renewals would be lost', run: outlastLock },
   ];
 }
 
@@ -122,8 +169,8 @@ function planRemoval(testbed: Testbed, audience: Audience, host: Host): Step[] {
 }
 
 function getImpactOfStop(host: Host, app: Service): StepImpact {
-  if (host.standalonePeer) return { stops: app.name };
+  if (host.standalonePeer) return { stops: [app.name] };
   // The process may own the peer that the others of its host share.
   const others = host.apps.filter((other) => other !== app);
-  return { stops: app.name, mayChangePeers: others.map(({ name }) => name) };
+  return { stops: [app.name], mayChangePeers: others.map(({ name }) => name) };
 }

@@ -49,7 +49,7 @@ export class Service {
     started.child.on('message', (event: AppEvent) => {
       if (started !== this.#process) return;
       if (event.kind === 'job done') recorder.jobs++;
-      else recorder.addProblem(event.kind, `${name}: ${event.detail}`);
+      else recorder.addFailedCall(event.code, `${name}: ${event.detail}`);
     });
     void started.exited.then(({ description }) => {
       if (!started.isStopRequested) recorder.addProblem('failed steps', `${name} ${description}`);
@@ -67,7 +67,7 @@ export class Service {
     if (exit.code !== 0) throw new Error(`${this.name} ${exit.description}`);
   }
 
-  /** Ends the process after the run, and ignores its last events. */
+  /** Sends SIGKILL, and ignores the last events of the process. */
   async kill(): Promise<void> {
     const killed = this.#process?.stop('SIGKILL');
     this.#process = undefined;

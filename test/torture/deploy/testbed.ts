@@ -14,10 +14,13 @@ import { Nginx } from './nginx.js';
 import type { Recorder } from './recorder.js';
 import { Service } from './service.js';
 
-/** The mean pauses between two requests of a user, and the duration of the shared job. */
-const NORMAL_PACE = { readerMs: 600, publisherMs: 600, jobMs: 500 };
+/**
+ * The times are the mean interval between two requests of a user, and the duration of the shared job. The
+ * shoppers must get `minRate` responses per second.
+ */
+const NORMAL_PACE = { shoppers: 24, shopperMs: 200, minRate: 100, publisherMs: 600, jobMs: 500 };
 /** Every peer handles every write, and two cores must carry all peers. */
-const SLOW_PACE = { readerMs: 6000, publisherMs: 2000, jobMs: 2000 };
+const SLOW_PACE = { shoppers: 4, shopperMs: 4000, minRate: 0, publisherMs: 2000, jobMs: 2000 };
 export type Pace = typeof NORMAL_PACE;
 
 export const SETUPS = {
@@ -29,7 +32,7 @@ export const SETUPS = {
 export type SetupName = keyof typeof SETUPS;
 
 /** The first hosts are the seeds and the voters. */
-const SEED_COUNT = 3;
+export const SEED_COUNT = 3;
 /**
  * The first hosts are voters, or replace one. The others have a lower priority: with a twentieth of two cores, a
  * new leader needs seconds for the TLS handshakes of all lock holders.
@@ -122,6 +125,12 @@ export class Testbed {
   async startPeer(host: Host): Promise<void> {
     await host.standalonePeer?.start();
     await this.#runCommand(host, 'wait', '--synced');
+  }
+
+  /** nginx keeps the host in its upstream. */
+  async killHost({ apps, standalonePeer }: Host): Promise<void> {
+    this.#options.recorder.addKill();
+    await Promise.all([standalonePeer?.kill(), ...apps.map((app) => app.kill())]);
   }
 
   async removeApp(host: Host, app: Service): Promise<void> {

@@ -1,112 +1,135 @@
-import { once } from 'node:events';
-import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
-import { Agent, request } from 'node:https';
-import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { USER_HEADER } from '../../../bench/scenarios/app/create-app.js';
+import { addItem, type Cart, COUPON_LIMIT } from './app-protocol.js';
 import type { Audience } from './audience.js';
-import type { Recorder } from './recorder.js';
+import { Browser } from './browser.js';
+import type { ProblemKind, Recorder } from './recorder.js';
 import type { Pace } from './testbed.js';
 
-const READERS = 4;
 const PUBLISHERS = 4;
-/** Every second reader logs in again after this many requests. The others keep their first session. */
-const REQUESTS_PER_LOGIN = 10;
-const REQUEST_TIMEOUT_MS = 30_000;
+/** The shoppers take these habits in turn. */
+const HABITS = [
+  { itemsPerVisit: 1, viewsPerItem: 2 },
+  { itemsPerVisit: 5, viewsPerItem: 2 },
+  { itemsPerVisit: Infinity, viewsPerItem: 2 },
+  // A restarted peer must serve a cart that was last saved while it was down.
+  { itemsPerVisit: Infinity, viewsPerItem: 20 },
+];
+type Habit = (typeof HABITS)[number];
+/** After slow responses, a shopper skips pauses to make up for at most this time. */
+const MAX_BACKLOG_MS = 1000;
+const RETRY_MS = 100;
 
-interface Reply {
-  readonly body: string;
-  readonly cookie: string | undefined;
-}
+type ShopRequest = [method: string, path: string, expected: Cart];
 
-/** Sends requests through nginx until `stop`. Readers load pages in a session, and publishers cause broadcasts. */
+/** Sends requests through nginx until `stop`. Shoppers fill carts, and publishers cause broadcasts. */
 export class Users {
-  readonly #url: string;
   readonly #pace: Pace;
-  readonly #agent: Agent;
   readonly #recorder: Recorder;
   readonly #loops: Promise<void>[] = [];
   #lastBroadcastId = 0;
   #isStopped = false;
 
   constructor(url: string, ca: string, pace: Pace, audience: Audience, recorder: Recorder) {
-    this.#url = url;
     this.#pace = pace;
-    this.#agent = new Agent({ keepAlive: true, ca });
     this.#recorder = recorder;
-    for (let i = 0; i < READERS; i++) {
-      const requestsPerLogin = i % 2 === 0 ? Infinity : REQUESTS_PER_LOGIN;
-      this.#loops.push(this.#read(`reader${i}`, requestsPerLogin));
+    const addUser = (name: string, act: (browser: Browser) => Promise<void>): void => {
+      const browser = new Browser(name, url, ca, recorder);
+      this.#loops.push(act(browser).finally(() => browser.close()));
+    };
+    for (let i = 0; i < pace.shoppers; i++) {
+      addUser(`shopper${i}`, (browser) => this.#shop(browser, HABITS[i % HABITS.length] as Habit));
     }
-    for (let i = 0; i < PUBLISHERS; i++) this.#loops.push(this.#publish(`publisher${i}`, audience));
+    for (let i = 0; i < PUBLISHERS; i++)
+      addUser(`publisher${i}`, (browser) => this.#publish(browser, audience));
+    addUser('collector', (browser) => this.#collectCoupons(browser));
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all(this.#loops);
-    this.#agent.destroy();
   }
 
-  async #read(user: string, requestsPerLogin: number): Promise<void> {
-    let cookie: string | undefined;
-    for (let count = 0; !this.#isStopped; count++) {
-      if (count % requestsPerLogin === 0) cookie = undefined;
-      const reply = await this.#send('GET', '/', { [USER_HEADER]: user, ...(cookie && { cookie }) });
-      if (reply && reply.body !== user) {
-        this.#recorder.addProblem('lost logins', user);
-        cookie = undefined;
-      } else if (reply?.cookie !== undefined && cookie === undefined) {
-        cookie = reply.cookie;
-        // Like a redirect, the next request follows a login at once.
-        continue;
+  async #shop(browser: Browser, habit: Habit): Promise<void> {
+    let dueAt = performance.now();
+    for (;;) {
+      for (const request of planVisit(browser.user, habit)) {
+        if (this.#isStopped) return;
+        const [method] = request;
+        const startedAt = performance.now();
+        const isRight = await this.#sendAndCheck(browser, request);
+        // A killed peer may have sent the logout to only one other, where the repeat finds no session to end.
+        if (method === 'DELETE' && this.#recorder.wasInFlightAtKill(startedAt)) break;
+        dueAt = Math.max(dueAt, performance.now() - MAX_BACKLOG_MS) + vary(this.#pace.shopperMs);
+        // Like a redirect, the next request follows a write at once.
+        if (method === 'GET') await sleep(Math.max(0, dueAt - performance.now()));
+        if (!isRight) break;
       }
-      await pause(this.#pace.readerMs);
     }
   }
 
-  async #publish(user: string, audience: Audience): Promise<void> {
+  /** Repeats a failed request, so that only one cart is right afterwards. */
+  async #sendAndCheck(browser: Browser, [method, path, expected]: ShopRequest): Promise<boolean> {
+    let reply = await browser.send(method, path);
+    while (!reply) {
+      if (this.#isStopped) return false;
+      await sleep(RETRY_MS);
+      reply = await browser.send(method, path);
+    }
+    this.#recorder.checkedCarts++;
+    const { body, appName } = reply;
+    const expectedBody = JSON.stringify(expected);
+    if (body === expectedBody) return true;
+    const detail = `${method} ${path} at ${appName} returned ${body} instead of ${expectedBody}`;
+    this.#recorder.addProblem(classifyMismatch(expected, body), detail);
+    return false;
+  }
+
+  async #publish(browser: Browser, audience: Audience): Promise<void> {
     while (!this.#isStopped) {
       this.#lastBroadcastId++;
       const id = this.#lastBroadcastId;
       const sentAt = performance.now();
-      const reply = await this.#send('PUT', `/news/${id}`, { [USER_HEADER]: user });
-      if (reply) audience.expect({ id, sentAt, sender: reply.body });
-      await pause(this.#pace.publisherMs);
+      const reply = await browser.send('PUT', `/news/${id}`);
+      if (reply) audience.expect({ id, sentAt, confirmedAt: performance.now(), sender: reply.appName });
+      await sleep(vary(this.#pace.publisherMs));
     }
   }
 
-  /** Returns `undefined` if the request has failed. */
-  async #send(method: string, path: string, headers: OutgoingHttpHeaders): Promise<Reply | undefined> {
-    const { step } = this.#recorder;
-    const startedAt = performance.now();
-    try {
-      const response = await this.#open(method, path, headers);
-      const body = await text(response);
-      if (response.statusCode !== 200) throw new Error(`status ${String(response.statusCode)}`);
-      const [cookie] = response.headers['set-cookie']?.[0]?.split(';') ?? [];
-      return { body, cookie };
-    } catch (error) {
-      this.#recorder.addProblem('failed requests', `${method}: ${(error as Error).message}`);
-      return undefined;
-    } finally {
-      this.#recorder.addRequest(performance.now() - startedAt, step);
-    }
-  }
-
-  async #open(method: string, path: string, headers: OutgoingHttpHeaders): Promise<IncomingMessage> {
-    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
-    const sent = request(`${this.#url}${path}`, { method, headers, agent: this.#agent, signal });
-    // An error after the headers also fails the read of the body.
-    sent.on('error', () => undefined);
-    try {
-      const [response] = (await once(sent.end(), 'response')) as [IncomingMessage];
-      return response;
-    } catch (error) {
-      // A reload of nginx closes its idle connections. Browsers repeat a request in this case too.
-      if (sent.reusedSocket && !signal.aborted) return this.#open(method, path, headers);
-      throw error;
+  /** Uses up a rate limit. Every process must then refuse this user, also a restarted or a new one. */
+  async #collectCoupons(browser: Browser): Promise<void> {
+    const { limit } = COUPON_LIMIT;
+    for (let count = 1; !this.#isStopped; count++) {
+      const reply = await browser.send('GET', '/coupon', [200, 429]);
+      const isTooStrict = reply?.status === 429 && count <= limit;
+      // Counts do not wait for other peers, so the first requests above the limit may pass.
+      const isTooLax = reply?.status === 200 && count > 2 * limit;
+      if (isTooStrict || isTooLax) {
+        this.#recorder.addProblem(
+          'wrong rate limits',
+          `request ${count} got ${reply.status} from ${reply.appName}`,
+        );
+      }
+      if (count >= limit) await sleep(this.#pace.publisherMs);
     }
   }
 }
 
-const pause = (meanMs: number): Promise<void> => sleep(2 * meanMs * Math.random());
+function* planVisit(user: string, { itemsPerVisit, viewsPerItem }: Habit): Generator<ShopRequest> {
+  let items: number[] = [];
+  yield ['PUT', '/session', { user, items }];
+  yield ['GET', '/cart', { user, items }];
+  for (let item = 1; item <= itemsPerVisit; item++) {
+    items = addItem(items, item);
+    yield ['PUT', `/cart/${item}`, { user, items }];
+    for (let i = 0; i < viewsPerItem; i++) yield ['GET', '/cart', { user, items }];
+  }
+  yield ['DELETE', '/session', {}];
+  for (let i = 0; i < viewsPerItem; i++) yield ['GET', '/cart', {}];
+}
+
+function classifyMismatch(expected: Cart, body: string): ProblemKind {
+  if (expected.user === undefined) return 'undone logouts';
+  return body === '{}' ? 'lost logins' : 'wrong carts';
+}
+
+const vary = (meanMs: number): number => 2 * meanMs * Math.random();
