@@ -11,7 +11,6 @@ const PROBLEM_KINDS = [
   'lost locks',
   'failed calls',
   'failed steps',
-  'low rates',
 ] as const;
 export type ProblemKind = (typeof PROBLEM_KINDS)[number];
 

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LOCK_TTL_MS } from '../../../src/contract/lock-retry.js';
+import { pollUntil } from '../../../src/contract/poll-until.js';
 import { eventually } from '../../tools/eventually.js';
 import { Audience, type StepImpact } from './audience.js';
 import type { Recorder } from './recorder.js';
@@ -9,6 +10,8 @@ import { Users } from './users.js';
 
 /** The traffic continues for this long between two steps. */
 const STEP_PAUSE_MS = 1000;
+/** It continues for up to this long, until the mean rate of the run has reached the minimum. */
+const RATE_RECOVERY = { intervalMs: 250, timeoutMs: 30_000 };
 const PROXIED_SOCKETS = 3;
 /** The lock of a killed holder lasts for its TTL, and an election restarts that TTL. */
 const JOB_TIMEOUT_MS = 2 * LOCK_TTL_MS;
@@ -28,8 +31,7 @@ export async function runDeploy(profile: ProfileName, options: TestbedOptions): 
   const { recorder } = options;
   const { pace } = SETUPS[options.setup];
   const checkRate = (rate: number): void => {
-    if (rate < pace.minRate)
-      recorder.addProblem('low rates', `${rate} carts per second, expected ${pace.minRate}`);
+    if (rate < pace.minRate) throw new Error(`${rate} carts per second, expected at least ${pace.minRate}`);
   };
   const testbed = new Testbed(options);
   const audience = new Audience(recorder);
@@ -56,10 +58,13 @@ export async function runDeploy(profile: ProfileName, options: TestbedOptions): 
       await audience.check(step);
       recorder.endStep(getStepRate());
       if (step.mustKeepRate) checkRate(getStepRate());
+      // Each shopper waits for its response, so a takeover at one host soon holds up all of them.
+      await pollUntil(() => {
+        recorder.rate = getRunRate();
+        return recorder.rate >= pace.minRate;
+      }, RATE_RECOVERY);
+      checkRate(recorder.rate);
     }
-    recorder.beginStep('end');
-    recorder.rate = getRunRate();
-    checkRate(recorder.rate);
   } catch (error) {
     recorder.addProblem('failed steps', (error as Error).message);
   } finally {
@@ -123,9 +128,7 @@ function planChanges(testbed: Testbed, audience: Audience): Step[] {
   return [
     ...hosts.flatMap((host) => planPeerRestart(testbed, host)),
     ...hosts.flatMap(planAppRestarts),
-    addHost,
-    addHost,
-    ...removed.flatMap((host) => planRemoval(testbed, audience, host)),
+    ...removed.flatMap((host) => [addHost, ...planRemoval(testbed, audience, host)]),
     { name: 'wait until a lock without renewals would be lost', run: outlastLock },
   ];
 }

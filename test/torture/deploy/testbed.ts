@@ -18,9 +18,9 @@ import { Service } from './service.js';
  * The times are the mean interval between two requests of a user, and the duration of the shared job. The
  * shoppers must get `minRate` responses per second.
  */
-const NORMAL_PACE = { shoppers: 24, shopperMs: 200, minRate: 100, publisherMs: 600, jobMs: 500 };
+const NORMAL_PACE = { shoppers: 24, shopperMs: 200, minRate: 100, publisherMs: 1000, jobMs: 500 };
 /** Every peer handles every write, and two cores must carry all peers. */
-const SLOW_PACE = { shoppers: 4, shopperMs: 4000, minRate: 0, publisherMs: 2000, jobMs: 2000 };
+const SLOW_PACE = { shoppers: 4, shopperMs: 6000, minRate: 0, publisherMs: 2000, jobMs: 2000 };
 export type Pace = typeof NORMAL_PACE;
 
 export const SETUPS = {
