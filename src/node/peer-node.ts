@@ -90,8 +90,6 @@ export class PeerNode {
   readonly ownAddress: AdvertisedAddress;
   readonly dispatcher: Dispatcher;
   readonly logger: Logger;
-  /** Whether the previous process of this peer did not close its store. */
-  readonly followsCrash: boolean;
   readonly #http: HttpMux;
   readonly #engine: LocalEngine;
   readonly #router: BucketRouter;
@@ -116,7 +114,6 @@ export class PeerNode {
   ) {
     this.config = config;
     this.logger = logger;
-    this.followsCrash = 'storage' in initialStore && initialStore.storage.provenance === 'unclean';
     this.#http = http;
     this.ownAddress = ownAddress;
     this.#security = security;

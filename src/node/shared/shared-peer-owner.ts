@@ -60,9 +60,9 @@ export class SharedPeerOwner {
     // Publish the address first, so that the other processes can distinguish a long start from a frozen owner.
     await directory.writeOwner(record);
     const node = await PeerNode.open(config, () => Date.now(), { trustedServer: this.#trustedServer });
-    // The other processes are already serving users. Without links, their messages would reach no other host.
-    // After a crash, messages are lost anyway, and a fast failover matters more.
-    if (!node.followsCrash) await pollUntil(() => !node.isCatchingUp, CATCH_UP_WAIT);
+    // The other processes are already serving users. Without this wait, they would read outdated web sessions,
+    // and their messages would reach no other host.
+    await pollUntil(() => !node.isCatchingUp, CATCH_UP_WAIT);
     this.#node = node;
     node.logger.info({ event: 'shared-owner' }, `process ${record.pid} runs the shared peer`);
     return record;

@@ -297,3 +297,18 @@ test('whenSynced waits for the data of the other hosts, also across a takeover',
   await db.close();
   await expect(db.whenSynced()).rejects.toMatchObject({ code: 'CLOSED' });
 });
+
+test('after the crash of an owner, the first read sees what another host has written meanwhile', async () => {
+  const [port = 0] = await findFreePorts(1);
+  const other = await fixture.open('other', { port });
+  host.configure({ peers: [port] });
+  const owner = await host.startWorker();
+  const db = await host.open();
+  await db.whenSynced();
+  owner.kill('SIGSTOP');
+  await other.set('cart', 1);
+  // A catch-up fetches the newest writes first, so these delay the cart.
+  await Promise.all(Array.from({ length: 200 }, (_, i) => other.set(`page:${i}`, 'x'.repeat(5000))));
+  await stopWorker(owner, 'SIGKILL');
+  expect(await db.get('cart')).toBe(1);
+});
