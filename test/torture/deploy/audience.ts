@@ -94,8 +94,9 @@ export class Audience {
       const { appName, openedAt, received } = connection;
       if (connection.isClosed) {
         this.#connections.delete(connection);
-        if (!stops.includes(appName))
+        if (!stops.includes(appName)) {
           this.#recorder.addProblem('failed steps', `${appName} dropped a socket`);
+        }
         continue;
       }
       const mayReload = mayChangePeers === 'all' || mayChangePeers.includes(appName);

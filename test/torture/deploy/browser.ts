@@ -42,9 +42,11 @@ export class Browser {
       return reply;
     } catch (error) {
       const detail = `${method} ${path}: ${(error as Error).message}`;
-      if (this.#recorder.isJustAfterKill && this.#recorder.wasInFlightAtKill(startedAt))
+      if (this.#recorder.isJustAfterKill && this.#recorder.wasInFlightAtKill(startedAt)) {
         this.#recorder.addInterruption(detail);
-      else this.#recorder.addProblem('failed requests', detail);
+      } else {
+        this.#recorder.addProblem('failed requests', detail);
+      }
       return undefined;
     } finally {
       this.#recorder.addRequest(performance.now() - startedAt, step);

@@ -83,33 +83,44 @@ function listenAt(apps: readonly Service[], { ca }: Testbed, audience: Audience)
   for (const { name, port } of apps) audience.add(name, `http://127.0.0.1:${port}`, ca);
 }
 
-/** The first hosts are the voters, so one of the kills hits the leader. */
 function planKills(testbed: Testbed, audience: Audience): Step[] {
-  return testbed.hosts.slice(0, SEED_COUNT).flatMap((host) => {
-    const stops = host.apps.map(({ name }) => name);
-    const kill: Step = {
-      name: `kill ${host.name}`,
-      stops,
-      mayLosePeer: host.standalonePeer ? testbed.apps.map(({ name }) => name) : stops,
-      // A killed peer may also have relayed the broadcasts of others.
-      mayChangePeers: 'all',
-      mustKeepRate: true,
-      async run() {
-        await testbed.killHost(host);
-        for (const name of stops) audience.remove(name);
-        await outlastLock();
-      },
-    };
-    const start: Step = {
-      name: `start ${host.name}`,
-      async run() {
-        if (host.standalonePeer) await testbed.startPeer(host);
-        for (const app of host.apps) await app.start();
-        listenAt(host.apps, testbed, audience);
-      },
-    };
-    return [kill, start];
-  });
+  // The first hosts are the voters, so one of the kills hits the leader.
+  const voters = testbed.hosts.slice(0, SEED_COUNT);
+  const steps = voters.flatMap((host) => planKill(testbed, audience, host, host.apps));
+  const sharing = voters.find(({ apps, standalonePeer }) => !standalonePeer && apps.length > 1);
+  // The first process of a host owns its peer.
+  if (sharing) steps.push(...planKill(testbed, audience, sharing, sharing.apps.slice(0, 1)));
+  return steps;
+}
+
+/** Kills the peer of a host with these processes of the application, and starts them again. */
+function planKill(testbed: Testbed, audience: Audience, host: Host, apps: Service[]): Step[] {
+  const peer = host.standalonePeer;
+  const stops = apps.map(({ name }) => name);
+  const isWholeHost = apps.length === host.apps.length;
+  const target = isWholeHost ? host.name : stops.join();
+  const kill: Step = {
+    name: `kill ${target}`,
+    stops,
+    mayLosePeer: (peer ? testbed.apps : host.apps).map(({ name }) => name),
+    // A killed peer may also have relayed the broadcasts of others.
+    mayChangePeers: 'all',
+    mustKeepRate: isWholeHost,
+    async run() {
+      await testbed.kill(peer ? [peer, ...apps] : apps);
+      for (const name of stops) audience.remove(name);
+      await outlastLock();
+    },
+  };
+  const start: Step = {
+    name: `start ${target}`,
+    async run() {
+      if (peer) await testbed.startPeer(host);
+      for (const app of apps) await app.start();
+      listenAt(apps, testbed, audience);
+    },
+  };
+  return [kill, start];
 }
 
 const outlastLock = (): Promise<void> => sleep(LOCK_TTL_MS - STEP_PAUSE_MS);

@@ -127,10 +127,10 @@ export class Testbed {
     await this.#runCommand(host, 'wait', '--synced');
   }
 
-  /** nginx keeps the host in its upstream. */
-  async killHost({ apps, standalonePeer }: Host): Promise<void> {
+  /** nginx keeps the processes in its upstream. */
+  async kill(services: readonly Service[]): Promise<void> {
     this.#options.recorder.addKill();
-    await Promise.all([standalonePeer?.kill(), ...apps.map((app) => app.kill())]);
+    await Promise.all(services.map((service) => service.kill()));
   }
 
   async removeApp(host: Host, app: Service): Promise<void> {

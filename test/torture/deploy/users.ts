@@ -18,6 +18,8 @@ type Habit = (typeof HABITS)[number];
 /** After slow responses, a shopper skips pauses to make up for at most this time. */
 const MAX_BACKLOG_MS = 1000;
 const RETRY_MS = 100;
+/** The shoppers arrive one by one, because the first requests of a process are slow. */
+const MEAN_ARRIVAL_MS = 750;
 
 type ShopRequest = [method: string, path: string, expected: Cart];
 
@@ -39,8 +41,9 @@ export class Users {
     for (let i = 0; i < pace.shoppers; i++) {
       addUser(`shopper${i}`, (browser) => this.#shop(browser, HABITS[i % HABITS.length] as Habit));
     }
-    for (let i = 0; i < PUBLISHERS; i++)
+    for (let i = 0; i < PUBLISHERS; i++) {
       addUser(`publisher${i}`, (browser) => this.#publish(browser, audience));
+    }
     addUser('collector', (browser) => this.#collectCoupons(browser));
   }
 
@@ -50,6 +53,7 @@ export class Users {
   }
 
   async #shop(browser: Browser, habit: Habit): Promise<void> {
+    await sleep(vary(MEAN_ARRIVAL_MS));
     let dueAt = performance.now();
     for (;;) {
       for (const request of planVisit(browser.user, habit)) {
