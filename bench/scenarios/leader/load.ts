@@ -9,13 +9,16 @@ const ROWS = Array.from(
 const MAX_CONNECTIONS = 16;
 export const CLIENT_COUNTS = [1, 16, 256];
 
+/** Enough concurrent callers to fill large batches. */
+const FILL_CALLERS = 256;
+
 /**
  * Writes all keys with many concurrent clients, and then rewrites the keys one at a time. The second pass
  * puts each write in its own batch, so that the JIT compiler also warms up the per-batch code.
  * @param maxMs the time limit of the second pass
  */
 export async function fill(system: SystemUnderTest, maxMs: number): Promise<void> {
-  await drive(system, 256, (calls) => calls < KEYS);
+  await drive(system, FILL_CALLERS, (calls) => calls < KEYS);
   await drive(system, 1, (calls, ms) => calls < KEYS && ms < maxMs);
 }
 

@@ -178,6 +178,8 @@ test('evicting a peer invalidates the tokens that it created during a partition,
   const ended = disconnected(await connect(unaware.url, { auth: { token } }));
   await evicting.addPeer(unaware.url);
   await ended;
+  // Until then, an unknown token gets `CATCHING_UP`.
+  await unaware.whenSynced();
   expect(await fetchStatus(unaware, '/whoami', token)).toBe(401);
   expect(await fetchStatus(unaware, '/whoami', early)).toBe(200);
 });

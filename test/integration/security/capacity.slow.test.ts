@@ -17,7 +17,8 @@ import { isLinked } from '../../tools/wait-until-linked.js';
 /** The longest name makes the largest records. */
 const name = 'n'.repeat(64);
 const SLOWLY = { withinMs: 60_000, everyMs: 250 };
-const TIMEOUT_MS = 180_000;
+/** The test signs and verifies thousands of records, often beside other tests. */
+const TIMEOUT_MS = 300_000;
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

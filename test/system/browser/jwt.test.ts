@@ -42,7 +42,7 @@ test("a user cannot read another's keys, and a feed misses nothing across an exp
     });
     const reads = clients.flatMap((db) => [db.get('bob/secret'), db.changes({ since: 'start' }).next()]);
     const codes = await Promise.all(reads.map((read) => read.catch(({ code }) => code)));
-    const reply = await fetch('${url}/key/bob%2Fsecret', { headers: { authorization: 'Bearer ' + (await token()) } });
+    const reply = await fetch('${url}/key/bob%2Fsecret', { headers: { authorization: 'Bearer ${signer.sign('ann')}' } });
     return [...codes, (await reply.json()).code];
   })()`);
   expect(refusals).toEqual(Array(5).fill('FORBIDDEN'));

@@ -120,8 +120,9 @@ async function testService(split: Split, site: Site, bucket: PlacedBucket, key: 
   const value = await store.get(key);
   for (const { db } of listReachable(split, site)) {
     const other = db.bucket(bucket.name);
-    if (bucket.policy === 'leader')
+    if (bucket.policy === 'leader') {
       assert.equal(await other.get(key, { consistency: 'linearizable' }), value);
+    }
     await assertSoon(() => other.get(key), value);
   }
 }

@@ -42,8 +42,9 @@ async function openSplit(deployment: Deployment, groups: Groups): Promise<Split>
     sites.push({ peer, group, db: await clients.connectTo(peer) });
   }
   const buckets: PlacedBucket[] = [];
-  for (const bucket of deployment.buckets)
+  for (const bucket of deployment.buckets) {
     buckets.push({ ...bucket, ...(await readRoles(peers, bucket.name)) });
+  }
   const running = sites.filter(({ group }) => group.length > 0);
   return { deployment, sites, running, buckets, prefix: `${UNMODELLED_PREFIX}step${recorder.steps}/` };
 }

@@ -84,7 +84,8 @@ describe('ephemeral values', () => {
   test('a recreation is rejected after an invalidation, and after a delete of the released key', () => {
     const invalidated = write(20, [original], { key, invalidates: original });
     const deleted = write(25, [release(20, original)], { key, value: null });
-    for (const entry of [invalidated, deleted])
+    for (const entry of [invalidated, deleted]) {
       expect(() => recreate(30, [entry])).toThrow('cannot recreate');
+    }
   });
 });
