@@ -36,8 +36,8 @@ describe('messages', () => {
   });
 
   test('ignores extra fields from later versions', () => {
-    const extended = packList([TYPE.pong, 1, 2, 'new', [[]]]);
-    expect(decodeMessage(extended)).toEqual({ type: 'pong', id: 1, clock: 2 });
+    const extended = packList([TYPE.ping, 1, 2, 3, 'new', [[]]]);
+    expect(decodeMessage(extended)).toEqual({ type: 'ping', id: 1, clock: 2, newHops: 3 });
   });
 
   test('truncates a long reason at a character boundary', () => {
