@@ -15,13 +15,9 @@ import {
   type Split,
 } from './split.js';
 
-const UNAVAILABLE = [
-  'BUCKET_UNAVAILABLE',
-  'CATCHING_UP',
-  'NOT_LEADER',
-  'OUTCOME_UNKNOWN',
-  'TIMEOUT',
-] as const;
+/** The leader has confirmed a write to a follower or to its client, but the fault has kept it from the follower. */
+const BEHIND = ['CATCHING_UP', 'SESSION_BEHIND'] as const;
+const UNAVAILABLE = [...BEHIND, 'BUCKET_UNAVAILABLE', 'NOT_LEADER', 'OUTCOME_UNKNOWN', 'TIMEOUT'] as const;
 const TTL_MS = 2000;
 const LONG_TTL_MS = 3_600_000;
 
@@ -111,9 +107,9 @@ async function testService(split: Split, site: Site, bucket: PlacedBucket, key: 
   if (!hasHolder(bucket, site.group, key)) return;
   const store = site.db.bucket(bucket.name);
   if (!hasQuorum(bucket, site.group)) {
-    // A plain read needs no leader, unless the peer lacks a write that the leader has confirmed to it.
+    // A plain read needs no leader.
     const read = store.get(key);
-    await read.catch(() => assertRefused(read, 'CATCHING_UP'));
+    await read.catch(() => assertRefused(read, ...BEHIND));
     return;
   }
   await POLICY_TESTS[bucket.policy](store, key);
