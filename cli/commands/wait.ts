@@ -5,11 +5,10 @@ import type { CommandModule } from '../command.js';
 import { printDiagnostic, printResult } from '../output.js';
 import type { CliSession } from '../cli-session.js';
 import { retry } from '../../src/contract/retry.js';
+import { REPLY_MS } from '../reply-time.js';
 
 /** Delay between two attempts to connect. */
 const PAUSE_MS = 200;
-/** The peer replies at the deadline, and the reply may take this long to arrive. */
-const REPLY_MS = 2_000;
 
 export const command: CommandModule = {
   usage: {

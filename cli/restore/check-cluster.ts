@@ -8,9 +8,7 @@ import { isControlBucket } from '../../src/services/restore/control-state.js';
 import { printDiagnostic } from '../output.js';
 import type { RestorePlan } from './restore-plan.js';
 import type { RestoreCheck } from '../../src/contract/types/restore.js';
-import { pollUntil } from '../../src/contract/poll-until.js';
-
-const POLL_MS = 200;
+import { REPLY_MS } from '../reply-time.js';
 
 /** The keys that the user has selected. Without a bucket, these are all buckets of the backup. */
 interface Selection {
@@ -136,13 +134,13 @@ export async function waitUntilCaughtUp(
   prefix: string | undefined,
   timeoutMs: number,
 ): Promise<void> {
-  const checkAll = async () => {
-    const checks = await Promise.all(buckets.map((bucket) => checkRange(client, { bucket, prefix })));
-    return checks.every(({ isCaughtUp }) => isCaughtUp) ? checks : undefined;
-  };
-  const passed = await pollUntil(checkAll, { intervalMs: POLL_MS, timeoutMs });
-  if (passed) {
-    const unreachable = Math.max(...passed.map((check) => check.unreachable));
+  const calls = buckets.map((bucket) =>
+    client.callWithin(timeoutMs + REPLY_MS, 'checkRestore', { bucket, prefix, timeoutMs }),
+  );
+  const replies = await Promise.all(calls);
+  const checks = replies.map(({ value }) => value);
+  if (checks.every(({ isCaughtUp }) => isCaughtUp)) {
+    const unreachable = Math.max(...checks.map((check) => check.unreachable));
     if (unreachable > 0) {
       printDiagnostic(`unreachable peers: ${unreachable}; the restore cannot see writes that only they have`);
     }

@@ -221,7 +221,7 @@ interface OperationMap<E extends Encoding = 'json'> {
     { id: string; cluster: string; startedAt: number }
   >;
   readBackup: Call<[id: string], NoOptions, { data: string; done: boolean }>;
-  checkRestore: Call<[], Shared<'bucket' | 'prefix'>, RestoreCheck>;
+  checkRestore: Call<[], Shared<'bucket' | 'prefix' | 'timeoutMs'>, RestoreCheck>;
   restore: Call<
     [entries: readonly RestoreEntry[]],
     Shared<'bucket' | 'prefix' | 'dryRun'> & { source?: string; replace?: boolean },

@@ -140,7 +140,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   startBackup: write('peer'),
   // Each call consumes a part of the backup, so it must not be repeated.
   readBackup: write('peer'),
-  checkRestore: read('admin'),
+  checkRestore: { ...read('admin'), isLong: true },
   restore: write('admin'),
   prune: write('admin'),
 };

@@ -27,6 +27,8 @@ export interface BackupDependencies {
   readonly diagnostics: DiagnosticsService;
   /** When this backup stops waiting for missing leaders, as a value of `performance.now()`. */
   readonly leaderDeadline?: number | undefined;
+  /** How long the caller waits for a catch-up that makes no progress. */
+  readonly callerTimeoutMs?: number | undefined;
   createParts(leaderWaitMs?: number): Promise<BackupParts>;
   /** Sends a command to the leader of any bucket. An error becomes the reply. */
   sendStep(step: TransactionStep, leaderWaitMs?: number): Promise<StepReply>;

@@ -1,6 +1,7 @@
 import type { BackupDependencies } from './backup-dependencies.js';
 import type { BackupDownloads } from './backup-downloads.js';
 import type { CreateOptions } from './create-backup.js';
+import { LEADER_WAIT_SHARE } from '../../contract/client-handshake.js';
 
 /** Each download keeps log files on disk, so their number is limited. */
 const MAX_DOWNLOADS = 4;
@@ -44,6 +45,9 @@ export class BackupStreams {
   async *create(options: CreateOptions = {}, leaderWaitMs?: number): AsyncGenerator<Uint8Array, void> {
     const { createBackup } = await import('./on-demand.js');
     const leaderDeadline = leaderWaitMs && performance.now() + leaderWaitMs;
-    yield* createBackup({ ...this.#dependencies, leaderDeadline }, options);
+    // A holder that gave up early would leave a gap in the backup.
+    const isPart = options.buckets !== undefined;
+    const callerTimeoutMs = leaderWaitMs && !isPart ? leaderWaitMs / LEADER_WAIT_SHARE : undefined;
+    yield* createBackup({ ...this.#dependencies, leaderDeadline, callerTimeoutMs }, options);
   }
 }

@@ -18,10 +18,9 @@ import { isLiveInPartialView } from '../cluster/compare-with-unlinked-peers.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import { getRemainingWaitMs } from './leader-deadline.js';
-import { LEADER_WAIT_SHARE } from '../../contract/client-handshake.js';
 
 /** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
-export const MAX_STALL_MS = 12_000;
+const MAX_STALL_MS = 12_000;
 export const POLL_MS = 10;
 /** A status query is repeated while a live peer has not answered, until its link is idle for this many rounds. */
 const MAX_IDLE_ROUNDS = 4;
@@ -35,11 +34,14 @@ export interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'uncon
 
 type CatchUpDependencies = Pick<
   BackupDependencies,
-  'consensus' | 'diagnostics' | 'engine' | 'leaderDeadline' | 'status'
+  'callerTimeoutMs' | 'consensus' | 'diagnostics' | 'engine' | 'leaderDeadline' | 'status'
 >;
 
 /** Whether a stored bucket belongs in the backup. */
 type BucketFilter = (name: BucketName) => boolean;
+
+export const getMaxStallMs = ({ callerTimeoutMs = Infinity }: CatchUpDependencies): number =>
+  Math.min(MAX_STALL_MS, callerTimeoutMs);
 
 const createCatchingUpError = (reason: string): RumeurError =>
   new RumeurError('CATCHING_UP', `this peer cannot take a backup yet: ${reason}`, {
@@ -56,10 +58,7 @@ export async function catchUp(
   selected: readonly string[] | undefined,
 ): Promise<CatchUpResult> {
   const { engine, status, consensus } = dependencies;
-  // A starting peer also waits for its leaders. A holder that gave up early would leave a gap in the backup.
-  const leaderWaitMs = selected ? undefined : getRemainingWaitMs(dependencies);
-  const callerLimitMs = (leaderWaitMs ?? Infinity) / LEADER_WAIT_SHARE;
-  await status.whenReady(Math.min(MAX_STALL_MS, callerLimitMs)).catch((error: unknown) => {
+  await status.whenReady(getMaxStallMs(dependencies)).catch((error: unknown) => {
     const { store, sync } = status.health();
     if (engine.state.error) throw engine.state.error;
     const reason = store ?? sync ?? String(error);
@@ -107,8 +106,9 @@ const isConnected = ({ inspector }: Engine, peer: { id: string }): boolean =>
   inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
 
 /** Asks all peers for their vectors. The query or a response may wait behind a large value. */
-async function collectVectors({ engine, diagnostics }: CatchUpDependencies) {
+async function collectVectors({ engine, diagnostics, callerTimeoutMs = Infinity }: CatchUpDependencies) {
   let idleRounds = 0;
+  let idleSince = performance.now();
   for (let rounds = 1; ; rounds++) {
     const startedAt = performance.now();
     const query = await diagnostics.monitor.loadQuery();
@@ -120,6 +120,8 @@ async function collectVectors({ engine, diagnostics }: CatchUpDependencies) {
     const links = slowPeers.map(({ id }) => engine.inspector.findLinkActivity(id as PeerId));
     const isBusy = links.some((link) => link && link.busyAt > startedAt);
     idleRounds = isBusy ? 0 : idleRounds + 1;
+    if (isBusy) idleSince = performance.now();
+    if (performance.now() - idleSince >= callerTimeoutMs) return round;
     if (idleRounds === MAX_IDLE_ROUNDS || rounds === MAX_ROUNDS) return round;
   }
 }
@@ -134,7 +136,7 @@ async function fetchWrites(
   // A peer with a failed store still answers status queries, but sends no writes.
   const failed = round.responses.filter(({ status }) => status.failure);
   const healthy = round.responses.filter(({ status }) => !status.failure);
-  const ahead = await waitForWrites(engine, healthy, isSelected);
+  const ahead = await waitForWrites(dependencies, healthy, isSelected);
   const stalled = ahead.find((peer) => isConnected(engine, peer));
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
@@ -198,10 +200,11 @@ function countMissingWrites(engine: Engine, peer: PeerResponse, name: BucketName
 
 /** Waits as long as missing writes and definitions arrive. Returns the peers that still have more of them. */
 async function waitForWrites(
-  engine: Engine,
+  dependencies: CatchUpDependencies,
   peers: readonly PeerResponse[],
   isSelected: BucketFilter,
 ): Promise<PeerResponse[]> {
+  const { engine } = dependencies;
   const countMissing = (peer: PeerResponse): number => {
     const names = listBuckets(peer, isSelected);
     return names.reduce((sum, name) => sum + countMissingWrites(engine, peer, name), 0);
@@ -221,7 +224,7 @@ async function waitForWrites(
       const link = engine.inspector.findLinkActivity(id as PeerId);
       if (link) stalledMs = Math.min(stalledMs, performance.now() - link.receivingAt);
     }
-    if (missing === 0 || stalledMs >= MAX_STALL_MS) return ahead;
+    if (missing === 0 || stalledMs >= getMaxStallMs(dependencies)) return ahead;
     await sleep(POLL_MS);
     // Count polls, not elapsed time, so that a pause of this process does not end the wait.
     stalledMs += POLL_MS;

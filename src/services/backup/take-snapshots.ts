@@ -12,7 +12,7 @@ import type { ReadableState } from '../../runtime/engine.js';
 import { createRecoveringError } from '../kv/reads/reader-provider.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import { getRemainingWaitMs } from './leader-deadline.js';
-import { type CatchUpResult, MAX_STALL_MS, POLL_MS, takeBarriers } from './catch-up.js';
+import { type CatchUpResult, getMaxStallMs, POLL_MS, takeBarriers } from './catch-up.js';
 import { createCutError, whilePaused } from './pause-transactions.js';
 
 export interface BackupScope {
@@ -97,7 +97,7 @@ async function openLocalSnapshot(
   for (let waitedMs = 0; ; waitedMs += POLL_MS) {
     const error = findReadError(dependencies, served);
     if (!error) break;
-    if (error.code !== 'CATCHING_UP' || waitedMs >= MAX_STALL_MS) throw error;
+    if (error.code !== 'CATCHING_UP' || waitedMs >= getMaxStallMs(dependencies)) throw error;
     await sleep(POLL_MS);
   }
   // That check, the buckets and the snapshot must see the same commit, so there is no `await` between them.

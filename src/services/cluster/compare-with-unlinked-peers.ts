@@ -25,6 +25,13 @@ interface Dependencies {
   readonly diagnostics: DiagnosticsService;
 }
 
+interface LivePeers {
+  readonly latest: readonly PeerResponse[];
+  /** The first response of each of these peers. Its later writes do not count. */
+  readonly targets: readonly PeerResponse[];
+  readonly timedOut: number;
+}
+
 /** Whether a peer would be connected in a full mesh: it is not suspected, and some peer has a link to it. */
 export function isLiveInPartialView({ inspector }: Engine, { responses }: QueryResult, id: string): boolean {
   if (!inspector.isPartialView || inspector.isSuspected(id as PeerId)) return false;
@@ -39,8 +46,8 @@ export async function compareWithUnlinkedPeers(
   const { engine } = dependencies;
   if (!engine.inspector.isPartialView) return { inSync: true };
   const copies = engine.buckets().map(({ name, vector }) => ({ name, vector: vector.clone() }));
-  const firstResponses = new Map<string, PeerResponse>();
-  const compare = (): Promise<SyncCheck> => compareCopies(dependencies, copies, firstResponses);
+  const query = createLivePeerQuery(dependencies, wait);
+  const compare = async (): Promise<SyncCheck> => compareCopies(engine, copies, await query());
   if (wait) return repeatUntilInSync(compare, wait);
   const check = await compare();
   if (check.inSync || check.timedOut) return check;
@@ -60,16 +67,12 @@ async function repeatUntilInSync(compare: () => Promise<SyncCheck>, wait: SyncWa
   return check;
 }
 
-/** @param firstResponses keeps the first response of each peer, because its later writes do not count */
 async function compareCopies(
-  dependencies: Dependencies,
+  engine: Engine,
   copies: readonly { name: BucketName; vector: VersionVector }[],
-  firstResponses: Map<string, PeerResponse>,
+  { latest, targets, timedOut }: LivePeers,
 ): Promise<SyncCheck> {
-  const { engine } = dependencies;
-  const { peers, silent } = await queryLivePeers(dependencies);
-  if (silent.length > 0) return { inSync: false, timedOut: silent.length };
-  const targets = peers.map((peer) => getOrCreate(firstResponses, peer.id, () => peer));
+  if (timedOut > 0) return { inSync: false, timedOut };
   for (const { name, vector } of copies) {
     // The copy may have been deleted or moved during a long wait.
     if (!engine.buckets().some((bucket) => bucket.name === name)) continue;
@@ -79,7 +82,7 @@ async function compareCopies(
       if (!remote) return !assigned.has(peer.id);
       return peer.copies?.[name] !== 'joining' && vector.within(remote);
     };
-    if (!peers.every(hasLocalWrites)) return { inSync: false };
+    if (!latest.every(hasLocalWrites)) return { inSync: false };
     if (!(await waitForWrites(engine, targets, name))) return { inSync: false };
   }
   return { inSync: true };
@@ -89,6 +92,7 @@ async function compareCopies(
 export async function hasWritesOfUnlinkedPeers(
   dependencies: Dependencies,
   stored: BucketName,
+  wait: SyncWait,
 ): Promise<boolean> {
   const { engine } = dependencies;
   const { inspector, placement, peerId } = engine;
@@ -98,16 +102,33 @@ export async function hasWritesOfUnlinkedPeers(
     peer !== peerId && !inspector.findLinkActivity(peer) && !inspector.isSuspected(peer);
   const hasUnlinkedHolder = placement.listCopies(stored).some(({ peer }) => isUnlinked(peer));
   if (placement.isPlaced(stored) && !hasUnlinkedHolder) return true;
-  const { peers, silent } = await queryLivePeers(dependencies);
-  if (silent.length > 0) return false;
-  return waitForWrites(engine, peers, stored);
+  const query = createLivePeerQuery(dependencies, wait);
+  const compare = async (): Promise<SyncCheck> => {
+    const { targets, timedOut } = await query();
+    return { inSync: timedOut === 0 && (await waitForWrites(engine, targets, stored)) };
+  };
+  const { inSync } = await repeatUntilInSync(compare, wait);
+  return inSync;
 }
 
-async function queryLivePeers({ engine, diagnostics }: Dependencies) {
-  const query = await diagnostics.monitor.loadQuery();
-  const round = await query.queryVectors(RESPONSE_TIMEOUT_MS);
-  const isLive = ({ id }: { id: string }): boolean => isLiveInPartialView(engine, round, id);
-  return { peers: round.responses.filter(isLive), silent: round.silent.filter(isLive) };
+/** Returns the query that one check repeats. */
+function createLivePeerQuery(
+  { engine, diagnostics }: Dependencies,
+  wait: SyncWait | undefined,
+): () => Promise<LivePeers> {
+  const firstResponses = new Map<string, PeerResponse>();
+  let timeoutMs = RESPONSE_TIMEOUT_MS;
+  return async () => {
+    const query = await diagnostics.monitor.loadQuery();
+    const round = await query.queryVectors(timeoutMs);
+    const isLive = ({ id }: { id: string }): boolean => isLiveInPartialView(engine, round, id);
+    const timedOut = round.silent.filter(isLive).length;
+    // A query delays all other status queries, so it gets more time only when that proves necessary.
+    if (wait && timedOut > 0) timeoutMs = Math.min(2 * timeoutMs, getRemainingMs(wait));
+    const latest = round.responses.filter(isLive);
+    const targets = latest.map((peer) => getOrCreate(firstResponses, peer.id, () => peer));
+    return { latest, targets, timedOut };
+  };
 }
 
 /** Returns whether the reported writes of a bucket have arrived. */

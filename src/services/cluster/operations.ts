@@ -9,6 +9,7 @@ import { syncBucket } from './sync-bucket.js';
 import { verifyAllBuckets, verifyBucket } from './verify-buckets.js';
 import type { BucketComparison } from '../../contract/schemas/status.js';
 import type { ResolvedBucket } from '../placement/bucket-names.js';
+import { startWait } from './sync-wait.js';
 
 const ADDRESS = defineArgument({
   name: 'url',
@@ -127,7 +128,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       const { cluster, placement } = caller.services;
       if (timeoutMs !== undefined) {
         if (bucket !== undefined) throw invalidArgument('pass either "bucket" or "timeoutMs", but not both');
-        const wait = { deadline: performance.now() + timeoutMs, disconnected: caller.disconnectSignal?.() };
+        const wait = startWait(timeoutMs, caller.disconnectSignal?.());
         return { value: await cluster.checkSync(wait) };
       }
       if (bucket === undefined) return { value: await cluster.checkSync() };

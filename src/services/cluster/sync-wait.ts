@@ -5,5 +5,10 @@ export interface SyncWait {
   readonly disconnected: AbortSignal | undefined;
 }
 
+export const startWait = (timeoutMs: number, disconnected: AbortSignal | undefined): SyncWait => ({
+  deadline: performance.now() + timeoutMs,
+  disconnected,
+});
+
 export const getRemainingMs = ({ deadline, disconnected }: SyncWait): number =>
   disconnected?.aborted ? 0 : Math.max(0, Math.ceil(deadline - performance.now()));

@@ -16,6 +16,7 @@ import { defineOperation, type Operation } from '../define-operation.js';
 import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
 import { routeCheck, routeEntries, routePrune } from './restore-routes.js';
 import { RESTORE_OUTCOMES, type RestoreEntry } from '../../contract/types/restore.js';
+import { startWait } from '../cluster/sync-wait.js';
 
 /** Leaves room for the restores that continue a sequence number. */
 const MAX_TOTAL_SEQ = 2 ** 52;
@@ -68,7 +69,7 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'checkRestore',
     summary: 'checks that the caller may restore a range, and returns what a backup must match',
-    options: pickOptions('bucket', 'prefix'),
+    options: pickOptions('bucket', 'prefix', 'timeoutMs'),
     output: ({ reply, count, policy }) =>
       reply(
         z.strictObject({
@@ -76,7 +77,11 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
           policy,
           limits: z.strictObject({ valueBytes: count, valueDepth: count, siblings: count }),
           now: z.number().describe('the time of the cluster, in milliseconds since 1970'),
-          isCaughtUp: z.boolean().describe('whether this peer has all writes of the peers that it reaches'),
+          isCaughtUp: z
+            .boolean()
+            .describe(
+              'whether the holders have fetched the earlier writes of the peers that they reach, within `timeoutMs`. False without that option',
+            ),
           unreachable: count.describe('the number of known holders that this peer cannot reach'),
           shards: count.describe('the number of shards of a sharded bucket').exactOptional(),
         }),
@@ -86,9 +91,11 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/restore/check' },
     route: routeCheck,
     uses: ['restore'],
-    handler: async ({ services }, _args, options) => {
-      const restore = await services.restore();
-      return { value: await restore.check(getBucket(options)) };
+    handler: async (caller, _args, options) => {
+      const { timeoutMs } = options;
+      const wait = timeoutMs === undefined ? undefined : startWait(timeoutMs, caller.disconnectSignal?.());
+      const restore = await caller.services.restore();
+      return { value: await restore.check(getBucket(options), wait) };
     },
   }),
   defineOperation({

@@ -29,6 +29,7 @@ import { parseKeyEntries } from './restore-entries.js';
 import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
 import { hasWritesOfUnlinkedPeers } from '../cluster/compare-with-unlinked-peers.js';
 import { compareWithNeighbours } from '../cluster/compare-with-neighbours.js';
+import type { SyncWait } from '../cluster/sync-wait.js';
 
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
 const MAX_SCANNED_KEYS = 256;
@@ -78,12 +79,11 @@ export class RestoreService {
   }
 
   /** @throws RumeurError `BUCKET_UNKNOWN`; `ARGUMENT_INVALID` for the state of connectors */
-  async check(name: string): Promise<RestoreCheck> {
+  async check(name: string, wait: SyncWait | undefined): Promise<RestoreCheck> {
     const { engine, config } = this.#peer;
     const { valueBytes, valueDepth, siblings } = config.limits;
     const { policy, name: stored } = this.#getTarget(name);
-    const { inSync } = await compareWithNeighbours(engine, 'incoming');
-    const isCaughtUp = inSync && (await hasWritesOfUnlinkedPeers(this.#peer, stored));
+    const isCaughtUp = wait !== undefined && (await this.#catchUp(stored, wait));
     return {
       cluster: config.cluster.name,
       policy: policy.name,
@@ -92,6 +92,11 @@ export class RestoreService {
       isCaughtUp,
       unreachable: this.#countUnreachableHolders(stored),
     };
+  }
+
+  async #catchUp(bucket: BucketName, wait: SyncWait): Promise<boolean> {
+    const { inSync } = await compareWithNeighbours(this.#peer.engine, 'incoming', wait);
+    return inSync && hasWritesOfUnlinkedPeers(this.#peer, bucket, wait);
   }
 
   #countUnreachableHolders(bucket: BucketName): number {

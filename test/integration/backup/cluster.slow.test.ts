@@ -1,5 +1,9 @@
-import { afterEach, expect, test } from '@jest/globals';
+import { afterEach, expect, jest, test } from '@jest/globals';
 import { verifyBackup } from '../../../src/backup/format/read-backup.js';
+import type { WriterId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { ClusterQuery } from '../../../src/services/diagnostics/cluster-query.js';
+import { cli } from '../../tools/test-peer.js';
 import { streamBytes, takeBackup } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
@@ -76,6 +80,23 @@ test('a backup names the buckets of other peers that this peer does not replicat
   const { header } = await verifyBackup(streamBytes(backup));
   expect(header).toMatchObject({ unreachable: [], unconfirmed: ['orders'] });
 }, 120_000);
+
+test('a stalled catch-up ends at the limit of the command', async () => {
+  const config = { cluster: TEST_CLUSTER, storage: 'memory' } as const;
+  const peer = await fixture.openWith(config);
+  const other = await fixture.openWith({ ...config, peers: [peer.url] });
+  await other.whenSynced();
+  const vectors = new Map([['default', new VersionVector([['withheld' as WriterId, [1, 1]]])]]);
+  using query = jest.spyOn(ClusterQuery.prototype, 'queryVectors');
+  query.mockImplementation(async function (this: ClusterQuery) {
+    const result = await this.queryPeers();
+    return { ...result, responses: result.responses.map((response) => ({ ...response, vectors })) };
+  });
+  const startedAt = performance.now();
+  const { stderr } = await cli(['--url', peer.url, 'backup', 'create', fixture.folder, '--timeout', '3000']);
+  expect(stderr).toContain('have stopped arriving');
+  expect(performance.now() - startedAt).toBeLessThan(12_000);
+});
 
 test.concurrent(
   'a peer that has not finished its first sync refuses a backup',

@@ -47,16 +47,16 @@ async function startSyncedCluster(): Promise<Peer> {
 }
 
 /** Edits what the peers without a link to the caller report. A peer is silent if `edit` returns nothing. */
-function editDistantResponses(edit: (response: PeerResponse) => PeerResponse | undefined) {
+function editDistantResponses(edit: (response: PeerResponse, waitMs: number) => PeerResponse | undefined) {
   const spy = jest.spyOn(ClusterQuery.prototype, 'queryVectors');
-  return spy.mockImplementation(async function (this: ClusterQuery) {
+  return spy.mockImplementation(async function (this: ClusterQuery, waitMs = 0) {
     const result = await this.queryPeers();
     const own = result.responses[0] as PeerResponse;
     const near = new Set([own.id, ...own.status.links.map(({ peer }) => peer)]);
     const responses: PeerResponse[] = [];
     const silent = [...result.silent];
     for (const response of result.responses) {
-      const edited = near.has(response.id) ? response : edit(response);
+      const edited = near.has(response.id) ? response : edit(response, waitMs);
       if (edited) responses.push(edited);
       else silent.push({ ...response, disconnectedMs: 0 });
     }
@@ -80,10 +80,17 @@ test('wait covers the peers without a link', async () => {
   });
 });
 
+test('wait gives a slow peer without a link more time, within its limit', async () => {
+  const peer = await startSyncedCluster();
+  const spy = editDistantResponses((response, waitMs) => (waitMs > 8_000 ? response : undefined));
+  expect(await peer.checkSync({ timeoutMs: 40_000 })).toEqual({ inSync: true });
+  for (const [waitMs] of spy.mock.calls) expect(waitMs).toBeLessThanOrEqual(40_000);
+});
+
 test('a restore waits for the writes of a peer without a link', async () => {
   const peer = await startSyncedCluster();
   const expectCaughtUp = async (isCaughtUp: boolean): Promise<void> => {
-    const response = await fetch(`${peer.url}/restore/check`, { method: 'POST' });
+    const response = await fetch(`${peer.url}/restore/check?timeoutMs=1500`, { method: 'POST' });
     expect(await response.json()).toMatchObject({ isCaughtUp });
   };
   await eventuallyPasses('the peer has all writes', () => expectCaughtUp(true));

@@ -1,4 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Peer } from '../../../src/index.js';
 import { isLinked } from '../../tools/wait-until-linked.js';
@@ -62,17 +64,25 @@ test('a check succeeds while all peers keep writing, once all have the earlier w
   }
 });
 
-test('wait succeeds under a steady lag of 3 s, while all peers keep writing', async () => {
+async function openPair() {
   const config = { storage: 'memory', gossip: { discovery: false } } as const;
   const near = await fixture.openWith(config);
   const proxy = fixture.track(await Proxy.to(Number(new URL(near.url).port)));
   const far = await fixture.openWith({ ...config, peers: [proxy.port] });
   await far.whenSynced();
+  return { near, proxy, far };
+}
+
+function keepWriting(peer: Peer): void {
+  const timer = setInterval(() => void peer.set('busy', 1), 50);
+  fixture.track({ close: () => clearInterval(timer) });
+}
+
+test('wait succeeds under a steady lag of 3 s, while all peers keep writing', async () => {
+  const { near, proxy, far } = await openPair();
   proxy.delayMs = 3_000;
-  for (const peer of [near, far]) {
-    const timer = setInterval(() => void peer.set('busy', 1), 50);
-    fixture.track({ close: () => clearInterval(timer) });
-  }
+  keepWriting(near);
+  keepWriting(far);
   await near.set('near', 1);
   await far.set('far', 1);
   const result = await cli(['--url', near.url, 'wait', '--timeout', '40000']);
@@ -81,12 +91,23 @@ test('wait succeeds under a steady lag of 3 s, while all peers keep writing', as
   for (const peer of [near, far]) expect(await peer.getMany(['near', 'far'])).toEqual([1, 1]);
 }, 90_000);
 
+test('a restore catches up under a steady lag of 3 s, while another peer keeps writing', async () => {
+  const { near, proxy, far } = await openPair();
+  const file = join(fixture.folder, 'lag.backup');
+  await near.set('key', 'old');
+  await writeFile(file, near.backup());
+  await near.delete('key');
+  proxy.delayMs = 3_000;
+  keepWriting(far);
+  await far.set('key', 'new');
+  const result = await cli(['--url', near.url, 'restore', file, '--timeout', '40000']);
+  proxy.delayMs = 0;
+  expect(result).toMatchObject({ code: 0 });
+  expect(await near.get('key')).toBe('new');
+}, 90_000);
+
 test('a check with a limit counts the silent peers', async () => {
-  const config = { storage: 'memory', gossip: { discovery: false } } as const;
-  const near = await fixture.openWith(config);
-  const proxy = fixture.track(await Proxy.to(Number(new URL(near.url).port)));
-  const far = await fixture.openWith({ ...config, peers: [proxy.port] });
-  await far.whenSynced();
+  const { near, proxy } = await openPair();
   proxy.hold('both');
   const response = await fetch(`${near.url}/check-sync?timeoutMs=200`);
   expect(await response.json()).toMatchObject({ inSync: false, timedOut: 1 });
