@@ -69,7 +69,7 @@ export class CallPipeline {
       if (error === this.#failure) return false;
       const now = performance.now();
       const leaderWaitMs = error.code === 'NOT_LEADER' ? now - sentAt : 0;
-      // Of the first attempt, only a wait for a leader counts, because a timeout alone would use the limit up.
+      // The limit starts at the first error, but includes the time already spent waiting for a leader.
       deadline ??= now - leaderWaitMs + this.#options.retryTimeoutMs;
       return this.#canRetry(error) && now + MIN_WAIT_SHARE * leaderWaitMs <= deadline;
     };

@@ -137,16 +137,19 @@ export async function waitUntilCaughtUp(
   const calls = buckets.map((bucket) =>
     client.callWithin(timeoutMs + REPLY_MS, 'checkRestore', { bucket, prefix, timeoutMs }),
   );
-  const replies = await Promise.all(calls);
+  const replies = await Promise.all(calls).catch((error: unknown) => {
+    // The peer replies late if it has had to repeat the wait at another holder.
+    throw toRumeurError(error).code === 'TIMEOUT' ? createCatchingUpError(timeoutMs) : error;
+  });
   const checks = replies.map(({ value }) => value);
-  if (checks.every(({ isCaughtUp }) => isCaughtUp)) {
-    const unreachable = Math.max(...checks.map((check) => check.unreachable));
-    if (unreachable > 0) {
-      printDiagnostic(`unreachable peers: ${unreachable}; the restore cannot see writes that only they have`);
-    }
-    return;
+  if (!checks.every(({ isCaughtUp }) => isCaughtUp)) throw createCatchingUpError(timeoutMs);
+  const unreachable = Math.max(...checks.map((check) => check.unreachable));
+  if (unreachable > 0) {
+    printDiagnostic(`unreachable peers: ${unreachable}; the restore cannot see writes that only they have`);
   }
-  throw new RumeurError('CATCHING_UP', `the peer did not catch up with the others within ${timeoutMs} ms`, {
+}
+
+const createCatchingUpError = (timeoutMs: number): RumeurError =>
+  new RumeurError('CATCHING_UP', `the peer did not catch up with the others within ${timeoutMs} ms`, {
     hint: 'nothing was written. Start the other peers, increase --timeout, or pass --allow-unsynced',
   });
-}

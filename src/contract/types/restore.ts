@@ -66,7 +66,7 @@ export interface RestoreCheck {
   readonly policy: PolicyName;
   readonly limits: RestoreLimits;
   readonly now: number;
-  readonly isCaughtUp: boolean;
+  readonly isCaughtUp?: boolean;
   readonly unreachable: number;
   readonly shards?: number;
 }

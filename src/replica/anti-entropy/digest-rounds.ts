@@ -11,7 +11,7 @@ import { buildTtlDigest } from './ttl-digest.js';
  * round.
  */
 const MIN_INTERVAL_MS = 20;
-/** How long a round waits for the response of a temporary neighbour, and by default of any other. */
+/** The default time limit of a round. A temporary neighbour never gets longer. */
 const RESPONSE_TIMEOUT_MS = 5_000;
 
 /** The state of the digests sent on one link. */

@@ -38,7 +38,8 @@ export class BackupStreams {
   /**
    * Yields the bytes of a new backup. The first read catches up with the other peers and takes the snapshot.
    * The caller must finish or end the iteration, because the snapshot keeps log files on disk.
-   * @param leaderWaitMs how long all steps together wait for missing leaders
+   * @param leaderWaitMs how long all steps together wait for missing leaders. It is a share of the caller's
+   *   timeout, which also limits a stalled catch-up
    * @throws RumeurError `CATCHING_UP`, `BUCKET_UNAVAILABLE`, `DISK_FAILED`, `LIMIT_REACHED`,
    *   `INVALID_STATE`, `CLOSED`
    */

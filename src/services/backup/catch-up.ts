@@ -24,7 +24,10 @@ const MAX_STALL_MS = 12_000;
 export const POLL_MS = 10;
 /** A status query is repeated while a live peer has not answered, until its link is idle for this many rounds. */
 const MAX_IDLE_ROUNDS = 4;
-/** A round takes up to 3 s, so this many outlast the transfer of 1 MiB at 64 kbit/s. */
+/** Each round waits this much longer than the one before it, because a late response is discarded. */
+const ROUND_STEP_MS = 1_000;
+const MAX_ROUND_MS = 3_000;
+/** This many rounds outlast the transfer of 1 MiB at 64 kbit/s. */
 const MAX_ROUNDS = 60;
 
 export interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'unconfirmed'> {
@@ -40,8 +43,9 @@ type CatchUpDependencies = Pick<
 /** Whether a stored bucket belongs in the backup. */
 type BucketFilter = (name: BucketName) => boolean;
 
-export const getMaxStallMs = ({ callerTimeoutMs = Infinity }: CatchUpDependencies): number =>
-  Math.min(MAX_STALL_MS, callerTimeoutMs);
+export const getMaxStallMs = ({
+  callerTimeoutMs = Infinity,
+}: Pick<BackupDependencies, 'callerTimeoutMs'>): number => Math.min(MAX_STALL_MS, callerTimeoutMs);
 
 const createCatchingUpError = (reason: string): RumeurError =>
   new RumeurError('CATCHING_UP', `this peer cannot take a backup yet: ${reason}`, {
@@ -112,7 +116,7 @@ async function collectVectors({ engine, diagnostics, callerTimeoutMs = Infinity 
   for (let rounds = 1; ; rounds++) {
     const startedAt = performance.now();
     const query = await diagnostics.monitor.loadQuery();
-    const round = await query.queryVectors();
+    const round = await query.queryVectors(Math.min(rounds * ROUND_STEP_MS, MAX_ROUND_MS, callerTimeoutMs));
     const slowPeers = round.silent.filter(
       (peer) => isConnected(engine, peer) || isLiveInPartialView(engine, round, peer.id),
     );

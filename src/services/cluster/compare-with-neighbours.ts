@@ -20,7 +20,7 @@ type Writes = ReadonlyMap<BucketName, VersionVector>;
 /**
  * Checks that this peer and its neighbours have the writes that any of them had at the first comparison. Later
  * writes do not count, because the peers of a busy cluster may never be equal at one instant.
- * @param direction with `incoming`, it is also enough that this peer has all current writes of its neighbours
+ * @param direction with `incoming`, only this peer must have those writes
  */
 export async function compareWithNeighbours(
   engine: Engine,
@@ -32,7 +32,7 @@ export async function compareWithNeighbours(
   const mayRepeat = (round: number): boolean =>
     wait ? getRemainingMs(wait) > 0 : round < MIN_ROUNDS || performance.now() < transitEndsAt;
   let required: Writes | undefined;
-  let silenceMs = 0;
+  let expectedRoundMs = 0;
   for (let round = 0; round === 0 || mayRepeat(round); round++) {
     const links = new Set(inspector.listLinkIds());
     if (round > 0) await sleep(Math.min(round * PAUSE_STEP_MS, MAX_PAUSE_MS));
@@ -45,9 +45,9 @@ export async function compareWithNeighbours(
       isUnconfirmed,
       differing = [],
     } = await engine.request({ kind: 'compare', withinMs });
-    const isCutShort = withinMs !== undefined && withinMs < silenceMs;
-    if (timedOut > 0) return isCutShort ? { inSync: false } : { inSync: false, timedOut };
-    silenceMs = performance.now() - sentAt + SILENCE_MS;
+    const hadTooLittleTime = withinMs !== undefined && withinMs < expectedRoundMs;
+    if (timedOut > 0) return hadTooLittleTime ? { inSync: false } : { inSync: false, timedOut };
+    expectedRoundMs = performance.now() - sentAt + SILENCE_MS;
     if (direction === 'incoming' && inspector.isCaughtUp()) return { inSync: true };
     const isReplicating = inspector.replication({ ignoresLag: true }).inSync;
     if (!isReplicating && !wait) return { inSync: false };
@@ -62,7 +62,8 @@ export async function compareWithNeighbours(
     if (isUnconfirmed || !isReplicating) continue;
     if (differing.length === 0) return { inSync: true };
     required ??= mergeWithLocal(engine, differing);
-    if (isDigestComplete && coverAll(differing, required)) return { inSync: true };
+    if (!isDigestComplete) continue;
+    if (direction === 'incoming' || coverAll(differing, required)) return { inSync: true };
   }
   return { inSync: false };
 }

@@ -7,6 +7,7 @@ import { waitAtMost } from '../../contract/abort.js';
 import { pollUntil } from '../../contract/poll-until.js';
 import type { SyncCheck } from '../../contract/schemas/status.js';
 import { getOrCreate } from '../../model/base/collections.js';
+import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
@@ -27,7 +28,7 @@ interface Dependencies {
 
 interface LivePeers {
   readonly latest: readonly PeerResponse[];
-  /** The first response of each of these peers. Its later writes do not count. */
+  /** The first response of each live peer. Its later writes do not count. */
   readonly targets: readonly PeerResponse[];
   readonly timedOut: number;
 }
@@ -105,13 +106,16 @@ export async function hasWritesOfUnlinkedPeers(
   const query = createLivePeerQuery(dependencies, wait);
   const compare = async (): Promise<SyncCheck> => {
     const { targets, timedOut } = await query();
+    // This error makes the router try another holder.
+    if (placement.getCopyState(stored) !== 'serving')
+      throw new RumeurError('BUCKET_UNAVAILABLE', 'the bucket has moved');
     return { inSync: timedOut === 0 && (await waitForWrites(engine, targets, stored)) };
   };
   const { inSync } = await repeatUntilInSync(compare, wait);
   return inSync;
 }
 
-/** Returns the query that one check repeats. */
+/** Returns a function that queries the live peers. During a wait, it doubles its timeout after a peer was silent. */
 function createLivePeerQuery(
   { engine, diagnostics }: Dependencies,
   wait: SyncWait | undefined,

@@ -147,13 +147,13 @@ export class ClusterQuery {
   async queryVectors(minWaitMs = QUIET_MS): Promise<QueryResult> {
     this.#minWaitMs = Math.max(this.#minWaitMs, minWaitMs);
     const result = await this.queryPeers();
-    return getOrCreate(this.#completed, result, () => this.#complete(result));
+    return getOrCreate(this.#completed, result, () => this.#complete(result, minWaitMs));
   }
 
-  async #complete(result: QueryResult): Promise<QueryResult> {
+  async #complete(result: QueryResult, minWaitMs: number): Promise<QueryResult> {
     const responses = await completeVectors(result.responses, (selection) => {
       // Other peers relay the responses of only the latest round.
-      const page = this.#last.then(() => this.#fetchPage(selection));
+      const page = this.#last.then(() => this.#fetchPage(selection, minWaitMs));
       this.#last = page.catch(() => undefined);
       return page;
     });
@@ -163,7 +163,7 @@ export class ClusterQuery {
     return { ...result, responses, silent: [...result.silent, ...silent] };
   }
 
-  async #fetchPage(vectorsOf: VectorSelection): Promise<PeerResponse | undefined> {
+  async #fetchPage(vectorsOf: VectorSelection, minWaitMs: number): Promise<PeerResponse | undefined> {
     const requestedAt = this.#context.clock();
     this.#round++;
     this.#context.enqueue({ kind: 'statusRequest', round: this.#round, traced: [], vectorsOf });
@@ -174,7 +174,7 @@ export class ClusterQuery {
         if (response?.id === vectorsOf.peer) resolve(response);
       };
     });
-    const page = await waitAtMost(received, MAX_ROUND_MS);
+    const page = await waitAtMost(received, Math.max(minWaitMs, MAX_ROUND_MS));
     this.#onResponse = undefined;
     return page;
   }
@@ -319,6 +319,8 @@ export class ClusterQuery {
     if (collector.isComplete) return;
     this.#round++;
     this.#context.enqueue({ kind: 'statusRequest', round: this.#round, ...request });
+    const { inspector } = this.#context.readState().engine;
+    const isSuspected = (id: string): boolean => inspector.isSuspected(id as PeerId);
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       // Count timer ticks, not elapsed time, so that a pause of this process does not end the round.
@@ -328,6 +330,8 @@ export class ClusterQuery {
       timer = setInterval(() => {
         waitedMs += MIN_INTERVAL_MS;
         if (waitedMs >= limitMs) resolve();
+        // A long round delays all other queries, so it does not wait for a peer that has failed meanwhile.
+        if (waitedMs >= MAX_ROUND_MS && collector.awaited.every(isSuspected)) resolve();
       }, MIN_INTERVAL_MS);
       this.#onResponse = (text) => {
         const isValid = collector.add(text);

@@ -80,8 +80,9 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
           isCaughtUp: z
             .boolean()
             .describe(
-              'whether the holders have fetched the earlier writes of the peers that they reach, within `timeoutMs`. False without that option',
-            ),
+              'whether the holders have fetched the earlier writes of the peers that they reach, within `timeoutMs`. Absent without that option',
+            )
+            .exactOptional(),
           unreachable: count.describe('the number of known holders that this peer cannot reach'),
           shards: count.describe('the number of shards of a sharded bucket').exactOptional(),
         }),

@@ -83,13 +83,13 @@ export class RestoreService {
     const { engine, config } = this.#peer;
     const { valueBytes, valueDepth, siblings } = config.limits;
     const { policy, name: stored } = this.#getTarget(name);
-    const isCaughtUp = wait !== undefined && (await this.#catchUp(stored, wait));
+    const isCaughtUp = wait && (await this.#catchUp(stored, wait));
     return {
       cluster: config.cluster.name,
       policy: policy.name,
       limits: { valueBytes, valueDepth, siblings },
       now: engine.now(),
-      isCaughtUp,
+      ...(isCaughtUp !== undefined && { isCaughtUp }),
       unreachable: this.#countUnreachableHolders(stored),
     };
   }

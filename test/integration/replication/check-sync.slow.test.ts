@@ -112,3 +112,11 @@ test('a check with a limit counts the silent peers', async () => {
   const response = await fetch(`${near.url}/check-sync?timeoutMs=200`);
   expect(await response.json()).toMatchObject({ inSync: false, timedOut: 1 });
 });
+
+test('the catch-up of a backup hears a peer with a round trip of over a second', async () => {
+  const { proxy, far } = await openPair();
+  proxy.delayMs = 600;
+  const check = await far.checkSync({ bucket: 'default' });
+  proxy.delayMs = 0;
+  expect(check).toEqual({ inSync: true });
+}, 60_000);
