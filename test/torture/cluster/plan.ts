@@ -65,6 +65,7 @@ export const AVAILABILITY_FAULTS = [
   'freeze-leader',
   'late-holder',
 ] as const;
+export const AVAILABILITY_ACTIONS = ['restart-leader', 'race'] as const;
 /** The bucket whose leader the disk faults and the long faults hit. */
 export const LEADER_BUCKET = { name: 'data-leader', policy: 'leader', layout: 'config' } as const;
 /** It precedes `LEADER_BUCKET` by name, and so stores the decision of a transaction in both. */
@@ -100,8 +101,9 @@ const USUAL_VOTERS = 3;
 
 export type InterfaceName = (typeof INTERFACES)[number] | 'shared';
 export type WorkloadName = (typeof WORKLOADS | typeof AGEING_WORKLOADS)[number] | 'call-order';
-export type OperatorActionName =
-  (typeof ACTIONS | typeof AGEING_ACTIONS | typeof LOAD_ACTIONS)[number] | 'restart-leader';
+export type OperatorActionName = (
+  typeof ACTIONS | typeof AGEING_ACTIONS | typeof LOAD_ACTIONS | typeof AVAILABILITY_ACTIONS
+)[number];
 export type FaultName = (typeof FAULTS | typeof SLOW_FAULTS | typeof AVAILABILITY_FAULTS)[number];
 export type TakeoverName = (typeof TAKEOVERS)[number];
 
@@ -202,7 +204,8 @@ function addLongFaults(choose: Choices, plan: ClusterPlan): ClusterPlan {
     seed: choose.nextSeed(),
   }));
   const restart = { action: 'restart-leader' as const, fault: undefined, seed: choose.nextSeed() };
-  const steps = [...faultSteps, restart, ...plan.steps.slice(0, STEPS_AFTER_LONG_FAULTS)];
+  const race = { action: 'race' as const, fault: undefined, seed: plan.seed };
+  const steps = [...faultSteps, restart, race, ...plan.steps.slice(0, STEPS_AFTER_LONG_FAULTS)];
   const policies = ['fww', 'siblings', 'counter', 'set'] as const;
   const buckets: PlannedBucket[] = [
     ...policies.map((policy) => ({ name: `data-${policy}`, policy, layout: 'config' as const })),

@@ -18,7 +18,7 @@ import { churnBuckets, churnTokens } from './steps/churn-actions.js';
 import { deploy } from './steps/deploy.js';
 import { BEGIN_FAULT } from './steps/faults.js';
 import { burstCalls, burstMessages, writeAllSizes } from './steps/load-actions.js';
-import { restartLeader } from './steps/long-faults.js';
+import { race, restartLeader } from './steps/long-faults.js';
 import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.js';
 import * as peerActions from './steps/peer-actions.js';
 import { prepareTakeover, runTakeover } from './steps/takeovers.js';
@@ -36,6 +36,7 @@ const PREPARE_ACTION: Record<OperatorActionName, OperatorAction> = {
   join: peerActions.join,
   restart: peerActions.restart,
   'restart-leader': restartLeader,
+  race,
   relabel: peerActions.relabel,
   'edit-config': peerActions.editConfig,
   'move-directory': peerActions.moveDirectory,

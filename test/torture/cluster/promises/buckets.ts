@@ -36,8 +36,20 @@ const testValues: PolicyTest = async (store, key) => {
   ];
   await assertRefused(store.batch(changes), 'PRECONDITION_FAILED');
   assert.deepEqual(await store.getMany([key, `${key}/half`]), ['second', undefined]);
+  await testCallOrder(store, `${key}/ordered`);
   await testExpiry(store, key);
 };
+
+async function testCallOrder(store: Bucket, key: string): Promise<void> {
+  const [before, , , after] = await Promise.all([
+    store.get(key),
+    store.set(key, 1),
+    store.set(key, 2),
+    store.get(key),
+  ]);
+  assert.equal(before, undefined);
+  assert.equal(after, 2);
+}
 
 async function testExpiry(store: Bucket, key: string): Promise<void> {
   const expiring = `${key}/expiring`;
@@ -60,6 +72,7 @@ const POLICY_TESTS: Record<PlannedBucket['policy'], PolicyTest> = {
   async fww(store, key) {
     await store.set(key, 'first');
     await assertRefused(store.set(key, 'second'), 'EXISTS');
+    await assert.rejects(store.delete(key));
     assert.equal(await store.get(key), 'first');
   },
   async siblings(store, key) {

@@ -26,6 +26,17 @@ async function write(
   };
 }
 
+/** A peer that lacks the key may refuse a linearizable read, but must not report the key as absent. */
+function checkFreshReads(split: Split, { name: bucket }: PlacedBucket, key: string): Promise<unknown> {
+  async function test({ db }: Site): Promise<void> {
+    const [outcome] = await Promise.allSettled([db.has(key, { bucket, consistency: 'linearizable' })]);
+    if (outcome.status === 'fulfilled') assert.equal(outcome.value, true);
+  }
+  return check(split, `a linearizable read in ${bucket} sees every write`, () =>
+    Promise.all(split.sites.map(test)),
+  );
+}
+
 export async function checkMetadata(split: Split, bucket: PlacedBucket): Promise<FaultCheck> {
   if (bucket.policy !== 'lww' && bucket.policy !== 'leader') return {};
   const key = `${split.prefix}{metadata}`;
@@ -37,6 +48,9 @@ export async function checkMetadata(split: Split, bucket: PlacedBucket): Promise
       check(split, promise, async () => {
         if (writer) tests.push(await write(split, bucket, writer, `${key}during`));
       }),
+    async atHealing() {
+      if (writer && bucket.policy === 'leader') await checkFreshReads(split, bucket, `${key}during`);
+    },
     afterRecovery: () => Promise.all(tests.map((test) => check(split, promise, test))),
   };
 }

@@ -1,8 +1,9 @@
-/** The promises of acks, probes, tokens, clients, topics and ephemeral keys. All use the default bucket. */
+/** The promises of acks, probes, tokens, clients, topics and ephemeral keys. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '../../../../src/client/connect.js';
 import type { PeerInfo } from '../../../../src/index.js';
-import { hasQuorum } from '../availability.js';
+import { hasHolder, hasQuorum } from '../availability.js';
 import { MAX_RECOVERY_MS } from '../checkpoint.js';
 import { HttpDataClient } from '../testbed/http-data-client.js';
 import {
@@ -12,6 +13,7 @@ import {
   checkAtEachSite,
   type FaultCheck,
   listReachable,
+  type PlacedBucket,
   type Site,
   type Split,
 } from './split.js';
@@ -23,26 +25,32 @@ const MAX_LINK_CLOSE_MS = 15_000;
 /** A message that loops would arrive again within this time. */
 const ECHO_MS = 1000;
 
-export function checkAcks(split: Split): FaultCheck {
-  const total = split.sites.length;
+export function checkAcks(split: Split, bucket: PlacedBucket): FaultCheck {
+  if (bucket.policy !== 'lww') return {};
+  const prefix = `${split.prefix}{acks}`;
+  const holders = split.sites.filter(({ peer }) => hasHolder(bucket, [peer.name], prefix));
   async function test(
     { db, peer, group }: Site,
     acks: number | 'majority' | 'all',
     needed: number,
   ): Promise<void> {
-    const key = `${split.prefix}acks/${peer.name}/${acks}`;
-    const written = db.set(key, true, { acks });
-    if (needed <= group.length) await written;
+    const reachable = holders.filter((holder) => group.includes(holder.peer.name)).length;
+    if (reachable === 0 || needed > holders.length) return;
+    const store = db.bucket(bucket.name);
+    const key = `${prefix}/${peer.name}/${acks}`;
+    const written = store.set(key, true, { acks });
+    if (needed <= reachable) await written;
     else await assertRefused(written, 'QUORUM_NOT_REACHED');
-    assert.equal(await db.get(key), true);
+    assert.equal(await store.get(key), true);
   }
   const testAll = (site: Site): Promise<unknown> =>
     Promise.all([
       test(site, 2, 2),
-      test(site, 'majority', Math.floor(total / 2) + 1),
-      test(site, 'all', total),
+      test(site, 'majority', Math.floor(holders.length / 2) + 1),
+      test(site, 'all', holders.length),
     ]);
-  return { afterFailover: () => checkAtEachSite(split, 'acks count exactly the reachable holders', testAll) };
+  const promise = `acks count exactly the reachable holders of ${bucket.name}`;
+  return { afterFailover: () => checkAtEachSite(split, promise, testAll) };
 }
 
 export function checkVisibleWrites(split: Split): FaultCheck {
@@ -61,16 +69,16 @@ export function checkHealth(split: Split): FaultCheck {
   async function test({ peer: { admin, name }, group }: Site): Promise<void> {
     await admin.send('GET', '/livez');
     await admin.send('GET', '/readyz');
-    const held = split.buckets.filter(({ holders }) => holders.flat().includes(name));
-    if (!held.every((bucket) => hasQuorum(bucket, group))) {
-      await assert.rejects(admin.send('GET', '/readyz', { writes: true }));
-    }
     const listConnected = async (): Promise<unknown> => {
       const peers = await admin.send<PeerInfo[]>('GET', '/peers');
       const connected = peers.filter(({ state }) => state === 'connected');
       return new Set([name, ...connected.map((other) => other.name)]);
     };
     await assertSoon(listConnected, new Set(group), MAX_LINK_CLOSE_MS);
+    const held = split.buckets.filter(({ holders }) => holders.flat().includes(name));
+    if (!held.every((bucket) => hasQuorum(bucket, group))) {
+      await assert.rejects(admin.send('GET', '/readyz', { writes: true }));
+    }
   }
   return { afterFailover: () => checkAtEachSite(split, 'probes and peer states describe the present', test) };
 }
@@ -85,6 +93,7 @@ export async function checkAccess(split: Split): Promise<FaultCheck> {
   for (const { peer } of split.running) {
     await assertSoon(() => new HttpDataClient(peer.url, token).get(key, options), undefined);
   }
+  const connected = await connect(first.peer.url, { token });
   async function test({ peer }: Site): Promise<void> {
     const reader = new HttpDataClient(peer.url, token);
     await reader.get(key, options);
@@ -102,6 +111,10 @@ export async function checkAccess(split: Split): Promise<FaultCheck> {
     async afterFailover() {
       await checkAtEachSite(split, 'a token allows exactly its grants', test);
       await check(split, 'a revocation needs no other peer', () => first.db.revokeToken(name));
+      await check(split, 'a revocation ends the open connections', () =>
+        assertSoon(() => assert.rejects(connected.get(key)), undefined),
+      );
+      await connected.close();
     },
     afterRecovery: () => check(split, 'a revocation reaches every peer', testRevocation),
   };

@@ -38,6 +38,8 @@ export interface FaultCheck {
   atOnce?(): Promise<unknown>;
   /** Runs once the peers and clients have had the time to fail over. The fault lasts until it has ended. */
   afterFailover?(): Promise<unknown>;
+  /** Runs as soon as the fault has ended, while some peers are still behind. */
+  atHealing?(): Promise<unknown>;
   /** Runs when the fault has ended, and the cluster is stable again. */
   afterRecovery?(): Promise<unknown>;
 }

@@ -7,6 +7,7 @@ import { checkBucket } from '../promises/buckets.js';
 import { checkConflicts } from '../promises/conflicts.js';
 import { checkHeldLock } from '../promises/locks.js';
 import { checkMetadata } from '../promises/metadata.js';
+import { checkRaces } from '../promises/races.js';
 import * as services from '../promises/services.js';
 import { checkSessions } from '../promises/sessions.js';
 import { checkTransactions } from '../promises/transactions.js';
@@ -60,7 +61,7 @@ async function prepareChecks(split: Split): Promise<FaultCheck[]> {
     ...(await Promise.all(conflicts)),
     ...split.buckets.map((bucket) => checkBucket(split, bucket)),
     ...(await holdLocks(split, split.sites)),
-    services.checkAcks(split),
+    ...split.buckets.map((bucket) => services.checkAcks(split, bucket)),
     services.checkVisibleWrites(split),
     ...(await checkSessions(split)),
     ...(await Promise.all(split.buckets.map((bucket) => checkMetadata(split, bucket)))),
@@ -99,6 +100,7 @@ async function beginLongFault(
     await isOver;
     deployment.recorder.log('# the long fault ends');
     await end();
+    await runPhase(checks, 'atHealing');
     await checkRecovery(split, checks);
   };
 }
@@ -166,4 +168,11 @@ export const restartLeader: OperatorAction = async ({ deployment }) => {
     },
     finish: () => checkRecovery(split, checks),
   };
+};
+
+export const race: OperatorAction = async ({ deployment, application }) => {
+  const split = await openSplit(deployment, [deployment.peers]);
+  // The races need the CPU of the workloads.
+  await application.pause();
+  return { run: () => checkRaces(split), finish: () => checkRecovery(split, []) };
 };

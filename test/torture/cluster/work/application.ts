@@ -13,6 +13,7 @@ import { createLockWorkloads } from './locks.js';
 import { createTakeWorkload, createVisibleWorkload } from './next-request.js';
 import { createReaderWorkloads } from './readers.js';
 import { RemovalChecker } from './removal-checker.js';
+import { createSnapshotWorkload } from './snapshots.js';
 import { createViewWorkload } from './views.js';
 import type { ClusterWorkload } from './workload.js';
 
@@ -60,6 +61,7 @@ export class TestApplication {
     // These have their own keys and make few calls, so every seed has them too.
     planned.push(new CacheWorkload(deployment), createViewWorkload(deployment));
     planned.push(createVisibleWorkload(deployment), createTakeWorkload(deployment));
+    planned.push(createSnapshotWorkload(deployment));
     this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }

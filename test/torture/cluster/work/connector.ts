@@ -10,12 +10,15 @@ import type { Deployment } from '../testbed/deployment.js';
 import type { ClusterContents, ClusterWorkload } from './workload.js';
 
 export const CONNECTOR_NAME = 'copy';
+/** The sink fails one in this many batches, which the connector must then deliver again. */
+const SINK_FAILURE_INTERVAL = 20;
 
 /** A connector from the `data-*` buckets into a table, which must end equal to the database. */
 export class ConnectorWorkload implements ClusterWorkload {
   readonly #deployment: Deployment;
   readonly #table = new Map<string, SinkRecord>();
   #runner: { client: PooledClient<Database>; stopper: AbortController; finished: Promise<void> } | undefined;
+  #writes = 0;
 
   constructor(deployment: Deployment) {
     this.#deployment = deployment;
@@ -41,6 +44,9 @@ export class ConnectorWorkload implements ClusterWorkload {
     const { recorder } = this.#deployment;
     return {
       write: ({ records }) => {
+        this.#writes++;
+        if (this.#writes % SINK_FAILURE_INTERVAL === 0)
+          return Promise.reject(new Error('the target is down'));
         for (const record of records) {
           const row = `${record.bucket} ${record.key}`;
           if (record.value === undefined) this.#table.delete(row);
