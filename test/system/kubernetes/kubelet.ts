@@ -155,7 +155,8 @@ export class Kubelet {
     }
     // The name of the image, without its registry and tag.
     const image = /([\w-]+)(?::[^/]*)?$/.exec(spec.image)?.[1];
-    const env = [`PATH=${CONTAINER_PATH}`, ...(image === 'rumeur' ? IMAGE_ENV.split(' ') : [])];
+    // A container runtime always sets HOME, and the AWS SDK fails without it.
+    const env = [`PATH=${CONTAINER_PATH}`, 'HOME=/', ...(image === 'rumeur' ? IMAGE_ENV.split(' ') : [])];
     env.push(...(await this.#resolveEnv(pod, spec)));
     const [firstSpec] = pod.spec.initContainers ?? pod.spec.containers;
     const isFirst = spec === firstSpec;
