@@ -107,8 +107,9 @@ export async function hasWritesOfUnlinkedPeers(
   const compare = async (): Promise<SyncCheck> => {
     const { targets, timedOut } = await query();
     // This error makes the router try another holder.
-    if (placement.getCopyState(stored) !== 'serving')
+    if (placement.getCopyState(stored) !== 'serving') {
       throw new RumeurError('BUCKET_UNAVAILABLE', 'the bucket has moved');
+    }
     return { inSync: timedOut === 0 && (await waitForWrites(engine, targets, stored)) };
   };
   const { inSync } = await repeatUntilInSync(compare, wait);

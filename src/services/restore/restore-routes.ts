@@ -22,9 +22,9 @@ export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (call) => {
   });
   const { replies } = await gather(caller, options, operation.access, calls);
   const checks = replies.map(({ value }) => value);
-  const behind = checks.find(({ isCaughtUp }) => isCaughtUp === false);
+  const worst = checks.find(({ isCaughtUp }) => isCaughtUp === false) ?? checks[0];
   const value = {
-    ...(behind ?? (checks[0] as RestoreCheck)),
+    ...(worst as RestoreCheck),
     unreachable: Math.max(...checks.map(({ unreachable }) => unreachable)),
     ...(definition?.shards !== undefined && { shards: definition.shards }),
   };

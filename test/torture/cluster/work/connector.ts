@@ -45,8 +45,9 @@ export class ConnectorWorkload implements ClusterWorkload {
     return {
       write: ({ records }) => {
         this.#writes++;
-        if (this.#writes % SINK_FAILURE_INTERVAL === 0)
+        if (this.#writes % SINK_FAILURE_INTERVAL === 0) {
           return Promise.reject(new Error('the target is down'));
+        }
         for (const record of records) {
           const row = `${record.bucket} ${record.key}`;
           if (record.value === undefined) this.#table.delete(row);

@@ -25,8 +25,9 @@ export function createSnapshotWorkload(deployment: Deployment): ClusterWorkload 
           else await peer.delete(KEY);
         }
         const after = await snapshot.get(KEY);
-        if (after !== before)
+        if (after !== before) {
           recorder.fail(`changed snapshot: ${client.name} ${JSON.stringify([before, after])}`);
+        }
       });
     },
   };
