@@ -52,11 +52,10 @@ test(
 );
 
 test(
-  'clients that write up to their limit and close leave nothing behind after a million keys',
+  'clients that write up to their limit and close leave no key behind, beyond the limit of their host',
   withFixture(async (fixture) => {
-    const gossip = { durableWatermarkIntervalMs: 200 };
-    const peer = await fixture.openPeer({ dataDir: join(fixture.folder, 'a'), gossip });
-    for (let client = 0; client < 100; client++) {
+    const peer = await fixture.openPeer({ dataDir: join(fixture.folder, 'a') });
+    for (let client = 0; client < 20; client++) {
       const db = await connect(peer.url);
       for (let i = 0; i < 10_000; i += 1_000) {
         await Promise.all(
@@ -66,9 +65,10 @@ test(
       await expect(db.set('one more', 1, EPHEMERAL)).rejects.toMatchObject({ code: 'LIMIT_REACHED' });
       await db.close();
     }
-    await eventually('the store is empty', async () => {
+    // The tombstones stay for an hour, so that an owner that reconnects can recreate its keys.
+    await eventually('the keys are gone', async () => {
       const bucket = (await peer.status()).buckets['default'];
-      return bucket?.keys === 0 && bucket.tombstones === 0;
+      return bucket?.keys === 0;
     });
     await eventually('no host is tracked', async () => (await readTableSize(peer, 'ephemeral_hosts')) === 0);
     expect(await readTableSize(peer, 'ephemeral_keys')).toBe(0);

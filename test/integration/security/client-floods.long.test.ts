@@ -28,10 +28,11 @@ async function readsPerMs(socket: Socket, forMs: number): Promise<number> {
 }
 
 async function start(name: string) {
-  const { url, dataDir } = await cluster.start(name, {
+  const { url: tlsUrl, dataDir } = await cluster.start(name, {
     port: 0,
     security: { anonymousGrants: ['read default:motd'] },
   });
+  const url = tlsUrl.replace('https:', 'http:');
   const connectWithToken = (token: string): Promise<Socket> =>
     connect(url, { auth: { token }, transports: ['websocket'] });
   const adminToken = readFileSync(getKeyFilePaths(dataDir).adminToken, 'utf8').trim();
