@@ -52,6 +52,11 @@ export const MUTANTS: readonly ClusterMutant[] = [
     expected: /^wrong order/,
   },
   {
+    name: 'order: an embedded peer does not wait for earlier calls',
+    patch: ['client/flow/call-scheduler', 'ticket.isFree ? enterWindow()', 'keys.length > 0 ? enterWindow()'],
+    expected: /^wrong order: embedded/,
+  },
+  {
     name: 'session: a client ignores the rows of a reply',
     patch: [
       'client/sessions/session-invoker',
@@ -111,6 +116,11 @@ export const MUTANTS: readonly ClusterMutant[] = [
       "!replies.some((reply) => reply === 'deleted');",
     ],
     expected: /^(wrong total|broken promise: a transaction is complete)/,
+  },
+  {
+    name: 'transactions: a prepared check does not lock its key',
+    patch: ['replica/consensus/transactions/participant', 'if (!exclusive.has(key)) shared.add(key);', ''],
+    expected: /^broken promise: transactions have no write skew/,
   },
   {
     name: 'sessions: reading a deleted key does not record its tombstone',

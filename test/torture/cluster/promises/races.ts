@@ -57,13 +57,20 @@ const raceUpdates: Race = async (clients, key) => {
   assert.equal(await clients[0].get(key, LINEARIZABLE), committed.length);
 };
 
-/** Each transaction requires the absence of the key that the other one writes. */
-const raceWriteSkew: Race = async ([first, second = first], key) => {
-  const results = await listWinners([
-    first.atomic().check(key, null, LEADER).set(key, true, OTHER_LEADER).commit(),
-    second.atomic().check(key, null, OTHER_LEADER).set(key, true, LEADER).commit(),
-  ]);
-  assert.ok(results.filter(({ ok }) => ok).length <= 1, 'both have committed');
+/**
+ * Each of two transactions requires the absence of the key that the other one writes. Both checks precede
+ * both writes mostly if each transaction starts at the leader of its check, so the rounds try every pair of peers.
+ */
+const raceWriteSkew: Race = async (clients, prefix) => {
+  const [first] = clients;
+  for (const [index, second] of clients.entries()) {
+    const key = `${prefix}/${index}`;
+    const results = await listWinners([
+      first.atomic().check(key, null, LEADER).set(key, true, OTHER_LEADER).commit(),
+      second.atomic().check(key, null, OTHER_LEADER).set(key, true, LEADER).commit(),
+    ]);
+    assert.ok(results.filter(({ ok }) => ok).length <= 1, 'both have committed');
+  }
 };
 
 /** A value that replaces the one that a taker has read must not vanish with it. */

@@ -4,7 +4,7 @@ import type { WorkloadName } from '../plan.js';
 import type { Deployment } from '../testbed/deployment.js';
 import { createBankWorkloads } from './bank.js';
 import { CacheWorkload } from './caches.js';
-import { createCallOrderWorkload } from './call-order.js';
+import { createCallOrderWorkload, createEmbeddedOrderWorkload } from './call-order.js';
 import { ConnectorWorkload } from './connector.js';
 import { createIntermittentFeeds } from './intermittent-feeds.js';
 import { JwtUser } from './jwt-user.js';
@@ -61,7 +61,7 @@ export class TestApplication {
     // These have their own keys and make few calls, so every seed has them too.
     planned.push(new CacheWorkload(deployment), createViewWorkload(deployment));
     planned.push(createVisibleWorkload(deployment), createTakeWorkload(deployment));
-    planned.push(createSnapshotWorkload(deployment));
+    planned.push(createSnapshotWorkload(deployment), createEmbeddedOrderWorkload(deployment));
     this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }

@@ -1,19 +1,25 @@
+import { Choices } from '../choices.js';
+import type { InterfaceName } from '../plan.js';
 import type { Deployment } from '../testbed/deployment.js';
 import { type ClusterWorkload, UNMODELLED_PREFIX } from './workload.js';
 
 const CALLS = ['get', 'get', 'get', 'set', 'set', 'delete'] as const;
 const CALLS_PER_SEQUENCE = 8;
 
-/** Makes several calls on a new key without awaiting them. Each read must see the write that precedes it. */
-export function createCallOrderWorkload(deployment: Deployment): ClusterWorkload {
+/**
+ * Makes several calls on a new key without awaiting them. Each read must see the write that precedes it.
+ * @param kind selects the clients. Default: every library client.
+ */
+export function createCallOrderWorkload(deployment: Deployment, kind?: InterfaceName): ClusterWorkload {
   let sequences = 0;
   return {
     async work(choose) {
-      const client = choose.oneIfAny(deployment.clients.library);
+      const clients = deployment.clients.library.filter((client) => !kind || client.kind === kind);
+      const client = choose.oneIfAny(clients);
       const bucket = choose.oneIfAny(deployment.listBuckets(['lww', 'leader']));
       if (!client || !bucket) return;
       sequences++;
-      const key = `${UNMODELLED_PREFIX}order${sequences}`;
+      const key = `${UNMODELLED_PREFIX}order/${kind ?? 'any'}${sequences}`;
       const names = Array.from({ length: CALLS_PER_SEQUENCE }, () => choose.one(CALLS));
       const store = client.db.bucket(bucket.name);
       const calls = names.map((name, index) => {
@@ -33,5 +39,13 @@ export function createCallOrderWorkload(deployment: Deployment): ClusterWorkload
         deployment.recorder.fail(`wrong order: ${client.name} ${bucket.name} ${key} ${read}`);
       }
     },
+  };
+}
+
+/** An embedded peer orders its calls with other code than a client, and few load seeds have one. */
+export function createEmbeddedOrderWorkload(deployment: Deployment): ClusterWorkload {
+  return {
+    ...createCallOrderWorkload(deployment, 'embedded'),
+    ownChoices: new Choices(deployment.plan.seed),
   };
 }
