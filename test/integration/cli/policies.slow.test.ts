@@ -1,7 +1,10 @@
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { extractRecords } from '../../tools/export-file.js';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
+
+// Some tests start several processes in turn, and each start takes seconds on a busy machine.
+jest.setTimeout(60_000);
 
 describe('commands in buckets of each policy', () => {
   let cluster: Cluster;

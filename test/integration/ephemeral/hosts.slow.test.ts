@@ -1,11 +1,14 @@
 /** Ephemeral keys whose host closes, crashes or is partitioned away. */
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
 import type { Database } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { flipBit } from '../../tools/flip-bit.js';
 import { cli, Cluster } from '../../tools/test-peer.js';
 import { EPHEMERAL, Mirror, waitForValue, withFixture } from './fixture.js';
+
+// Some tests start several processes in turn, and each start takes seconds on a busy machine.
+jest.setTimeout(60_000);
 
 const waitForState = (db: Database, key: string, state: string): Promise<boolean> =>
   eventually(`${key} is ${state}`, async () => {

@@ -63,7 +63,8 @@ test('a silent lone endpoint keeps its connection, and a write that has waited t
 
 test('no call fails while the only peer restarts', async () => {
   const peer = await fixture.open('a');
-  const db = fixture.track(await connect(peer.url));
+  // The writes run one after another, and their wait counts towards the time limit.
+  const db = fixture.track(await connect(peer.url, { timeoutMs: 30_000 }));
   const writes = Promise.all(Array.from({ length: 200 }, (_, i) => db.set('k', i)));
   await peer.close();
   const restarted = await fixture.open('a', { port: peer.port });

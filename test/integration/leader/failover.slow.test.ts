@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { extractRecords } from '../../tools/export-file.js';
@@ -7,6 +7,9 @@ import { eventually } from '../../tools/eventually.js';
 import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { http } from '../../tools/voters.js';
+
+// Some tests start several processes in turn, and each start takes seconds on a busy machine.
+jest.setTimeout(60_000);
 
 /*
  * The tests run in order and share three peer processes, which are configured only by environment variables.
@@ -151,7 +154,8 @@ test('a lock command that was paused beyond its TTL terminates its program', asy
 });
 
 test('when node1 dies a new leader takes over; node1 returns as a follower with all data and its lock', async () => {
-  const { pid, ended } = await holdLock('backup', '20s');
+  // The holder can renew its lock only through node1, so the TTL must outlast the restart.
+  const { pid, ended } = await holdLock('backup', '60s');
   const { term } = await readStatus(node1);
   await node1.kill();
   const leader = (await eventually('a new leader is elected', async () => {

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,6 +9,9 @@ import { cli } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
+
+// The restore runbook takes at least 10 seconds, and far longer on a busy machine.
+jest.setTimeout(60_000);
 
 const NAMES = ['node1', 'node2', 'node3'] as const;
 const fixture = new PeerFixture();
