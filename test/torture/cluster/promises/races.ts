@@ -58,8 +58,9 @@ const raceUpdates: Race = async (clients, key) => {
 };
 
 /**
- * Each of two transactions requires the absence of the key that the other one writes. Both checks precede
- * both writes mostly if each transaction starts at the leader of its check, so the rounds try every pair of peers.
+ * Each of two transactions requires the absence of the key that the other one writes. Write skew is most
+ * likely if each transaction starts at the leader of the key that it checks. The rounds therefore try every
+ * pair of peers.
  */
 const raceWriteSkew: Race = async (clients, prefix) => {
   const [first] = clients;
