@@ -48,7 +48,7 @@ export function hasQuorum({ voters }: BucketRoles, group: readonly string[]): bo
 export interface WorkloadCall {
   readonly feature: string;
   readonly client: PooledClient;
-  readonly bucket: PlannedBucket;
+  readonly bucket: PlannedBucket & { readonly isRelocated: boolean };
 }
 
 export class AvailabilityModel {
@@ -78,7 +78,7 @@ export class AvailabilityModel {
   /** A holder serves its gossip buckets, whatever has happened to the other peers. */
   #isLocal({ feature, client: { peer }, bucket }: WorkloadCall): boolean {
     if (!peer || bucket.policy === 'leader' || !LOCAL_FEATURES.includes(feature)) return false;
-    if (bucket.layout === 'config') return true;
+    if (bucket.layout === 'config' && !bucket.isRelocated) return true;
     // Other actions can move the bucket.
     if (this.step?.action !== 'wait') return false;
     return this.#roles.get(bucket.name)?.holders.every((names) => names.includes(peer.name)) ?? false;

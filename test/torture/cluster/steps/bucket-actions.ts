@@ -51,6 +51,7 @@ export const changeBucket: OperatorAction = (context) => {
   return {
     async run() {
       const peer = choose.one(deployment.permanentPeers);
+      bucket.isRelocated = true;
       await operate(context, peer, args);
       // The scan must succeed while the copies move.
       await operate(context, peer, ['du', '--bucket', bucket.name]);

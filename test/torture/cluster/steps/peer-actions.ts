@@ -113,9 +113,13 @@ export const editConfig: OperatorAction = (context) =>
     const original = peer.config;
     const declared = deployment.buckets.filter(({ layout }) => layout === 'config');
     const candidates = choose.chance(0.7) ? declared : deployment.buckets;
-    const { name, policy } = choose.one(candidates);
+    const bucket = choose.one(candidates);
+    const { name, policy } = bucket;
     const edited = { policy, ...original.buckets?.[name], ...choose.one(CONFIG_EDITS) };
     deployment.recorder.log(`# ${peer.name} declares ${name} as ${JSON.stringify(edited)}`);
+    // A peer that matches the selector places the bucket for the whole cluster, and that outlasts the edit.
+    const ownRack = `rack=${String(original.labels?.['rack'])}`;
+    if (edited.on?.includes(ownRack)) bucket.isRelocated = true;
     peer.configure({ buckets: { ...original.buckets, [name]: edited } });
     try {
       await peer.start();

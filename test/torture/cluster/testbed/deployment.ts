@@ -32,6 +32,8 @@ export interface LiveBucket extends PlannedBucket {
   readonly model: BucketModel;
   /** True from the moment at which an operator begins to delete the bucket. */
   isDeleted: boolean;
+  /** True once an operator has changed the placement, which may then differ from the `layout`. */
+  isRelocated: boolean;
 }
 
 interface CallTarget {
@@ -146,7 +148,7 @@ export class Deployment {
   }
 
   addBucket(planned: PlannedBucket): void {
-    this.buckets.push({ ...planned, model: new BucketModel(), isDeleted: false });
+    this.buckets.push({ ...planned, model: new BucketModel(), isDeleted: false, isRelocated: false });
   }
 
   listBuckets(policies: readonly PlannedBucket['policy'][]): LiveBucket[] {

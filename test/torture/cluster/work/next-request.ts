@@ -16,10 +16,10 @@ function isRestoring({ plan, recorder }: Deployment): boolean {
 function listReaders(
   { plan, clients, recorder }: Deployment,
   writer: PooledClient,
-  { layout }: LiveBucket,
+  { layout, isRelocated }: LiveBucket,
 ): PooledClient[] {
   if (!plan.hasZones) return clients.all;
-  const mayForward = layout === 'placed' || layout === 'sharded';
+  const mayForward = layout === 'placed' || layout === 'sharded' || isRelocated;
   const hasRelabelled = plan.steps.slice(0, recorder.steps).some(({ action }) => action === 'relabel');
   const zone = writer.peer?.config.labels?.['zone'];
   if (mayForward || hasRelabelled || zone === undefined) return [];

@@ -15,7 +15,7 @@ export function createSnapshotWorkload(deployment: Deployment): ClusterWorkload 
       const client = clients.library.find(({ kind }) => kind === 'embedded');
       const peer = client?.peer?.embedded;
       const bucket = deployment.buckets.find(({ name }) => name === 'default');
-      if (!client || !peer || bucket?.layout !== 'config') return;
+      if (!client || !peer || !bucket || bucket.isRelocated) return;
       await deployment.call({ feature: 'snapshot', client, bucket }, `${KEY} snapshot`, async () => {
         using snapshot = await peer.snapshot();
         const before = await snapshot.get(KEY);
