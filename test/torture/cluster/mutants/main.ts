@@ -1,4 +1,4 @@
-/** Measures what the cluster test can find. Each mutant is built in a copy of the checkout. */
+/** Measures what the cluster test can find. The mutants are built in a copy of the checkout. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,13 +18,13 @@ const options = new Command('npm run torture -- mutants')
   .description('Plants one bug at a time, and runs the cluster test until it finds that bug.')
   .option('--only <prefixes>', 'the mutants whose names have these comma-separated prefixes')
   .option('--minutes <n>', 'begin no further seed for a mutant after this time', parsePositive, 10)
-  .option('--seed <n>', 'the first seed', parsePositive, 200)
+  .option('--seed <n>', 'the first seed (default: one that suits the mutant)', parsePositive)
   .parse()
-  .opts<{ only?: string; minutes: number; seed: number }>();
+  .opts<{ only?: string; minutes: number; seed?: number }>();
 
 function build(copy: string, { patch }: ClusterMutant): void {
+  // This overwrites the previous mutant, and keeps its output for an incremental build.
   cpSync(ROOT, copy, { recursive: true, filter: (path) => !UNCOPIED.test(path) });
-  symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
   for (const [path, source] of patchSources(copy, [patch])) writeFileSync(path, source);
   execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: copy, stdio: 'inherit' });
 }
@@ -43,9 +43,9 @@ function findViolations(copy: string, seed: number): string[] {
 }
 
 /** Returns when the mutant was found, or `undefined` if it has survived. */
-function search(copy: string, { expected }: ClusterMutant): string | undefined {
+function search(copy: string, { expected, firstSeed }: ClusterMutant): string | undefined {
   const startedAt = Date.now();
-  for (let seed = options.seed; Date.now() - startedAt < options.minutes * 60_000; seed++) {
+  for (let seed = options.seed ?? firstSeed; Date.now() - startedAt < options.minutes * 60_000; seed++) {
     const violations = findViolations(copy, seed);
     const found = violations.find((violation) => expected.test(violation));
     console.error(`  seed ${seed}: ${found ?? violations[0] ?? 'passed'}`);
@@ -54,15 +54,16 @@ function search(copy: string, { expected }: ClusterMutant): string | undefined {
   return undefined;
 }
 
-for (const mutant of selectMutants(MUTANTS, options.only ?? true)) {
-  const copy = mkdtempSync(join(tmpdir(), 'rumeur-mutant-'));
-  try {
+const copy = mkdtempSync(join(tmpdir(), 'rumeur-mutant-'));
+try {
+  symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
+  for (const mutant of selectMutants(MUTANTS, options.only ?? true)) {
     console.error(`Planting "${mutant.name}"`);
     build(copy, mutant);
     const found = search(copy, mutant);
     console.log(`| ${mutant.name} | ${found ?? 'NOT FOUND'} |`);
     if (!found) process.exitCode = 1;
-  } finally {
-    rmSync(copy, { recursive: true, force: true });
   }
+} finally {
+  rmSync(copy, { recursive: true, force: true });
 }

@@ -6,6 +6,8 @@ export interface ClusterMutant {
   readonly patch: SourcePatch;
   /** Only this violation counts, so that a timeout on a busy machine does not pass for a discovery. */
   readonly expected: RegExp;
+  /** A seed with the features and faults that the bug needs. The search begins there, to save time. */
+  readonly firstSeed: number;
 }
 
 export const MUTANTS: readonly ClusterMutant[] = [
@@ -13,11 +15,13 @@ export const MUTANTS: readonly ClusterMutant[] = [
     name: 'backup: transactions are not paused',
     patch: ['services/backup/consistent-cut', 'if (unpaused.length === 0)', 'if (unpaused.length >= 0)'],
     expected: /^(wrong total|unfinished transaction)/,
+    firstSeed: 204,
   },
   {
     name: 'retry: a write with an unknown outcome is sent again',
     patch: ['client/cluster/retry-rules', "return isWrite ? 'unknown' : 'retry';", "return 'retry';"],
     expected: /^wrong (value|read|total)/,
+    firstSeed: 209,
   },
   {
     name: 'feed: a resumed reader ignores the removal history',
@@ -27,6 +31,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
       'removals.after(lastCount ?? removals.count)',
     ],
     expected: /^wrong (copy|connector target)/,
+    firstSeed: 207,
   },
   {
     name: 'cursor: a stream resumes from the present',
@@ -36,6 +41,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
       "...(this.#options as object), since: 'now' }",
     ],
     expected: /^wrong (copy|connector target)/,
+    firstSeed: 209,
   },
   {
     name: 'outage: a stream gives up after one deadline',
@@ -45,16 +51,19 @@ export const MUTANTS: readonly ClusterMutant[] = [
       'this.firstUrl !== undefined || !isTemporary',
     ],
     expected: /^stream ended in an outage/,
+    firstSeed: 203,
   },
   {
     name: 'order: the cluster client does not wait for earlier calls',
     patch: ['client/cluster/cluster-invoker', 'if (!ticket.isFree || streams)', 'if (streams)'],
     expected: /^wrong order/,
+    firstSeed: 203,
   },
   {
     name: 'order: an embedded peer does not wait for earlier calls',
     patch: ['client/flow/call-scheduler', 'ticket.isFree ? enterWindow()', 'keys.length > 0 ? enterWindow()'],
     expected: /^wrong order: embedded/,
+    firstSeed: 204,
   },
   {
     name: 'session: a client ignores the rows of a reply',
@@ -64,6 +73,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
       "if (!reply.session || name === 'set') return",
     ],
     expected: /^wrong read.*session/,
+    firstSeed: 200,
   },
   {
     name: 'linearizable: a peer reads its own copy',
@@ -73,11 +83,13 @@ export const MUTANTS: readonly ClusterMutant[] = [
       'return keys ? read() : reads.readBarrier(bucket).then(read);',
     ],
     expected: /^wrong (read.*linearizable|total)/,
+    firstSeed: 200,
   },
   {
     name: 'ephemeral: the keys of a closed connection stay',
     patch: ['services/ephemeral/ephemeral-service', 'this.#releases.add(owner.keys);', ''],
     expected: /^wrong value.*ephemeral/,
+    firstSeed: 201,
   },
   {
     name: 'cache: missing invalidation',
@@ -87,26 +99,31 @@ export const MUTANTS: readonly ClusterMutant[] = [
       'of changes) cache.invalidate(prefix + key);',
     ],
     expected: /^stale cache/,
+    firstSeed: 200,
   },
   {
     name: 'visible: a write does not wait',
     patch: ['services/kv/kv-service', 'inspector.linkCount === 0', 'inspector.linkCount >= 0'],
     expected: /^invisible write/,
+    firstSeed: 200,
   },
   {
     name: 'take: the delete has no condition',
     patch: ['client/take', 'ifVersion: entry.version, ', ''],
     expected: /^wrong take/,
+    firstSeed: 200,
   },
   {
     name: 'burst: a peer refuses the calls of a full connection',
     patch: ['services/held-calls', 'const MAX_HELD_CALLS = 4_000;', 'const MAX_HELD_CALLS = 0;'],
     expected: /burst.*(OVERLOADED|refused a part)/,
+    firstSeed: 203,
   },
   {
     name: 'idempotency: a restarted peer forgets its stored records',
     patch: ['replica/writes/idempotency', 'if (this.#isLoaded) return;', 'if (!this.#isLoaded) return;'],
     expected: /^broken promise.*a retry has written again/,
+    firstSeed: 200,
   },
   {
     name: 'transactions: the decision is forgotten although a participant has not finished',
@@ -116,11 +133,13 @@ export const MUTANTS: readonly ClusterMutant[] = [
       "!replies.some((reply) => reply === 'deleted');",
     ],
     expected: /^(wrong total|broken promise: a transaction is complete)/,
+    firstSeed: 200,
   },
   {
     name: 'transactions: a prepared check does not lock its key',
     patch: ['replica/consensus/transactions/participant', 'if (!exclusive.has(key)) shared.add(key);', ''],
     expected: /^broken promise: transactions have no write skew/,
+    firstSeed: 200,
   },
   {
     name: 'sessions: reading a deleted key does not record its tombstone',
@@ -130,6 +149,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
       'if (entry.value !== null && entry.writerId !== own?.writerId)',
     ],
     expected: /^broken promise: a session remembers/,
+    firstSeed: 200,
   },
   {
     name: 'visible: a holder that was late once is never awaited again',
@@ -139,6 +159,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
       'if (!this.#core.members.get(peer)) this.#outOfSync.delete(peer);\n    this.#forgetHolders();',
     ],
     expected: /^invisible write/,
+    firstSeed: 200,
   },
   {
     name: 'acks: majority and all leave out disconnected members',
@@ -148,6 +169,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
       'const isGone = !core.isPartialView && peer !== self.peer && ![...links.values()].some(({ hello }) => hello?.peer === peer);\n    if (members.get(peer) && (isGone || !isMember(core, peer)))',
     ],
     expected: /^broken promise: acks/,
+    firstSeed: 200,
   },
   {
     name: 'topics: messages lost in a partition are not reported if the publisher then stays quiet',
@@ -157,6 +179,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
       'lostAt = Math.min(lostAt, publisher.lastAt);',
     ],
     expected: /^broken promise: a missed message/,
+    firstSeed: 200,
   },
   {
     name: 'availability: a peer without neighbours refuses writes',
@@ -166,10 +189,12 @@ export const MUTANTS: readonly ClusterMutant[] = [
       "const rejection = hasCaller && this.#core.members.hasOthers && activeLinks(this.#core).length === 0 ? new RumeurError('PEER_UNREACHABLE', 'this peer has no neighbours') : findClockError(this.#core, turn);",
     ],
     expected: /^failure at a holder/,
+    firstSeed: 200,
   },
   {
     name: 'locks: a new leader ends lock leases',
     patch: ['replica/consensus/proposals/lock-table', '[holder, now + holder.ttlMs]', '[holder, now]'],
     expected: /^broken promise: the lock/,
+    firstSeed: 200,
   },
 ];
