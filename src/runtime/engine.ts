@@ -133,7 +133,8 @@ export interface EngineListener {
   /** A transient message has arrived. */
   onDelivery?(delivery: Delivery): void;
   /**
-   * Called when the store or the replica has failed. Changes that were reported but not flushed may be lost.
+   * Called when the store or the replica has failed, and at each failed attempt to resume writes. Changes
+   * that were reported but not flushed may be lost.
    */
   onFailure?(error: RumeurError): void;
   /** The peer is closing. Listeners stop their timers. */

@@ -20,8 +20,9 @@ import { ConditionVariable } from '../contract/condition-variable.js';
 export interface ReplicaSupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {
   readonly opener: StoreOpener;
   /**
-   * Called when the store or the replica fails. Unflushed writes must be treated as lost, even if watchers
-   * have already seen them. Any of those writes that reached other peers will be fetched again.
+   * Called when the store or the replica fails, and at each failed attempt to resume writes. The store is
+   * then unreadable until it is reopened. Unflushed writes must be treated as lost, even if watchers have
+   * already seen them. Any of those writes that reached other peers will be fetched again.
    */
   readonly onLoss: (error: RumeurError) => void;
 }
@@ -130,7 +131,6 @@ export class ReplicaSupervisor {
   #onFailure(error: RumeurError): void {
     this.#markUnreadable(error);
     this.#options.onLog(buildFailureEvent(error));
-    this.#options.onLoss(error);
     const action = this.#recovery.failed(error, performance.now(), this.#options.wallClock());
     this.#recovering = this.#run(action);
   }
@@ -140,6 +140,7 @@ export class ReplicaSupervisor {
     const { replica, view, handle } = this.incarnation;
     handle.closeReason = failure;
     this.incarnation = { replica, view, handle, loop: undefined, failure };
+    this.#options.onLoss(failure);
   }
 
   async #run(first: RecoveryAction): Promise<void> {

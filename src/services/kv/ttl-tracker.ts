@@ -96,16 +96,16 @@ export class ExpiryQueue {
     return this.#queue.peek()?.at ?? Infinity;
   }
 
+  /** See `ExpiryTimes`. */
+  get emittedUpTo(): number {
+    // The expiry at `nextAt` has not been emitted yet, and a scan may still find any that follow its start.
+    return Math.floor(Math.min(this.#now(), this.nextAt - 1, this.#loading?.since ?? Infinity));
+  }
+
   readTimes(bucket: BucketName): ExpiryTimes {
-    // The expiry at `nextAt` has not been emitted yet.
-    let emittedUpTo = Math.min(this.#now(), this.nextAt - 1);
-    let lastExpiredAt = this.#lastExpired.get(bucket) ?? 0;
-    // The scan may still find values that expire after its start, and reports none that expired before.
-    if (this.#loading) {
-      emittedUpTo = Math.min(emittedUpTo, this.#loading.since);
-      lastExpiredAt = Math.max(lastExpiredAt, this.#loading.since);
-    }
-    return { emittedUpTo: Math.floor(emittedUpTo), lastExpiredAt: Math.ceil(lastExpiredAt) };
+    // A scan reports no value that expired before its start.
+    const lastExpiredAt = Math.max(this.#lastExpired.get(bucket) ?? 0, this.#loading?.since ?? 0);
+    return { emittedUpTo: this.emittedUpTo, lastExpiredAt: Math.ceil(lastExpiredAt) };
   }
 
   /** Returns the number of unexpired values with a TTL in a bucket. */
@@ -188,12 +188,15 @@ export class ExpiryQueue {
   /**
    * Scans the store for values with a TTL, yielding to the event loop regularly. It replaces a running scan,
    * and keeps the queued expiries.
+   * @param since the scan reports the expiries after this time, in milliseconds since 1970
    * @throws the store's error if it cannot be read
    */
-  async load(view: StoreView, buckets: Iterable<BucketState>, isClosed: () => boolean): Promise<void> {
-    const now = Math.floor(this.#now());
-    // This scan also reports the expiries that an unfinished one has not reached.
-    const since = Math.min(now, this.#loading?.since ?? now);
+  async load(
+    view: StoreView,
+    buckets: Iterable<BucketState>,
+    since: number,
+    isClosed: () => boolean,
+  ): Promise<void> {
     this.#loading = { since, reported: new Set() };
     this.#generation++;
     const generation = this.#generation;
@@ -316,24 +319,30 @@ export class TtlTracker implements EngineListener {
   load(): void {
     const { state } = this.#engine;
     if (state === this.#loaded) return;
+    const since = this.#emittedUpTo;
     // A reopened store may have lost writes.
     if (this.#loaded) {
       this.#expiries.clear();
       this.#windows.clear();
     }
     this.#loaded = state;
-    this.#scan(state);
+    this.#scan(state, since);
   }
 
   /** Tracks the values that are visible again, because they will expire a second time. */
   onTimeStepBack(): void {
     const { state } = this.#engine;
-    if (state === this.#loaded) this.#scan(state);
+    if (state === this.#loaded) this.#scan(state, this.#emittedUpTo);
   }
 
-  #scan(state: ReadableState): void {
+  /** A scan starts here, to report the expiries that the timer or an unfinished scan has not reached. */
+  get #emittedUpTo(): number {
+    return Math.min(this.#expiries.emittedUpTo, this.#windows.emittedUpTo);
+  }
+
+  #scan(state: ReadableState, since: number): void {
     void this.#expiries
-      .load(state.view, this.#engine.buckets(), () => state.error !== undefined)
+      .load(state.view, this.#engine.buckets(), since, () => state.error !== undefined)
       // The error can be ignored. An unreadable store notifies the supervisor, which reopens the store.
       .catch(() => undefined);
   }

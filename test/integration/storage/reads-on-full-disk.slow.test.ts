@@ -1,7 +1,8 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { RumeurError } from '../../../src/index.js';
+import type { Peer, RumeurError } from '../../../src/index.js';
 import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.js';
+import { eventually } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const peers = new PeerFixture({ log: { level: 'fatal' } });
@@ -35,4 +36,55 @@ test('a read returns its value or DISK_FULL while the peer tries to resume write
     await nextTurn();
   }
   expect(outcomes).toEqual(new Set(['value', 'DISK_FULL']));
+});
+
+/** Returns the keys that start with `key`, as a feed reports them. */
+function followKeys(peer: Peer): Set<string> {
+  const keys = new Set<string>();
+  const follow = async (): Promise<void> => {
+    for await (const { key, value } of peer.changes({ prefix: 'key', since: 'start' })) {
+      if (key === undefined) continue;
+      if (value === undefined) keys.delete(key);
+      else keys.add(key);
+    }
+  };
+  // The feed ends when the peer closes.
+  follow().catch(() => undefined);
+  return keys;
+}
+
+test('a feed reports the keys that expire while the peer tries to resume writes', async () => {
+  let pausedAt: number | undefined = Date.now();
+  let pausedMs = 0;
+  const peer = await peers.open('peer', {}, { clock: () => pausedAt ?? Date.now() - pausedMs });
+  // One key expires in each millisecond, until after the second attempt.
+  const ttls = Array.from({ length: 2000 }, (_, index) => index + 1);
+  await Promise.all(ttls.map((ttlMs) => peer.set(`key${ttlMs}`, true, { ttlMs })));
+  const keys = followKeys(peer);
+  await eventually('the feed has the keys', () => keys.size > 0);
+
+  exceedQuota();
+  await expect(peer.set('other', 1)).rejects.toMatchObject({ code: 'DISK_FULL' });
+  pausedMs = Date.now() - pausedAt;
+  pausedAt = undefined;
+  await eventually('the feed has reported all expiries', () => keys.size === 0);
+});
+
+test('a feed reports a key that expires just as the peer resumes writes', async () => {
+  const ttlMs = 60_000;
+  let skippedMs = 0;
+  const peer = await peers.open('peer', {}, { clock: () => Date.now() + skippedMs });
+  await peer.set('key', true, { ttlMs });
+  const refusals = exceedQuota();
+  await expect(peer.set('other', 1)).rejects.toMatchObject({ code: 'DISK_FULL' });
+  await eventually('an attempt to resume has failed', () => refusals.attempts > 2);
+  const keys = followKeys(peer);
+  await eventually('the feed has the key', () => keys.size > 0);
+
+  jest.restoreAllMocks();
+  await eventually('the peer is writable', () => peer.set('other', 1));
+  skippedMs = ttlMs;
+  // The read makes the peer load its TTLs again, before their timer has fired.
+  expect(await peer.get('key')).toBeUndefined();
+  await eventually('the feed has reported the expiry', () => keys.size === 0);
 });
