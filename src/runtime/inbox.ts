@@ -1,3 +1,4 @@
+import { Fifo } from '../model/base/collections.js';
 import type { LinkId } from '../model/base/ids.js';
 import { findLargest, type TableRegistry } from '../model/base/table-registry.js';
 import type {
@@ -31,6 +32,11 @@ const SHARE_BYTES = MAX_TURN_BYTES;
  * flight, plus eight delta chunks. With values of up to 1 MiB, that total stays below this limit.
  */
 const MAX_LINK_BYTES = 16 * 2 ** 20;
+/**
+ * The number of publishes in the main queue. Each takes a turn, so a burst of thousands would delay the
+ * heartbeats behind it for longer than an election timeout.
+ */
+const MAX_QUEUED_PUBLISHES = 64;
 
 /** The waiting messages of one link. */
 interface LinkQueue {
@@ -54,7 +60,8 @@ export type LinkBackpressure = Pick<Transport, 'pause' | 'resume'>;
  *
  * Each link may have only a limited number of bytes in the queue, so a busy link cannot starve the others.
  * Further messages from that link wait in an overflow queue until its earlier messages have been handled. A
- * link with more than `MAX_LINK_BYTES` waiting is paused, which bounds its memory use.
+ * link with more than `MAX_LINK_BYTES` waiting is paused, which bounds its memory use. Local publishes have a
+ * limited share and an overflow queue too.
  */
 export class Inbox {
   #inputs: ReplicaInput[] = [];
@@ -67,6 +74,9 @@ export class Inbox {
   readonly #waiting = new Map<LinkId, LinkQueue>();
   /** The links that have a non-empty overflow queue. */
   readonly #overflowing = new Set<LinkId>();
+  /** The number of publishes in the main queue. */
+  #queuedPublishes = 0;
+  #publishOverflow = new Fifo<ReplicaInput>();
   readonly #flow: LinkBackpressure;
 
   constructor(flow: LinkBackpressure) {
@@ -84,10 +94,26 @@ export class Inbox {
   }
 
   add(input: ReplicaInput): void {
+    if (input.kind === 'publish') {
+      this.#publishOverflow.push(input);
+      this.#queuePublishes(MAX_QUEUED_PUBLISHES);
+      return;
+    }
+    // A peer that has left sends nothing more.
+    if (input.kind === 'leave') this.#queuePublishes(Infinity);
     // Queue `linkClosed` behind the link's overflow messages, so that it cannot overtake them.
     const mustWait = input.kind === 'linkClosed' && this.#overflowing.has(input.link);
     if (mustWait) this.#waiting.get(input.link)?.overflow.push(input);
     else this.#inputs.push(input);
+  }
+
+  #queuePublishes(limit: number): void {
+    while (this.#queuedPublishes < limit) {
+      const publish = this.#publishOverflow.shift();
+      if (!publish) return;
+      this.#inputs.push(publish);
+      this.#queuedPublishes++;
+    }
   }
 
   /**
@@ -168,6 +194,10 @@ export class Inbox {
     if (input?.kind === 'received') {
       for (const message of input.messages) this.#release(message);
     }
+    if (input?.kind === 'publish') {
+      this.#queuedPublishes--;
+      this.#queuePublishes(MAX_QUEUED_PUBLISHES);
+    }
     for (const link of this.#overflowing) this.#refill(link);
     return input;
   }
@@ -215,6 +245,8 @@ export class Inbox {
     this.#inputs = [];
     this.#waiting.clear();
     this.#overflowing.clear();
+    this.#queuedPublishes = 0;
+    this.#publishOverflow = new Fifo();
   }
 }
 

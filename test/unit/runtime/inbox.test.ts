@@ -124,3 +124,25 @@ describe('Inbox', () => {
     expect(inbox.length).toBe(0);
   });
 });
+
+describe('a burst of publishes', () => {
+  const publishes = Array.from({ length: 5000 }, (_, request): ReplicaInput => {
+    return { kind: 'publish', request, topic: 'news', message: '1' };
+  });
+
+  test('keeps its order, and lets a received heartbeat pass', () => {
+    const inbox = new Inbox(NO_BACKPRESSURE);
+    for (const publish of publishes) inbox.add(publish);
+    inbox.received({ link: FIRST, bytes: new Uint8Array(10) });
+    const inputs = drain(inbox);
+    expect(inputs.findIndex(({ kind }) => kind === 'received')).toBeLessThanOrEqual(100);
+    expect(inputs.filter(({ kind }) => kind === 'publish')).toEqual(publishes);
+  });
+
+  test('is sent before the peer leaves', () => {
+    const inbox = new Inbox(NO_BACKPRESSURE);
+    for (const publish of publishes) inbox.add(publish);
+    inbox.add({ kind: 'leave' });
+    expect(drain(inbox)).toEqual([...publishes, { kind: 'leave' }]);
+  });
+});
