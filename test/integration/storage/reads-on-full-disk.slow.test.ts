@@ -38,7 +38,7 @@ test('a read returns its value or DISK_FULL while the peer tries to resume write
   expect(outcomes).toEqual(new Set(['value', 'DISK_FULL']));
 });
 
-/** Returns the keys that start with `key`, as a feed reports them. */
+/** Returns a set that a feed keeps up to date with the keys that have the prefix "key". */
 function followKeys(peer: Peer): Set<string> {
   const keys = new Set<string>();
   const follow = async (): Promise<void> => {
@@ -54,10 +54,11 @@ function followKeys(peer: Peer): Set<string> {
 }
 
 test('a feed reports the keys that expire while the peer tries to resume writes', async () => {
+  // The peer's clock stands still until the disk is full, so that no key expires earlier.
   let pausedAt: number | undefined = Date.now();
   let pausedMs = 0;
   const peer = await peers.open('peer', {}, { clock: () => pausedAt ?? Date.now() - pausedMs });
-  // One key expires in each millisecond, until after the second attempt.
+  // One key expires in each millisecond, until after the second attempt to resume writes.
   const ttls = Array.from({ length: 2000 }, (_, index) => index + 1);
   await Promise.all(ttls.map((ttlMs) => peer.set(`key${ttlMs}`, true, { ttlMs })));
   const keys = followKeys(peer);

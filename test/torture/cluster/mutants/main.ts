@@ -23,7 +23,7 @@ const options = new Command('npm run torture -- mutants')
   .opts<{ only?: string; minutes: number; seed?: number }>();
 
 function build(copy: string, { patch }: ClusterMutant): void {
-  // This overwrites the previous mutant, and keeps its output for an incremental build.
+  // Copying removes the previous patch. The copy keeps its `dist`, so the build is incremental.
   cpSync(ROOT, copy, { recursive: true, filter: (path) => !UNCOPIED.test(path) });
   for (const [path, source] of patchSources(copy, [patch])) writeFileSync(path, source);
   execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: copy, stdio: 'inherit' });
