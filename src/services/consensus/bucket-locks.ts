@@ -75,7 +75,8 @@ export class BucketLocks {
         await this.#proposer.waitForLeader(Math.min(remainingMs, leaderWaitMs ?? Infinity));
       }
       isLeaderMissing = false;
-      if (disconnected?.aborted) throw lockedError(request.name);
+      // A `cancelWait` that was sent before this attempt would not remove it from the queue.
+      if (disconnected?.aborted || this.#proposer.isClosed) throw lockedError(request.name);
       const waitMs = Math.max(0, request.waitMs - elapsedMs());
       const waitedMs = request.waitedMs + elapsedMs();
       return this.lock({ ...request, requestId, waitMs, waitedMs });
