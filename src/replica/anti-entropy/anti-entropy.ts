@@ -65,6 +65,7 @@ export class AntiEntropy implements Component {
         if (isOlder) rounds.sendDigest(turn, link);
       },
       behind: (turn, { link }) => rounds.sendDigest(turn, link),
+      vectorNeeded: (turn, { link, bucket }) => digests.sendVector(turn, link, bucket),
       mayFetch: (turn) => scheduler.schedule(turn.now),
       repairEnded: (turn, { link, report }) => {
         scheduler.schedule(turn.now);

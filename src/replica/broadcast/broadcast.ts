@@ -3,7 +3,7 @@ import type { MessageHandlers, EventListeners, Component } from '../core/compone
 import type { Turn } from '../core/turn.js';
 import { LazyPush } from './lazy-push.js';
 import { GraftHandler } from './graft-handler.js';
-import { type BroadcastStrategy, toTreeId } from './plumtree.js';
+import type { BroadcastStrategy } from './plumtree.js';
 import { GraftRequester } from './graft-requester.js';
 import { EagerPush } from './eager-push.js';
 
@@ -47,11 +47,6 @@ export class Broadcast implements Component {
       unshared: (_turn, { link, bucket }) => {
         grafts.forget(link, bucket);
         graftHandler.forget(link, bucket);
-      },
-      writerIdBorrowed: () => {
-        for (const name of core.buckets.keys()) {
-          broadcast.reset?.(toTreeId(core.placement, name, core.writerId));
-        }
       },
       bucketClosed: (_turn, { bucket }) => lazyPush.forget(bucket),
       unlinked: (turn, { link }) => {

@@ -38,8 +38,6 @@ export interface BroadcastStrategy {
   graft(id: TreeId, link: LinkId): void;
   /** Makes the link eager again in every tree. Called when the peer at either end has lost another link. */
   graftAll?(link: LinkId): void;
-  /** Makes all links eager. Called when this peer becomes the writer of a tree that led to another peer. */
-  reset?(id: TreeId): void;
 }
 
 /**
@@ -123,8 +121,12 @@ export class Plumtree implements BroadcastStrategy {
     let tree = this.#trees.get(id);
     const isStar = tree?.directLink !== undefined;
     const isFirstHop = from !== undefined && hops <= 1;
-    // In a full mesh, the writer reaches every peer itself.
-    if (!isStar && isFirstHop && this.#isFullMesh()) {
+    if (isStar && from === undefined) {
+      // A new leader or a borrower continues the id of another writer, whose star has no eager link here.
+      tree = undefined;
+      this.#trees.delete(id);
+    } else if (!isStar && isFirstHop && this.#isFullMesh()) {
+      // In a full mesh, the writer reaches every peer itself.
       tree = this.#createStar(from);
       this.#trees.set(id, tree);
     }
@@ -184,10 +186,6 @@ export class Plumtree implements BroadcastStrategy {
     if (!tree?.wasPruned) return false;
     tree.wasPruned = false;
     return true;
-  }
-
-  reset(id: TreeId): void {
-    this.#trees.delete(id);
   }
 
   graft(id: TreeId, link: LinkId): void {

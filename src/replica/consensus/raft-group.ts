@@ -27,7 +27,7 @@ import type { LeaderRecord } from './system-keys.js';
 import { QuorumRecovery } from './quorum-recovery.js';
 import { buildLeadership, createNotLeaderError } from './status.js';
 import { isStillLeader } from './voter-health.js';
-import { awaitsVote, listAssigned } from './voter-maintenance.js';
+import { awaitsVote, hasVacancy, listAssigned, reportProgress } from './voter-maintenance.js';
 import { PinnedLinks } from './pinned-links.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
@@ -509,6 +509,7 @@ export class RaftGroup {
     this.#lastCovered = log.covered;
     const before = log.voters;
     if (!log.refresh(turn)) return;
+    reportProgress(this.context, turn);
     const { voters, bucket } = log;
     const assigned = listAssigned(this.context);
     // A removed voter may return if the placement caused its removal. A joining copy cannot know the cause of
@@ -520,8 +521,7 @@ export class RaftGroup {
     }
     // This overwrites the entries of the peers that are still voters.
     for (const { peer } of voters) this.context.peers.pastVoters.set(peer, { mayReturn: false });
-    const isGrowing = voters.length < (this.context.options.voterCount ?? 0);
-    if (voters.length === before.length || isGrowing) return;
+    if (voters.length === before.length || hasVacancy(this.context, voters)) return;
     const warning = describeEvenVoters(voters.length);
     if (warning !== undefined) turn.log('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
   }

@@ -39,20 +39,35 @@ export function listAssigned({ core, log }: GroupContext): readonly PeerId[] | u
 const includesVoter = (voters: readonly Voter[], { voterId }: Voter): boolean =>
   voters.some((voter) => voter.voterId === voterId);
 
+export const hasVacancy = ({ options }: GroupContext, voters: readonly Voter[]): boolean =>
+  voters.length < (options.voterCount ?? 0);
+
+/**
+ * Tells the leader which writes this peer has, if this peer could fill a vacancy (rule "catch up first"). A new
+ * leader does not know what its predecessor has sent.
+ */
+export function reportProgress(context: GroupContext, turn: Turn): void {
+  const { log, peers } = context;
+  const isSpare = hasVacancy(context, log.voters) && !log.voters.some(peers.isSelf);
+  if (!isSpare || !log.lastLeader) return;
+  const link = peers.findLink(log.lastLeader.peer);
+  if (link) turn.emit({ kind: 'vectorNeeded', link, bucket: log.bucket });
+}
+
 /** Starts at most one voter change, which replaces a lost or misplaced voter or adds a missing voter. */
 export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn): void {
-  const { log, peers, options } = context;
+  const { log, peers } = context;
   const [current = [], next] = leader.voterSets;
   // One change runs at a time (rule "joint consensus").
   if (next) return;
-  const hasVacancy = current.length < (options.voterCount ?? 0);
+  const needsVoter = hasVacancy(context, current);
   const assigned = listAssigned(context);
   // A bucket without a placement is assigned to every peer.
   const isAssigned = ({ peer }: Voter): boolean => !assigned || assigned.includes(peer);
   const unassigned = current.filter((voter) => !isAssigned(voter));
   // The leader leaves last, so that a move needs at most one election.
   const misplaced = unassigned.find((voter) => !peers.isSelf(voter)) ?? unassigned[0];
-  const mayNeedChange = hasVacancy || misplaced !== undefined || !current.every(peers.isConnected);
+  const mayNeedChange = needsVoter || misplaced !== undefined || !current.every(peers.isConnected);
   if (!mayNeedChange) return;
   // Without a majority, the change could not commit (rule "cautious changes").
   const isResponding = (voter: Voter): boolean => peers.isConnected(voter) && !context.isSuspect(voter.peer);
@@ -77,7 +92,7 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
     moveVote(context, leader, turn, { assigned, misplaced, spare });
     return;
   }
-  if (!hasVacancy || !spare) return;
+  if (!needsVoter || !spare) return;
   leader.changeVoters(turn, [...current, spare]);
   const message = `${spare.name} has filled a vacant place among the voters of bucket '${log.bucket.name}'`;
   leader.whenConfirmed((later) => later.log('info', 'voter-added', message, { peer: spare.peer }));

@@ -38,8 +38,6 @@ export type ReplicaEvent =
   | { readonly kind: 'bucketClosed'; readonly bucket: BucketState }
   /** A component has a write that can wait. It should postpone the write if `awaitsWriterId` is then set. */
   | { readonly kind: 'writerIdNeeded' }
-  /** This peer now writes under an id that another peer has used. */
-  | { readonly kind: 'writerIdBorrowed' }
   /** This peer has taken a new writer id, because it lacks earlier writes of `writer`. */
   | { readonly kind: 'writerIdAbandoned'; readonly writer: IdleWriter }
   /** `bucket.copy` has changed. */
@@ -87,6 +85,8 @@ export type ReplicaEvent =
   | { readonly kind: 'rttWanted'; readonly link: Link }
   /** A caller is waiting for missing writes, which the remote peer may have. */
   | { readonly kind: 'behind'; readonly link: Link }
+  /** The remote peer needs the local version vector of a bucket. */
+  | { readonly kind: 'vectorNeeded'; readonly link: Link; readonly bucket: BucketState }
   /** The remote peer has sent its complete version vector of a bucket. */
   | {
       readonly kind: 'remoteVector';

@@ -103,7 +103,6 @@ export class Borrower {
     core.writerHistory.borrowedUpTo = stamp;
     switchWriterId(core, writerId, lastSeqs);
     this.#catchUp = lender && { lender, until: turn.now + CATCH_UP_TIMEOUT_MS, targets: new Map() };
-    turn.emit({ kind: 'writerIdBorrowed' });
     turn.log('info', 'writer-id-borrowed', 'continuing the writer id of a peer that has left', { writerId });
   }
 

@@ -112,9 +112,9 @@ export const MUTANTS: readonly WriterMutant[] = [
   mutant('pools: a stopping lender drops its ids', /piled up/, [REUSE, 'this.pool.takeAll()', '[]']),
   mutant('pools: they are not balanced', /piled up/, [REUSE, 'this.#balance(turn);', '']),
   mutant('tree: a borrower keeps the tree of the last holder', /not pushed/, [
-    BORROWER,
-    "turn.emit({ kind: 'writerIdBorrowed' });",
-    '',
+    'replica/broadcast/plumtree',
+    'isStar && from === undefined',
+    'false',
   ]),
   mutant('rollback: writes in buckets without evidence get new timestamps', /stamp/, [
     'replica/writes/local-writer',
