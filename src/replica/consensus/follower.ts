@@ -33,6 +33,8 @@ export class Follower {
   /** The index in the last acknowledgement, and the time at which it was sent. */
   #acked = 0;
   #ackedAt = -Infinity;
+  /** The value of `heardAt` when the wait for the leader was last extended. */
+  #extendedAfter = -Infinity;
 
   constructor(context: GroupContext, leaderRecord: LeaderRecord) {
     this.#context = context;
@@ -47,6 +49,13 @@ export class Follower {
   /** Treats the leader as dead until its next append or heartbeat arrives. */
   presumeLeaderDead(): void {
     this.heardAt = -Infinity;
+  }
+
+  /** Returns whether the wait for the leader may be extended. That is allowed once between two of its messages. */
+  tryExtendWait(): boolean {
+    if (this.#extendedAfter === this.heardAt) return false;
+    this.#extendedAfter = this.heardAt;
+    return true;
   }
 
   /** @throws MalformedMessage */

@@ -12,6 +12,7 @@ import type {
   GroupHeartbeat,
   Vote,
 } from '../../protocol/messages.js';
+import { MIN_PAUSE_MS } from '../core/pause-detector.js';
 import type { Turn } from '../core/turn.js';
 import { type PendingProposal, ProposalQueue } from './proposals/proposal-queue.js';
 import { Election, PRE_VOTE_DELAY_TIMEOUTS } from './election.js';
@@ -440,6 +441,12 @@ export class RaftGroup {
     const busyAt = this.#leaderBusyAt;
     if (turn.now - busyAt < this.context.options.electionTimeoutMs) {
       this.#election.resetTimer({ now: busyAt });
+      return;
+    }
+    // After a pause, timers run before the leader's messages are read (rule "paused voter").
+    const wasPaused = turn.now - this.#election.dueAt > MIN_PAUSE_MS;
+    if (wasPaused && this.#activeFollower?.tryExtendWait()) {
+      this.#election.resetTimer(turn, PRE_VOTE_DELAY_TIMEOUTS);
       return;
     }
     this.#follower?.presumeLeaderDead();

@@ -1,5 +1,5 @@
 /** Delays up to this length are normal for an event loop and do not count as pauses. */
-const MIN_PAUSE_MS = 50;
+export const MIN_PAUSE_MS = 50;
 
 /**
  * Measures how long this process has been paused (stopped, starved of CPU or blocked). Timeouts for other

@@ -4,6 +4,12 @@ import { BUCKET } from '../../../simulator/world.js';
 import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
 import { ELECTION_MS, getRaftGroup, LeaderCluster } from './cluster.js';
 
+const write = (value: string): LeaderCommand => ({
+  do: 'write',
+  ops: [{ key: 'a', value }],
+  leaderOnlyAck: false,
+});
+
 /** Forwards a command from a follower, and breaks every link before the command reaches the leader. */
 function forwardOverBrokenLink(command: LeaderCommand): unknown {
   const cluster = new LeaderCluster(1, { delayMs: [5, 5] });
@@ -22,17 +28,40 @@ test('a follower forwards a read again after it loses its link to the leader', (
 });
 
 test('a follower does not forward a write again, because the leader may have received it', () => {
-  const write: LeaderCommand = { do: 'write', ops: [{ key: 'a', value: '1' }], leaderOnlyAck: false };
-  expect(forwardOverBrokenLink(write)).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  expect(forwardOverBrokenLink(write('1'))).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+});
+
+describe('a voter that is paused for longer than the election timeout', () => {
+  function startCluster() {
+    const cluster = new LeaderCluster(1, { delayMs: [5, 5] });
+    const [leader, second, third] = Array.from({ length: 3 }, () => cluster.add([0, 1, 2]));
+    cluster.within(2_000);
+    expect(cluster.leaders).toEqual([leader]);
+    return { cluster, leader: leader as SimPeer, followers: [second, third] as [SimPeer, SimPeer] };
+  }
+
+  test('gets the result of a write that it has forwarded', () => {
+    const { cluster, followers } = startCluster();
+    const [follower] = followers;
+    let outcome: unknown;
+    cluster.send(follower, write('1'), (result) => (outcome = result));
+    follower.stop(3 * ELECTION_MS);
+    // In Node.js, the overdue timers run before the sockets are read.
+    follower.take({ kind: 'wake' });
+    cluster.within(2_000, () => outcome !== undefined);
+    expect(outcome).toHaveProperty('rows');
+  });
+
+  test('still replaces a frozen leader, if it is paused again and again', () => {
+    const { cluster, leader, followers } = startCluster();
+    leader.stop(10_000);
+    for (const follower of followers) follower.slowDown(60, 10_000);
+    const isReplaced = (): boolean => cluster.leaders.some((peer) => peer !== leader);
+    expect(cluster.within(1_200, isReplaced)).toBe(true);
+  });
 });
 
 describe('a call that reaches a former leader', () => {
-  const write = (value: string): LeaderCommand => ({
-    do: 'write',
-    ops: [{ key: 'a', value }],
-    leaderOnlyAck: false,
-  });
-
   function startCluster() {
     const cluster = new LeaderCluster(1, { delayMs: [5, 5] });
     const peers = Array.from({ length: 4 }, () => cluster.add([0, 1, 2]));
