@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readRoles } from '../availability.js';
 import { type RunContext, waitUntilStable } from '../checkpoint.js';
-import { LEADER_BUCKET } from '../plan.js';
+import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.js';
 import { checkBucket } from '../promises/buckets.js';
 import { checkConflicts } from '../promises/conflicts.js';
 import { checkHeldLock } from '../promises/locks.js';
@@ -15,7 +15,7 @@ import type { FaultCheck, PlacedBucket, Site, Split } from '../promises/split.js
 import type { Deployment } from '../testbed/deployment.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';
 import { UNMODELLED_PREFIX } from '../work/workload.js';
-import type { OperatorAction } from './operator.js';
+import { operate, type OperatorAction } from './operator.js';
 import type { EndFault } from './slow-faults.js';
 
 /** Longer than the timeout of a link, and than an election and the TTL of a lock together. */
@@ -170,9 +170,14 @@ export const restartLeader: OperatorAction = async ({ deployment }) => {
   };
 };
 
-export const race: OperatorAction = async ({ deployment, application }) => {
-  const split = await openSplit(deployment, [deployment.peers]);
+export const race: OperatorAction = async (context) => {
+  const { deployment, application, choose } = context;
   // The races need the CPU of the workloads.
   await application.pause();
+  // With one leader for both buckets, two transactions would reach them in the same order, and hide write skew.
+  const { leader, others } = await findLeader(deployment);
+  await operate(context, leader, ['voters', ONE_VOTER_BUCKET.name, choose.one(others).name]);
+  await waitUntilStable(deployment);
+  const split = await openSplit(deployment, [deployment.peers]);
   return { run: () => checkRaces(split), finish: () => checkRecovery(split, []) };
 };
