@@ -57,7 +57,8 @@ test('a feed reports the keys that expire while the peer tries to resume writes'
   // The peer's clock stands still until the disk is full, so that no key expires earlier.
   let pausedAt: number | undefined = Date.now();
   let pausedMs = 0;
-  const peer = await peers.open('peer', {}, { clock: () => pausedAt ?? Date.now() - pausedMs });
+  const clock = (): number => pausedAt ?? Date.now() - pausedMs;
+  const peer = await peers.open('peer', { buckets: { other: {} } }, { clock });
   // One key expires in each millisecond, until after the second attempt to resume writes.
   const ttls = Array.from({ length: 2000 }, (_, index) => index + 1);
   await Promise.all(ttls.map((ttlMs) => peer.set(`key${ttlMs}`, true, { ttlMs })));
@@ -65,7 +66,8 @@ test('a feed reports the keys that expire while the peer tries to resume writes'
   await eventually('the feed has the keys', () => keys.size > 0);
 
   exceedQuota();
-  await expect(peer.set('other', 1)).rejects.toMatchObject({ code: 'DISK_FULL' });
+  // The lost write is in another bucket. A feed that had read past it would end with `CURSOR_EXPIRED`.
+  await expect(peer.set('other', 1, { bucket: 'other' })).rejects.toMatchObject({ code: 'DISK_FULL' });
   pausedMs = Date.now() - pausedAt;
   pausedAt = undefined;
   await eventually('the feed has reported all expiries', () => keys.size === 0);
