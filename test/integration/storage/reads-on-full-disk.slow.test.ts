@@ -66,7 +66,8 @@ test('a feed reports the keys that expire while the peer tries to resume writes'
   await eventually('the feed has the keys', () => keys.size > 0);
 
   exceedQuota();
-  // The lost write is in another bucket. A feed that had read past it would end with `CURSOR_EXPIRED`.
+  // This write is lost, so it goes to another bucket. If the feed's cursor included it, the feed would end
+  // with `CURSOR_EXPIRED`.
   await expect(peer.set('other', 1, { bucket: 'other' })).rejects.toMatchObject({ code: 'DISK_FULL' });
   pausedMs = Date.now() - pausedAt;
   pausedAt = undefined;

@@ -174,7 +174,8 @@ export const race: OperatorAction = async (context) => {
   const { deployment, application, choose } = context;
   // The races need the CPU of the workloads.
   await application.pause();
-  // With one leader for both buckets, two transactions would reach them in the same order, and hide write skew.
+  // Give the two leader buckets different leaders. A common leader would prepare two transactions in the same
+  // order in both buckets, which hides write skew.
   const { leader, others } = await findLeader(deployment);
   await operate(context, leader, ['voters', ONE_VOTER_BUCKET.name, choose.one(others).name]);
   await waitUntilStable(deployment);
