@@ -433,7 +433,7 @@ export class SimPeer {
     input:
       | { kind: 'addPeer'; url: string }
       | { kind: 'removePeer' | 'evict'; target: string }
-      | { kind: 'compare' },
+      | { kind: 'fetchVectors'; scope: 'neighbours' },
   ): void {
     this.take({ ...input, request: ++this.#lastRequest });
   }

@@ -92,6 +92,10 @@ const PLOTS: Readonly<Record<string, ChartSpec>> = {
     format: String,
     series: [{ label: 'gaps reported to subscribers', style: 'main', getValue: (point) => point.topicGaps }],
   },
+  'Reads after a lag': {
+    format: String,
+    series: [{ label: 'waited for a catch-up', style: 'main', getValue: (point) => point.laggedReads }],
+  },
   Memory: {
     format: formatSize,
     series: [{ label: 'process memory', style: 'main', getValue: (point) => point.memoryBytes }],

@@ -155,6 +155,7 @@ function createPeer(node: PeerNode): Peer {
     backup: (options) => services.backupStreams.create(options),
     snapshot: (options) =>
       run('snapshot', [], options, async () => {
+        await services.lagGuard.whenCaughtUp();
         const { reads, end } = await services.kv.snapshot();
         // The cast is safe, because `KeyReader` operations use only the `Reads` methods of the key-value
         // service.

@@ -26,6 +26,7 @@ import {
   type Field,
   type FieldReader,
   listOf,
+  ackLevel,
   bucket,
   checked,
   content,
@@ -180,7 +181,7 @@ const requestedWrites = uniqueList(
   (row) => `${row.bucket} ${row.writerId}`,
 );
 
-const linkedHolder = record({ peer, name: text });
+const namedPeer = record({ peer, name: text });
 
 /** The versions requested by a graft. Their number is limited, because the receiver reads them from disk. */
 const graftDots = checked(vectors, (buckets) => {
@@ -196,8 +197,6 @@ const idleWriter = record({ writerId, stamp, lastSeqs: byBucket(seq) });
 const groupHeartbeat = record({ bucket, term: uint, round: uint, commitIndex: uint });
 
 const traced = record({ bucket, writerId, seq });
-/** The buckets whose whole version vectors one peer must report. */
-const vectorSelection = inList(record({ peer, buckets: listOf(bucket, MAX_BUCKETS) }));
 const statusText = checked(content, (json) => {
   if (Buffer.byteLength(json) > MAX_SUMMARY_BYTES) throw new MalformedMessage('status response is too large');
 });
@@ -334,15 +333,15 @@ export const MESSAGE_TABLE = {
   topic: [29, record({ ...transientHeader, seq, topic: key, message: content })],
   ackRequest: [
     30,
-    withOptional(record({ ...transientHeader, writes: requestedWrites, timeoutMs: uint }), {
-      visible: flag,
+    withOptional(record({ ...transientHeader, level: ackLevel, writes: requestedWrites, timeoutMs: uint }), {
       zone: text,
+      outOfSync: listOf(peer, MAX_MEMBERS),
     }),
   ],
   ackResponse: [
     31,
-    withOptional(record({ to: session, peer, buckets: vectors }), {
-      holders: byBucket(eachMember(linkedHolder)),
+    withOptional(record({ to: session, peer, level: ackLevel, buckets: vectors }), {
+      holders: byBucket(eachMember(namedPeer)),
     }),
   ],
   seenSeqs: [
@@ -376,7 +375,7 @@ export const MESSAGE_TABLE = {
     41,
     withOptional(
       record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
-      { checkupFor: peer, vectorsOf: vectorSelection, maxClients: uint },
+      { checkupFor: peer, maxClients: uint },
     ),
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
@@ -412,6 +411,22 @@ export const MESSAGE_TABLE = {
   ],
   topicSeqs: [64, record({ senders: listOf(record({ sender: session, seq, ageMs: uint }), MAX_SENDERS) })],
   joinView: [65, record({})],
+  vectorQuery: [
+    66,
+    record({ ...transientHeader, hashes: byBucket(hash), except: listOf(peer, MAX_MEMBERS) }),
+  ],
+  vectorReport: [
+    67,
+    record({
+      to: session,
+      query: seq,
+      peer,
+      name: text,
+      neighbours: eachMember(namedPeer),
+      copies: orNull(eachBucket(record({ bucket, policy: text, copy: copyState }))),
+      buckets: vectors,
+    }),
+  ],
 } satisfies Record<string, [typeNumber: number, fields: unknown]>;
 
 type Table = typeof MESSAGE_TABLE;
@@ -454,7 +469,6 @@ export type Digest = MessageOfType<'digest'>;
 export type SameMessage = MessageOfType<'same'>;
 export type Vectors = MessageOfType<'vectors'>;
 export type VectorPart = MessageOfType<'vectorPart'>;
-export type VectorSelection = FieldValue<typeof vectorSelection>;
 export type DeltaRequest = MessageOfType<'deltaRequest'>;
 export type Chunk = MessageOfType<'chunk'>;
 export type CompareMessage = MessageOfType<'compare'>;
@@ -476,7 +490,10 @@ export type Shuffle = MessageOfType<'shuffle'>;
 export type Shuffled = MessageOfType<'shuffled'>;
 export type AckRequest = MessageOfType<'ackRequest'>;
 export type AckResponse = MessageOfType<'ackResponse'>;
-export type LinkedHolder = FieldValue<typeof linkedHolder>;
+export type AckLevel = FieldValue<typeof ackLevel>;
+export type VectorQuery = MessageOfType<'vectorQuery'>;
+export type VectorReport = MessageOfType<'vectorReport'>;
+export type NamedPeer = FieldValue<typeof namedPeer>;
 export type VoterHello = MessageOfType<'voterHello'>;
 export type BootstrapQuery = MessageOfType<'bootstrapQuery'>;
 export type BootstrapReply = MessageOfType<'bootstrapReply'>;

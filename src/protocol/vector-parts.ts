@@ -8,7 +8,7 @@
 import { VersionVector } from '../model/vector/version-vector.js';
 import { MalformedMessage } from './codec/fields.js';
 import { MAX_BUCKETS, MAX_SENT_INTERVALS, TARGET_PART_INTERVALS } from './limits.js';
-import type { MembersMessage, PeerMessage, VectorPart, Vectors } from './messages.js';
+import type { MembersMessage, PeerMessage, VectorPart, VectorReport, Vectors } from './messages.js';
 import { mapVectors } from './vector-patches.js';
 
 /** A `members` message holds one record of any size, after smaller ones that add up to at most one part. */
@@ -42,12 +42,14 @@ export function splitVectors(message: PeerMessage): PeerMessage[] {
 /** Counts the intervals of a vector. An empty vector counts as one, because it takes memory too. */
 export const measureVector = (vector: VersionVector): number => Math.max(1, vector.intervalCount());
 
-const hasManyVectors = (message: PeerMessage): message is Vectors | MembersMessage =>
-  message.type === 'vectors' || message.type === 'members';
+type SplittableMessage = Vectors | VectorReport | MembersMessage;
 
-function listVectors(message: Vectors | MembersMessage): VersionVector[] {
+const hasManyVectors = (message: PeerMessage): message is SplittableMessage =>
+  message.type === 'vectors' || message.type === 'vectorReport' || message.type === 'members';
+
+function listVectors(message: SplittableMessage): VersionVector[] {
   const rows =
-    message.type === 'vectors' ? message.buckets : message.records.flatMap(({ vectors }) => vectors);
+    message.type === 'members' ? message.records.flatMap(({ vectors }) => vectors) : message.buckets;
   return rows.map(([, vector]) => vector);
 }
 

@@ -18,6 +18,7 @@ import type {
   MembersMessage,
   PeerMessage,
   PatchRef,
+  VectorReport,
   Vectors,
 } from './messages.js';
 
@@ -49,10 +50,10 @@ export function isPatchable(message: PeerMessage): message is VectorMessage {
 const isLarge = ([, vector]: readonly [BucketName, VersionVector]): boolean => vector.isLarge;
 
 /** Returns a copy of the message with each vector replaced. Vectors are visited in index order. */
-export function mapVectors(
-  message: VectorMessage,
+export function mapVectors<M extends VectorMessage | VectorReport>(
+  message: M,
   replace: (bucket: BucketName, vector: VersionVector, index: number) => VersionVector,
-): VectorMessage {
+): M {
   let index = 0;
   const mapAll = (vectors: Vectors['buckets']): Vectors['buckets'] =>
     vectors.map(([bucket, vector]) => [bucket, replace(bucket, vector, index++)]);
@@ -64,6 +65,7 @@ export function mapVectors(
         gcWatermark: replace(message.bucket, message.gcWatermark, 1),
       };
     case 'vectors':
+    case 'vectorReport':
       return { ...message, buckets: mapAll(message.buckets) };
     case 'members':
       return {

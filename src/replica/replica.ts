@@ -42,12 +42,12 @@ import { WriterTableNegotiation } from './past-writers/writer-table-negotiation.
 import type { ReplicaInput, Now, Effects } from './core/inputs-and-effects.js';
 import { DeliveryStats } from './stats/delivery-stats.js';
 import { Turn } from './core/turn.js';
-import { AckCollector } from './messaging/ack-collector.js';
+import { Coverage } from './coverage/coverage.js';
 import { Relay } from './messaging/relay.js';
 import { ScatterGather } from './messaging/scatter-gather.js';
 import { HostHeartbeats } from './messaging/host-heartbeats.js';
 import { PubSub } from './messaging/pubsub.js';
-import { TransientBroadcast } from './messaging/transient-broadcast.js';
+import { TransientBroadcast } from './sync/transient-broadcast.js';
 import { WriterHistory } from './state/writer-history.js';
 import { WriterReuse } from './writer-ids/writer-reuse.js';
 import { WritePath } from './writes/write-path.js';
@@ -61,7 +61,6 @@ import { FirstStart } from './overlay/first-start.js';
 import { TrustReplication } from './trust/trust-replication.js';
 import { countBucketIntervals } from '../model/vector/version-vector.js';
 import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.js';
-import { Visibility } from './messaging/visibility/visibility.js';
 
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;
@@ -91,7 +90,7 @@ export class Replica {
   readonly deliveryStats = new DeliveryStats();
   /** The Raft group of each leader bucket. */
   readonly raftGroups: ReadonlyMap<BucketName, RaftGroup>;
-  readonly visibility: Visibility;
+  readonly coverage: Coverage;
   readonly #overlay: Overlay;
   readonly #membership: Membership;
   readonly #components: ComponentHost;
@@ -117,9 +116,10 @@ export class Replica {
     const createStrategy = settings.broadcast ?? plumtree;
     const broadcast = createStrategy(() => isFullMesh(core));
     const transient = new TransientBroadcast(core);
-    this.visibility = new Visibility(core, transient);
+    const isSuspect = (peer: PeerId): boolean => this.liveness.isSuspect(peer);
+    this.coverage = new Coverage(core, transient, isSuspect);
     const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
-      isSuspect: (peer) => this.liveness.isSuspect(peer),
+      isSuspect,
       areMembersKnown: (now) => this.#membership.isSettled(now),
     });
     registerCoreTables(core, settings);
@@ -127,7 +127,6 @@ export class Replica {
     this.#overlay = new Overlay(core);
     this.#membership = new Membership(core, stored.members, () => this.#listVoters());
     this.#storedWriterId = stored.writerId;
-    const isSuspect = (peer: PeerId): boolean => this.liveness.isSuspect(peer);
     this.#writerReuse = settings.reusesWriterIds ? new WriterReuse(core, isSuspect) : undefined;
     const reuseComponents = this.#writerReuse ? [this.#writerReuse] : [];
     this.#components = new ComponentHost([
@@ -149,8 +148,7 @@ export class Replica {
       transient,
       new PubSub(core, transient),
       new HostHeartbeats(core, transient),
-      new AckCollector(core, transient),
-      this.visibility,
+      this.coverage,
       new ScatterGather(core),
       new Relay(core),
       new MemoryPressure(core),

@@ -29,6 +29,10 @@ export class DiskBacklog {
     this.#events = events;
   }
 
+  get isSlow(): boolean {
+    return this.#isSlow;
+  }
+
   get isFull(): boolean {
     return this.#store.backlog > MAX_UNWRITTEN_BYTES;
   }

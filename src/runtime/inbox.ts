@@ -93,6 +93,11 @@ export class Inbox {
     return this.#inputs.length + this.#overflowing.size;
   }
 
+  /** Whether a received message is waiting. */
+  get hasMessages(): boolean {
+    return this.#waiting.size > 0;
+  }
+
   add(input: ReplicaInput): void {
     if (input.kind === 'publish') {
       this.#publishOverflow.push(input);

@@ -27,6 +27,8 @@ interface ReplyKinds {
   changeBucket: 'bucketChanged';
   verify: 'verified';
   releaseWriterIds: 'released';
+  fetchVectors: 'vectors';
+  awaitCovered: 'covered';
   confirm: 'confirmed';
   salvage: 'salvaged';
   recoverQuorum: 'quorumRecovered';

@@ -13,6 +13,11 @@ export const MAX_HOLDER_WAIT_MS = 3_000;
 /** A library client can ask this many peers for a leader within a call's own `timeoutMs`. */
 const LEADER_WAITS_PER_TIMEOUT = 4;
 
+/** How long a read waits for a peer that has lagged, as for a restart, if its caller has no shorter deadline. */
+const MAX_LAG_WAIT_MS = 10_000;
+/** A library client allows at least four times its `sessionWaitMs`, which leaves time for the reply. */
+const LAG_WAITS_PER_SESSION_WAIT = 3;
+
 export interface WaitingCaller {
   /** Present only for a library client, also at a holder: how long one attempt waits for its session. */
   readonly sessionWaitMs?: number | undefined;
@@ -42,4 +47,11 @@ export function getLeaderWaitMs(
   if (caller.leaderWaitMs === undefined) return undefined;
   const waits = isLibraryClient(caller) ? LEADER_WAITS_PER_TIMEOUT : 1;
   return Math.min(caller.leaderWaitMs, timeoutMs / waits);
+}
+
+/** The read then runs without its catch-up, so the wait must end before the caller gives up. */
+export function getLagWaitMs(caller: WaitingCaller, { timeoutMs = Infinity }: Options): number {
+  const { sessionWaitMs, leaderWaitMs = MAX_LAG_WAIT_MS } = caller;
+  const callerMs = sessionWaitMs === undefined ? leaderWaitMs : LAG_WAITS_PER_SESSION_WAIT * sessionWaitMs;
+  return Math.min(MAX_LAG_WAIT_MS, callerMs, timeoutMs / 2);
 }

@@ -105,6 +105,8 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
     { bootstrapConfig: null, awaitsSeed: true },
   ],
   ping: [{ newHops: 0 }],
+  ackRequest: [{ level: 'applied', zone: 'eu', outOfSync: [PEER] }],
+  vectorReport: [{ copies: null, buckets: [] }],
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ patches }],
   prune: [{ bucket: 'orders@k3x9ab12' }],
@@ -112,11 +114,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   differ: [{ bucket: 'default', patches }],
   deltaRequest: [{ patches }],
   members: [{ patches }, { records: [placedMember] }],
-  statusRequest: [
-    { checkupFor: PEER },
-    { vectorsOf: { peer: PEER, buckets: ['default'] } },
-    { maxClients: 20 },
-  ],
+  statusRequest: [{ checkupFor: PEER }, { maxClients: 20 }],
   forward: Object.values(COMMANDS).map((command) => ({ command })),
   forwardResult: [
     { response: { verdict: { failed: [0] }, replayOf: 't' } },

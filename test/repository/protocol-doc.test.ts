@@ -89,6 +89,8 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   vectorPart: 63,
   topicSeqs: 64,
   joinView: 65,
+  vectorQuery: 66,
+  vectorReport: 67,
 };
 
 const page = readPage('docs/internals/protocol.md');

@@ -54,7 +54,7 @@ test('a peer does not suspect a restored store when a neighbour fetched one of i
   writer.start();
   world.run(world.now + 30_000);
   writer.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
-  writer.request({ kind: 'compare' });
+  writer.request({ kind: 'fetchVectors', scope: 'neighbours' });
   const hasFetched = (): boolean => counterValue(neighbour.view.get(VISITS, 'k')) === 2;
   expect(world.run(world.now + 10_000, hasFetched)).toBe(true);
   neighbour.leave();

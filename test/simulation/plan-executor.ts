@@ -171,7 +171,7 @@ export class PlanExecutor {
       case 'dialTwice':
         return this.#world.network.dialTwice(peer, buildPeerUrl(fault.other));
       case 'compare':
-        peer.request({ kind: 'compare' });
+        peer.request({ kind: 'fetchVectors', scope: 'neighbours' });
         return running;
     }
   }

@@ -137,6 +137,8 @@ const peerSummary = z.object({
    * Only blocks from 100 ms count. `isBlocked` is true while they keep recurring. Absent if there were none.
    */
   eventLoop: z.object({ blockedMs: number, longestMs: number, isBlocked: z.boolean() }).exactOptional(),
+  /** Set if reads have waited in the last 10 seconds, because the peer had stalled. */
+  isLagging: z.literal(true).exactOptional(),
   /** The median duration of the store's latest flushes; absent if it has hardly flushed in 15 seconds. */
   flushMs: number.exactOptional(),
   /**
@@ -218,10 +220,10 @@ export const nodeSummary = z.object({
   /** The version vector of each bucket. */
   vectors: z.record(bucket, z.array(z.tuple([id as unknown as z.ZodType<WriterId>, intervals]))),
   /**
-   * The buckets for which `vectors` lists only the most recent writer ids. Each has the number of writes and
-   * the hash of its whole vector. Absent if there is none.
+   * The buckets for which `vectors` lists only the most recent writer ids. Each has the number of writes
+   * in its whole vector. Absent if there is none.
    */
-  shortened: z.record(bucket, z.object({ writes: number, hash: text })).exactOptional(),
+  shortened: z.record(bucket, z.object({ writes: number })).exactOptional(),
   /** The state of each copy that is not `serving`. Absent if there is none. */
   copies: z.record(bucket, z.enum(COPY_STATES)).exactOptional(),
   /** Secure peers only: a digest of the records that the members have signed. */
@@ -405,6 +407,8 @@ const metricsSample = z.object({
   callsPerPacket: number.nullable(),
   /** How many gaps in topic messages the peer reported to its subscribers. */
   topicGaps: count,
+  /** How many reads waited for the peer to catch up after a lag. */
+  laggedReads: count,
   links: count,
   /**
    * The number of writes that each lagging peer is missing, keyed by peer name, for up to 16 peers. While no

@@ -396,6 +396,8 @@ export const syncCheck = z.strictObject({
   inSync: z.boolean(),
   /** The number of peers that did not respond within 5 seconds; absent if all responded. */
   timedOut: count.exactOptional(),
+  /** The names of the peers that did not respond, lack writes, or have writes that this peer lacks. */
+  waitingFor: z.array(text).exactOptional(),
 });
 /**
  * The result of comparing version vectors with all live peers.

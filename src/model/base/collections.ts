@@ -56,6 +56,6 @@ export class Fifo<T> {
   }
 }
 
-export function incrementCount<K>(counts: Map<K, number>, key: K): void {
-  counts.set(key, (counts.get(key) ?? 0) + 1);
+export function incrementCount<K>(counts: Map<K, number>, key: K, change = 1): void {
+  counts.set(key, (counts.get(key) ?? 0) + change);
 }

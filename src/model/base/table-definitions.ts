@@ -114,20 +114,22 @@ export const CAPACITIES = {
 } satisfies Record<string, CapacityDefinition>;
 
 const QUEUES = [
+  'ack_requests',
   'backup_downloads',
   'client_backlog_bytes',
   'http_body_bytes',
   'jwt_checks',
   'jwt_held_bytes',
   'jwt_requests',
+  'lagged_calls',
   'leader_reads',
   'leader_request_bytes',
   'leader_requests',
   'link_backlog_bytes',
   'link_inbox_bytes',
+  'local_waits',
   'pending_write_bytes',
   'pending_writes',
-  'quorum_questions',
   'quorum_waits',
   'session_waits',
   'transaction_bytes',

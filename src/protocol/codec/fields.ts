@@ -156,6 +156,10 @@ export const bucket = plain<BucketName>('invalid bucket name', isStoredName);
 export const copyState = plain<CopyState>('invalid copy state', (element) =>
   COPY_STATES.includes(element as CopyState),
 );
+export const ackLevel = plain<'applied' | 'flushed'>(
+  'invalid ack level',
+  (element) => element === 'applied' || element === 'flushed',
+);
 export const peer = plain<PeerId>('invalid id', isId);
 export const session = plain<PeerSessionId>('invalid id', isId);
 export const writerId = plain<WriterId>('invalid id', isId);

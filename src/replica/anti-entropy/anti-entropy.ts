@@ -1,5 +1,5 @@
 import type { ReplicaCore } from '../core/replica-core.js';
-import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
+import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
 import { DigestExchange } from './digest-exchange.js';
 import { PullScheduler } from './pull-scheduler.js';
@@ -18,7 +18,6 @@ export class AntiEntropy implements Component {
   readonly #digests: DigestExchange;
   readonly #source: DeltaSource;
   readonly handlers: MessageHandlers;
-  readonly inputs: InputHandlers;
   readonly on: EventListeners;
 
   constructor(core: ReplicaCore) {
@@ -33,7 +32,7 @@ export class AntiEntropy implements Component {
     this.#source = source;
     this.handlers = {
       digest: (turn, link, message) => digests.onDigest(turn, link, message),
-      same: (turn, link, message) => digests.onSame(turn, link, message),
+      same: (_turn, link, message) => digests.onSame(link, message),
       vectors: (turn, link, message) => digests.onVectors(turn, link, message),
       deltaRequest: (turn, link, message) => source.onRequest(turn, link, message),
       chunk: (turn, link, message, size) => pull.onChunk(turn, link, message, size),
@@ -44,9 +43,6 @@ export class AntiEntropy implements Component {
         pull.onCancel(turn, link, request);
       },
     };
-    this.inputs = {
-      compare: (turn, { request, withinMs }) => rounds.sendDigestToAll(turn, request, withinMs),
-    };
     this.on = {
       linked: (turn, { link, hello }) => digests.linkUp(turn, link, hello.buckets),
       shared: (turn, { link, bucket }) => digests.onShared(turn, link, bucket),
@@ -56,14 +52,12 @@ export class AntiEntropy implements Component {
         source.stop(link, bucket);
         pull.onUnshared(turn, link, bucket);
       },
-      unlinked: (turn) => {
-        rounds.completeRounds(turn);
-        scheduler.schedule(turn.now);
-      },
+      unlinked: (turn) => scheduler.schedule(turn.now),
       resumed: (turn, { link, isOlder }) => {
         // Push messages sent on the closed link may have been lost, so compare the version vectors again.
         if (isOlder) rounds.sendDigest(turn, link);
       },
+      vectorsWanted: (turn, { link, onAnswer }) => rounds.sendDigest(turn, link, onAnswer),
       behind: (turn, { link }) => rounds.sendDigest(turn, link),
       vectorNeeded: (turn, { link, bucket }) => digests.sendVector(turn, link, bucket),
       mayFetch: (turn) => scheduler.schedule(turn.now),

@@ -112,10 +112,10 @@ export class DigestExchange {
    * Handles a `same` response: the remote peer has exactly the writes that the local peer had when it sent
    * the digest.
    */
-  onSame(turn: Turn, link: Link, { round }: SameMessage): void {
+  onSame(link: Link, { round }: SameMessage): void {
     link.traffic.rounds++;
     this.#slowDown();
-    for (const { bucket: name, vectorHash } of this.#rounds.onSameResponse(turn, link, round)) {
+    for (const { bucket: name, vectorHash } of this.#rounds.onSameResponse(link, round)) {
       const bucket = getSharedBucket(this.#core, link, name);
       if (bucket && equalBytes(bucket.vector.hash(), vectorHash)) markEqual(link, bucket);
     }
@@ -195,7 +195,7 @@ export class DigestExchange {
     const common = this.#listSharedBuckets(link, names);
     // Skipping a rate-limited comparison loses nothing, because the next one sees the same differences.
     if (!this.#chargeComparison(turn, link, common)) {
-      if (message.reply) this.#rounds.onVectorsResponse(turn, link, []);
+      if (message.reply) this.#rounds.onVectorsResponse(link, []);
       return;
     }
     for (const [name, vector] of message.buckets) {
@@ -205,7 +205,7 @@ export class DigestExchange {
     // Only a `vectors` message with `reply` set answers a digest. Peers also send their vectors unprompted on
     // a new link.
     if (message.reply) {
-      this.#rounds.onVectorsResponse(turn, link, message.buckets);
+      this.#rounds.onVectorsResponse(link, message.buckets);
       // The digest carried only hashes, so the remote peer still needs the local vectors.
       const needed = common.filter((bucket) => !isOnlyCatchingUp(link, bucket));
       if (needed.length > 0) this.#sendVectors(turn, link, needed, 'unprompted');

@@ -3,13 +3,19 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { Hello, IdleWriter, RepairStart } from '../../protocol/messages.js';
+import type { Hello, IdleWriter, RepairStart, Vectors } from '../../protocol/messages.js';
 import type { BucketState } from './bucket-state.js';
 import type { RepairReport } from './repair-result.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 
 import type { LocalWrite } from './inputs-and-effects.js';
+
+/**
+ * Receives the vectors of a neighbour that differ from those in the digest, or `undefined` if either peer has
+ * skipped the comparison.
+ */
+export type DigestCallback = (differing: Vectors['buckets'] | undefined) => void;
 
 /**
  * An event that one component emits. The other components handle it synchronously, in the same
@@ -85,6 +91,8 @@ export type ReplicaEvent =
   | { readonly kind: 'rttWanted'; readonly link: Link }
   /** A caller is waiting for missing writes, which the remote peer may have. */
   | { readonly kind: 'behind'; readonly link: Link }
+  /** A component needs the current vectors of a neighbour. `onAnswer` is not called if the link closes. */
+  | { readonly kind: 'vectorsWanted'; readonly link: Link; readonly onAnswer: DigestCallback }
   /** The remote peer needs the local version vector of a bucket. */
   | { readonly kind: 'vectorNeeded'; readonly link: Link; readonly bucket: BucketState }
   /** The remote peer has sent its complete version vector of a bucket. */

@@ -10,15 +10,16 @@ import type { VerifyResult } from './repair-result.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type {
+  NamedPeer,
   TracedWrite,
   Vectors,
-  VectorSelection,
   StatusResponse,
   StatusRequest,
 } from '../../protocol/messages.js';
 import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
+import type { CopyState } from '../../model/placement/copy-state.js';
 import type { MemoryState } from '../../model/memory-state.js';
 import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
 import type { DialFailure } from '../../model/links/dial-failures.js';
@@ -27,6 +28,32 @@ import type { DialFailure } from '../../model/links/dial-failures.js';
 export interface LocalWrite {
   readonly bucket: BucketName;
   readonly ops: readonly RawLocalOp[];
+}
+
+/** When a wait runs out, in milliseconds of this peer's awake time. Both limits default to `Infinity`. */
+export interface WaitLimits {
+  readonly withinMs?: number | undefined;
+  /** The longest time without progress. */
+  readonly idleMs?: number | undefined;
+}
+
+/** `cluster` includes every peer that a chain of links reaches. */
+export type VectorScope = 'neighbours' | 'cluster';
+
+/** A copy of a bucket at another peer. */
+export interface PeerCopy {
+  readonly policy: string;
+  readonly copy: CopyState;
+  /**
+   * The writes of the copy, apart from some that this peer has made or received since it asked. It is `undefined`
+   * for a bucket that a neighbour does not replicate with this peer. The caller must not modify it.
+   */
+  readonly vector: VersionVector | undefined;
+}
+
+export interface PeerVectors extends NamedPeer {
+  /** By stored name. Of the system buckets, a peer that is not a neighbour includes only the catalog. */
+  readonly copies: ReadonlyMap<BucketName, PeerCopy>;
 }
 
 /**
@@ -73,8 +100,20 @@ export type ReplicaInput =
    * `EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID` or `INVALID_STATE`.
    */
   | { readonly kind: 'changeBucket'; readonly request: number; readonly change: BucketChange }
-  /** Exchanges digests with every neighbour now. Replies when all have responded or timed out. */
-  | { readonly kind: 'compare'; readonly request: number; readonly withinMs?: number | undefined }
+  /** Fetches the current vectors of other peers. Replies when each has answered, or its limit has run out. */
+  | ({
+      readonly kind: 'fetchVectors';
+      readonly request: number;
+      readonly scope: VectorScope;
+      /** Whether a peer that the failure detector suspects counts as silent at once. */
+      readonly skipsSuspects?: boolean;
+    } & WaitLimits)
+  /** Waits until the vectors of this peer cover `target`, or a limit has run out. */
+  | ({
+      readonly kind: 'awaitCovered';
+      readonly request: number;
+      readonly target: Vectors['buckets'];
+    } & WaitLimits)
   /**
    * Compares data with neighbours entry by entry, without changing anything. By default it checks all buckets
    * against all neighbours.
@@ -140,7 +179,6 @@ export type ReplicaInput =
       readonly round: number;
       readonly traced: readonly TracedWrite[];
       readonly checkupFor?: PeerId;
-      readonly vectorsOf?: VectorSelection;
       readonly maxClients?: number;
     }
   | {
@@ -221,18 +259,16 @@ export type RequestOutcome =
       readonly holders: readonly PeerId[];
       readonly members: number;
     }
-  /**
-   * The optional fields apply only to a `compare` request. `timedOut` is the number of neighbours that did
-   * not respond in time. `isUnconfirmed` is set if a neighbour skipped the comparison, or if a link opened
-   * during the round. `differing` has the vectors with which the neighbours responded. All their other vectors
-   * were equal to those in the digest.
-   */
   | {
-      readonly kind: 'done';
-      readonly timedOut?: number;
-      readonly isUnconfirmed?: true;
-      readonly differing?: Vectors['buckets'];
-    };
+      readonly kind: 'vectors';
+      readonly peers: readonly PeerVectors[];
+      /** The live peers that have not answered in time. */
+      readonly silent: readonly NamedPeer[];
+      /** False also if a neighbour has skipped the comparison, or has linked after the question. */
+      readonly isComplete: boolean;
+    }
+  | { readonly kind: 'covered'; readonly isCovered: boolean }
+  | { readonly kind: 'done' };
 
 /** The outcome of a write: one result for each op, or the error that rejected all of them. */
 export type WriteOutcome = readonly OpResult[] | RumeurError;

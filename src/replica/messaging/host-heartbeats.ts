@@ -8,7 +8,7 @@ import type { HostHeartbeat } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from './transient-broadcast.js';
+import type { TransientBroadcast } from '../sync/transient-broadcast.js';
 
 /**
  * With a partial view, a peer relays heartbeats in batches, at most this often. Otherwise it would handle about

@@ -7,7 +7,7 @@ import type { MessageHandlers, InputHandlers, Component, EventListeners } from '
 import type { Turn } from '../core/turn.js';
 import { TopicGaps } from './topic-gaps.js';
 import { TopicQueue } from './topic-queue.js';
-import type { TransientBroadcast } from './transient-broadcast.js';
+import type { TransientBroadcast } from '../sync/transient-broadcast.js';
 
 /**
  * Delivers topic messages to the current subscribers on all peers, at most once and without storing them. The

@@ -41,7 +41,7 @@ export class ScatterGather implements Component {
   };
 
   readonly inputs: InputHandlers = {
-    statusRequest: (turn, { round, traced, checkupFor, vectorsOf, maxClients }) =>
+    statusRequest: (turn, { round, traced, checkupFor, maxClients }) =>
       this.#flood(turn, {
         type: 'statusRequest',
         sender: this.#core.self.session,
@@ -49,7 +49,6 @@ export class ScatterGather implements Component {
         hops: 1,
         traced,
         ...(checkupFor && { checkupFor }),
-        ...(vectorsOf && { vectorsOf }),
         ...(maxClients !== undefined && { maxClients }),
       }),
     statusResponse: (turn, { to, round, text }) => {
@@ -78,8 +77,7 @@ export class ScatterGather implements Component {
     const budget = getOrCreate(this.#budgets, link, () => new TokenBucket(turn.now, REQUEST_RATE));
     if (!trySpend(budget, turn.now, 1)) return;
     this.#requesters.set(sender, { round, from: link.id });
-    const isAddressed = !request.vectorsOf || request.vectorsOf.peer === this.#core.self.peer;
-    if (isAddressed) turn.deliver(request);
+    turn.deliver(request);
     if (hops < MAX_HOPS) this.#flood(turn, { ...request, hops: hops + 1 }, link);
   }
 

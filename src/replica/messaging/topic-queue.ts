@@ -5,7 +5,7 @@ import { canPush, type Link } from '../../protocol/link-state.js';
 import type { Topic } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from './transient-broadcast.js';
+import type { TransientBroadcast } from '../sync/transient-broadcast.js';
 
 const MAX_QUEUED_MESSAGE_BYTES = 64 * 2 ** 20;
 /** The memory of a queued message, besides its topic and its payload. */

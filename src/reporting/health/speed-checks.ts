@@ -6,7 +6,13 @@ import { formatDuration, formatList } from '../format.js';
 import { listRespondingPeers, type RespondingPeer } from './peer-conditions.js';
 
 export interface SpeedProblem {
-  readonly code: 'EVENT_LOOP_BLOCKED' | 'DISK_SLOW' | 'LINK_SLOW' | 'HOLDER_OUT_OF_SYNC' | 'CALLER_THROTTLED';
+  readonly code:
+    | 'EVENT_LOOP_BLOCKED'
+    | 'PEER_LAGGING'
+    | 'DISK_SLOW'
+    | 'LINK_SLOW'
+    | 'HOLDER_OUT_OF_SYNC'
+    | 'CALLER_THROTTLED';
   /** The name of the affected peer. */
   readonly peer: string;
   readonly sentence: string;
@@ -21,6 +27,7 @@ export function listSpeedProblems(clusterStatus: ClusterStatus): SpeedProblem[] 
   const peers = listRespondingPeers(clusterStatus);
   return [
     ...peers.flatMap(checkEventLoop),
+    ...peers.flatMap(checkLag),
     ...peers.flatMap(({ name, status }) => checkFlushTime(name, getFlushMs(status))),
     ...checkRoundTrips(peers),
     ...checkLateHolders(peers),
@@ -37,6 +44,20 @@ function checkEventLoop({ name, status: { eventLoop } }: RespondingPeer): SpeedP
       sentence: `The event loop of ${name} is blocked, for up to ${formatDuration(eventLoop.longestMs)} at a time`,
       detail: 'Every call at that peer waits for synchronous work in its process.',
       hint: 'find the work with `node --cpu-prof` and move it to a worker thread, or give the peer its own process and enough CPU',
+    },
+  ];
+}
+
+function checkLag({ name, status: { isLagging, eventLoop } }: RespondingPeer): SpeedProblem[] {
+  // A blocked event loop is the more precise finding.
+  if (!isLagging || eventLoop?.isBlocked) return [];
+  return [
+    {
+      code: 'PEER_LAGGING',
+      peer: name,
+      sentence: `${name} lags behind its neighbours`,
+      detail: 'Its process was paused, blocked or overloaded, so its reads have waited for it to catch up.',
+      hint: 'check its CPU quota and its load, and look for synchronous work with `node --cpu-prof`',
     },
   ];
 }
@@ -111,7 +132,7 @@ function checkLateHolders(peers: readonly RespondingPeer[]): SpeedProblem[] {
       code: 'HOLDER_OUT_OF_SYNC',
       peer: holder,
       sentence: `${holder} did not acknowledge a visible write within a second`,
-      detail: `Writes at ${formatList(writers.map(({ name }) => name))} do not wait for it until it catches up, so it can serve stale sessions.`,
+      detail: `Writes at ${formatList(writers.map(({ name }) => name))} do not wait for it until it catches up. If the network is the cause, it can serve stale sessions.`,
       hint: 'check its event loop, CPU and network; if it is far away by design, give the peers different "zone" labels',
     };
   });

@@ -167,7 +167,12 @@ export class ReplicaInspector {
 
   /** See `Visibility.listLateHolders`. */
   listLateHolders(): string[] {
-    return this.#replica.visibility.listLateHolders(performance.now());
+    return this.#replica.coverage.visibility.listLateHolders(performance.now());
+  }
+
+  /** Whether the visible writes of another peer currently do not wait for this peer. */
+  get isSkippedByWriters(): boolean {
+    return this.#replica.coverage.responder.isSkipped(performance.now());
   }
 
   get flushMs(): number | undefined {
@@ -456,23 +461,9 @@ export class ReplicaInspector {
     return links.length > 0 && listUserBuckets(core).every(isPassedOn);
   }
 
-  /**
-   * Returns whether this peer has all the writes that its neighbours have. A peer that is cut off from all
-   * other permanent peers is not caught up.
-   */
-  isCaughtUp(): boolean {
-    const { core } = this.#replica;
-    const links = this.#links;
-    if (isCutOff(core, links)) return false;
-    for (const link of links) {
-      for (const bucket of core.buckets.values()) {
-        if (!link.shared.has(bucket.name)) continue;
-        // The neighbour has not reported which writes it has.
-        if (!link.completeVectors.has(bucket.name)) return false;
-        if (findMissingDots(link, bucket).size > 0) return false;
-      }
-    }
-    return true;
+  /** Whether this peer knows of other permanent peers, but has no link to any of them. */
+  get isCutOff(): boolean {
+    return isCutOff(this.#replica.core, this.#links);
   }
 
   measureCatchUp(): CatchUpProgress {
@@ -510,9 +501,9 @@ export class ReplicaInspector {
     return this.#links.map(({ id }) => id);
   }
 
-  /** Returns the version vector of each bucket, including the system buckets. */
-  listVectors(): [BucketName, VersionVector][] {
-    return Array.from(this.#replica.core.buckets.values(), ({ name, vector }) => [name, vector]);
+  /** Unlike `Engine.buckets`, it includes the system buckets. The caller must not modify them. */
+  listBuckets(): BucketState[] {
+    return [...this.#replica.core.buckets.values()];
   }
 
   /**

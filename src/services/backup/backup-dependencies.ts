@@ -6,7 +6,6 @@ import type { TrustStore } from '../../model/security/trust-store.js';
 import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
-import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
 import type { StatusService } from '../status/status-service.js';
 
 /** The buckets that holders supply to one backup. Their snapshots stay open at the holders until `close`. */
@@ -24,7 +23,6 @@ export interface BackupDependencies {
   readonly tables: TableRegistry;
   readonly consensus: ConsensusService;
   readonly status: StatusService;
-  readonly diagnostics: DiagnosticsService;
   /** When this backup stops waiting for missing leaders, as a value of `performance.now()`. */
   readonly leaderDeadline?: number | undefined;
   /** How long the caller waits for a catch-up that makes no progress. */

@@ -1,34 +1,23 @@
 /*
  * Brings a peer up to date before its snapshot, so that the backup contains every write that any peer had
- * acknowledged. A status query returns the version vector of each reachable peer, and the peer waits until
- * its own vectors contain them. A leader bucket needs only a read barrier.
+ * acknowledged. The peer fetches the version vectors of all reachable peers, and waits until its own
+ * vectors cover them. A leader bucket needs only a read barrier.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupHeader } from '../../backup/format/header.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
-import {
-  CONFIG_ID,
-  isStoredName,
-  parseStoredName,
-  toQualifiedName,
-} from '../../model/placement/stored-names.js';
+import { type BucketName, CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.js';
+import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { PeerVectors } from '../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../runtime/engine.js';
-import { isLiveInPartialView } from '../cluster/compare-with-unlinked-peers.js';
-import type { PeerResponse } from '../diagnostics/response-collector.js';
+import { listMissingWrites, listPeersAhead } from '../coverage/missing-writes.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import { getRemainingWaitMs } from './leader-deadline.js';
 
 /** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
 const MAX_STALL_MS = 12_000;
-export const POLL_MS = 10;
-/** A status query is repeated while a live peer has not answered, until its link is idle for this many rounds. */
-const MAX_IDLE_ROUNDS = 4;
-/** Each round waits this much longer than the one before it, because a late response is discarded. */
-const ROUND_STEP_MS = 1_000;
-const MAX_ROUND_MS = 3_000;
-/** This many rounds outlast the transfer of 1 MiB at 64 kbit/s. */
-const MAX_ROUNDS = 60;
+/** The limit of a wait for vectors that makes progress. It outlasts the transfer of 1 MiB at 64 kbit/s. */
+const MAX_FETCH_MS = 180_000;
 
 export interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'unconfirmed'> {
   /** The selected buckets that this peer serves, and for which it has caught up. */
@@ -37,7 +26,7 @@ export interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'uncon
 
 type CatchUpDependencies = Pick<
   BackupDependencies,
-  'callerTimeoutMs' | 'consensus' | 'diagnostics' | 'engine' | 'leaderDeadline' | 'status'
+  'callerTimeoutMs' | 'consensus' | 'engine' | 'leaderDeadline' | 'status'
 >;
 
 /** Whether a stored bucket belongs in the backup. */
@@ -106,60 +95,62 @@ export async function takeBarriers(
   return { unreachable: [], unconfirmed, served: new Set(names) };
 }
 
-const isConnected = ({ inspector }: Engine, peer: { id: string }): boolean =>
-  inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
-
-/** Asks all peers for their vectors. The query or a response may wait behind a large value. */
-async function collectVectors({ engine, diagnostics, callerTimeoutMs = Infinity }: CatchUpDependencies) {
-  let idleRounds = 0;
-  let idleSince = performance.now();
-  for (let rounds = 1; ; rounds++) {
-    const startedAt = performance.now();
-    const query = await diagnostics.monitor.loadQuery();
-    const round = await query.queryVectors(Math.min(rounds * ROUND_STEP_MS, MAX_ROUND_MS, callerTimeoutMs));
-    const slowPeers = round.silent.filter(
-      (peer) => isConnected(engine, peer) || isLiveInPartialView(engine, round, peer.id),
-    );
-    if (slowPeers.length === 0) return round;
-    const links = slowPeers.map(({ id }) => engine.inspector.findLinkActivity(id as PeerId));
-    const isBusy = links.some((link) => link && link.busyAt > startedAt);
-    idleRounds = isBusy ? 0 : idleRounds + 1;
-    if (isBusy) idleSince = performance.now();
-    if (performance.now() - idleSince >= callerTimeoutMs) return round;
-    if (idleRounds === MAX_IDLE_ROUNDS || rounds === MAX_ROUNDS) return round;
-  }
-}
-
 /** Fetches the current writes of all peers. Returns the peers and buckets for which that failed. */
 async function fetchWrites(
   dependencies: CatchUpDependencies,
   isSelected: BucketFilter,
 ): Promise<CatchUpResult> {
   const { engine } = dependencies;
-  const round = await collectVectors(dependencies);
-  // A peer with a failed store still answers status queries, but sends no writes.
-  const failed = round.responses.filter(({ status }) => status.failure);
-  const healthy = round.responses.filter(({ status }) => !status.failure);
-  const ahead = await waitForWrites(dependencies, healthy, isSelected);
-  const stalled = ahead.find((peer) => isConnected(engine, peer));
-  if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
-  const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
-  // Only a bucket with a definition can be fetched from its holders.
-  const unconfirmed = round.responses.flatMap((peer) => {
-    const plainNames = listBuckets(peer, isSelected).filter((name) => isPlain(engine, name));
-    return plainNames.filter((name) => !isReplicated(engine, peer, name));
+  const limits = { idleMs: getMaxStallMs(dependencies), withinMs: MAX_FETCH_MS };
+  const { peers, silent } = await engine.request({
+    kind: 'fetchVectors',
+    scope: 'cluster',
+    skipsSuspects: true,
+    ...limits,
   });
-  const served = new Set<BucketName>();
-  for (const { name } of engine.buckets()) {
-    if (isSelected(name) && isServed(engine, name)) served.add(name);
-  }
-  const unreachable = others.map(({ name, url, id }) => name ?? url ?? id).sort();
-  return { unreachable, unconfirmed, served };
+  // The definitions come first, because they decide which buckets this peer serves.
+  const withDefinitions = await waitForWrites(dependencies, peers, ({ name }) => name === CATALOG_BUCKET);
+  const served = new Set(
+    engine.buckets().flatMap(({ name }) => (isSelected(name) && isServed(engine, name) ? name : [])),
+  );
+  // A read barrier brings a leader bucket up to date.
+  const withWrites = await waitForWrites(
+    dependencies,
+    peers,
+    ({ name, policy }) => served.has(name) && !policy.usesConsensus,
+  );
+  // Only a bucket with a definition can be fetched from its holders.
+  const unconfirmed = peers.flatMap((peer) => {
+    const names = [...peer.copies.keys()].filter((name) => !isSystemBucket(name) && isSelected(name));
+    return names.filter((name) => isPlain(engine, name) && !isReplicated(engine, peer, name));
+  });
+  const names = new Map<string, string>();
+  for (const { id, name, url } of engine.inspector.knownPeers())
+    names.set(id ?? url ?? '', name ?? url ?? id ?? '');
+  for (const { peer, name } of [...silent, ...peers]) names.set(peer, name);
+  for (const { peer } of withDefinitions.filter((complete) => withWrites.includes(complete)))
+    names.delete(peer);
+  return { unreachable: [...names.values()].sort(), unconfirmed, served };
 }
 
-/** Lists the selected buckets of another peer. */
-function listBuckets({ vectors }: PeerResponse, isSelected: BucketFilter): BucketName[] {
-  return [...vectors.keys()].filter(isStoredName).filter((name) => !isSystemBucket(name) && isSelected(name));
+/**
+ * Waits as long as missing writes arrive. Returns the peers whose writes this peer then has.
+ * @throws RumeurError `CATCHING_UP` if it still lacks the writes of a neighbour
+ */
+async function waitForWrites(
+  dependencies: CatchUpDependencies,
+  peers: readonly PeerVectors[],
+  isIncluded: (bucket: BucketState) => boolean,
+): Promise<PeerVectors[]> {
+  const { engine } = dependencies;
+  const listBuckets = (): BucketState[] => engine.inspector.listBuckets().filter(isIncluded);
+  const target = listMissingWrites(listBuckets(), peers);
+  await engine.request({ kind: 'awaitCovered', target, idleMs: getMaxStallMs(dependencies) });
+  const ahead = listPeersAhead(listBuckets(), peers);
+  const connected = engine.inspector.peers().filter(({ state }) => state === 'connected');
+  const stalled = ahead.find(({ peer }) => connected.some(({ id }) => id === peer));
+  if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
+  return peers.filter((peer) => !ahead.includes(peer));
 }
 
 /** Whether the catalog has neither a definition nor a delete of a stored bucket. */
@@ -182,55 +173,9 @@ function isServed(engine: Engine, name: BucketName): boolean {
   return !lacksDefinition(engine, name);
 }
 
-/** Whether this peer serves a bucket, and receives its writes from `peer`. */
-function isReplicated(engine: Engine, { status }: PeerResponse, name: BucketName): boolean {
+/** Whether this peer serves a plain bucket, and receives its writes from `peer`. */
+function isReplicated(engine: Engine, { copies }: PeerVectors, name: BucketName): boolean {
   if (!isServed(engine, name)) return false;
-  if (!isPlain(engine, name)) return true;
   // Two configs may give one name different policies. Such copies do not replicate.
-  const qualifiedName = toQualifiedName(parseStoredName(name));
-  const remote = status.buckets[qualifiedName] ?? status.buckets[name];
-  return engine.bucket(name).policy.name === remote?.policy;
-}
-
-/** Counts the writes of another peer that this peer lacks in one bucket. A missing definition counts as one. */
-function countMissingWrites(engine: Engine, peer: PeerResponse, name: BucketName): number {
-  if (!isReplicated(engine, peer, name)) return lacksDefinition(engine, name) ? 1 : 0;
-  const { policy, vector } = engine.bucket(name);
-  // A read barrier brings a leader bucket up to date.
-  if (policy.usesConsensus) return 0;
-  const remoteVector = peer.vectors.get(name);
-  return remoteVector ? remoteVector.minus(vector).count() : 0;
-}
-
-/** Waits as long as missing writes and definitions arrive. Returns the peers that still have more of them. */
-async function waitForWrites(
-  dependencies: CatchUpDependencies,
-  peers: readonly PeerResponse[],
-  isSelected: BucketFilter,
-): Promise<PeerResponse[]> {
-  const { engine } = dependencies;
-  const countMissing = (peer: PeerResponse): number => {
-    const names = listBuckets(peer, isSelected);
-    return names.reduce((sum, name) => sum + countMissingWrites(engine, peer, name), 0);
-  };
-  let fewestMissing = Infinity;
-  let stalledMs = 0;
-  for (;;) {
-    if (engine.state.error) throw engine.state.error;
-    const ahead = peers.filter((peer) => countMissing(peer) > 0);
-    const missing = ahead.reduce((sum, peer) => sum + countMissing(peer), 0);
-    if (missing < fewestMissing) {
-      fewestMissing = missing;
-      stalledMs = 0;
-    }
-    // A missing write may be a large value that is still arriving.
-    for (const { id } of ahead) {
-      const link = engine.inspector.findLinkActivity(id as PeerId);
-      if (link) stalledMs = Math.min(stalledMs, performance.now() - link.receivingAt);
-    }
-    if (missing === 0 || stalledMs >= getMaxStallMs(dependencies)) return ahead;
-    await sleep(POLL_MS);
-    // Count polls, not elapsed time, so that a pause of this process does not end the wait.
-    stalledMs += POLL_MS;
-  }
+  return engine.bucket(name).policy.name === copies.get(name)?.policy;
 }

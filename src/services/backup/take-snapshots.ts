@@ -12,8 +12,10 @@ import type { ReadableState } from '../../runtime/engine.js';
 import { createRecoveringError } from '../kv/reads/reader-provider.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import { getRemainingWaitMs } from './leader-deadline.js';
-import { type CatchUpResult, getMaxStallMs, POLL_MS, takeBarriers } from './catch-up.js';
+import { type CatchUpResult, getMaxStallMs, takeBarriers } from './catch-up.js';
 import { createCutError, whilePaused } from './pause-transactions.js';
+
+const POLL_MS = 10;
 
 export interface BackupScope {
   readonly caughtUp: CatchUpResult;

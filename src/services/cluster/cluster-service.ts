@@ -18,8 +18,7 @@ import { type Survey, takeSurvey } from './survey.js';
 import { resolvePeerTarget } from './peer-target.js';
 import { toBucketComparison } from './bucket-comparison.js';
 import { pollUntil } from '../../contract/poll-until.js';
-import { compareWithUnlinkedPeers } from './compare-with-unlinked-peers.js';
-import { compareWithNeighbours } from './compare-with-neighbours.js';
+import { checkSync } from './check-sync.js';
 import type { SyncWait } from './sync-wait.js';
 
 const LINK_CHECK_INTERVAL_MS = 20;
@@ -152,9 +151,8 @@ export class ClusterService {
   }
 
   /** Compares version vectors with every live peer. With `wait`, it compares until all are in sync. */
-  async checkSync(wait?: SyncWait): Promise<SyncCheck> {
-    const check = await compareWithNeighbours(this.#engine, 'both', wait);
-    return check.inSync ? compareWithUnlinkedPeers(this.#dependencies, wait) : check;
+  checkSync(wait?: SyncWait): Promise<SyncCheck> {
+    return checkSync(this.#engine, 'both', wait);
   }
 
   /**

@@ -11,7 +11,7 @@ export const SYNC_COPY = definePeerOperation({
   name: 'syncCopy',
   options: pickOptions('bucket'),
   access: 'read',
-  uses: ['consensus', 'diagnostics', 'engine', 'status'],
+  uses: ['consensus', 'engine', 'status'],
   handler: async ({ services }, _args, options) => {
     const { catchUp } = await import('../backup/catch-up.js');
     const bucket = getBucket(options) as BucketName;

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
-import type { StatusRequest, TracedWrite, VectorSelection } from '../../protocol/messages.js';
+import type { StatusRequest, TracedWrite } from '../../protocol/messages.js';
 import { nameClusterStatus, nameWrite } from '../status/display-names.js';
-import { parseResponse, ResponseCollector, type PeerResponse } from './response-collector.js';
+import { ResponseCollector, type PeerResponse } from './response-collector.js';
 import type { MetricsRecorder } from './metrics-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
 import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
@@ -20,12 +20,8 @@ import type { PeerId } from '../../model/base/ids.js';
 import { CHECKUP_TIMEOUT_MS, checkLinks, type Checkups, type CheckupContext } from './checkup.js';
 import { fetchSummary } from './fetch-summary.js';
 import { buildNodeSummary, listExpectedPeers, type LocalState } from './node-summary.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { isJson } from '../../model/base/is-json.js';
-import { completeVectors } from './complete-vectors.js';
 import type { ClientList } from '../../contract/schemas/clients.js';
 import { mergeClients } from './merge-clients.js';
-import { waitAtMost } from '../../contract/abort.js';
 import type { CallRecorder } from './call-recorder.js';
 
 /**
@@ -116,8 +112,6 @@ export class ClusterQuery {
   /** The next round that lists clients, and the highest limit among its callers. */
   #nextClients: Promise<ClientList> | undefined;
   #clientLimit = 0;
-  /** The callers of one round also share its whole vectors. */
-  readonly #completed = new WeakMap<QueryResult, Promise<QueryResult>>();
 
   constructor(context: MonitorContext, checkups: Checkups) {
     this.#context = context;
@@ -138,45 +132,6 @@ export class ClusterQuery {
     // The callers of this round receive the error through `#next`.
     this.#last = this.#next.catch(() => undefined);
     return this.#next;
-  }
-
-  /**
-   * Like `queryPeers`, but no vector is shortened. A peer whose vectors do not arrive counts as silent.
-   * @param minWaitMs how long to wait at least for a missing response
-   */
-  async queryVectors(minWaitMs = QUIET_MS): Promise<QueryResult> {
-    this.#minWaitMs = Math.max(this.#minWaitMs, minWaitMs);
-    const result = await this.queryPeers();
-    return getOrCreate(this.#completed, result, () => this.#complete(result, minWaitMs));
-  }
-
-  async #complete(result: QueryResult, minWaitMs: number): Promise<QueryResult> {
-    const responses = await completeVectors(result.responses, (selection) => {
-      // Other peers relay the responses of only the latest round.
-      const page = this.#last.then(() => this.#fetchPage(selection, minWaitMs));
-      this.#last = page.catch(() => undefined);
-      return page;
-    });
-    const completed = new Set(responses.map(({ id }) => id));
-    const failed = result.responses.filter(({ id }) => !completed.has(id));
-    const silent = failed.map(({ id, name, url }) => ({ id, name, url, disconnectedMs: 0 }));
-    return { ...result, responses, silent: [...result.silent, ...silent] };
-  }
-
-  async #fetchPage(vectorsOf: VectorSelection, minWaitMs: number): Promise<PeerResponse | undefined> {
-    const requestedAt = this.#context.clock();
-    this.#round++;
-    this.#context.enqueue({ kind: 'statusRequest', round: this.#round, traced: [], vectorsOf });
-    const received = new Promise<PeerResponse>((resolve) => {
-      this.#onResponse = (text) => {
-        if (!isJson(text)) return;
-        const response = parseResponse(JSON.parse(text), requestedAt, this.#context.clock());
-        if (response?.id === vectorsOf.peer) resolve(response);
-      };
-    });
-    const page = await waitAtMost(received, Math.max(minWaitMs, MAX_ROUND_MS));
-    this.#onResponse = undefined;
-    return page;
   }
 
   /** Lists the busiest clients of all peers. It has its own round, because only administrators may see them. */

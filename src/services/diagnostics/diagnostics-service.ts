@@ -32,6 +32,7 @@ export interface DiagnosticsDependencies extends Pick<
   StatusDependencies,
   'engine' | 'config' | 'wallClock' | 'latency' | 'ephemeral'
 > {
+  readonly lagGuard: { readonly hasDelayedReads: boolean };
   readonly kv: KvService;
   readonly reads: ReaderProvider;
   readonly status: StatusService;
@@ -157,7 +158,7 @@ export class DiagnosticsService implements EngineListener {
   }
 
   #describeSpeed(): ReturnType<LocalState['describeSpeed']> {
-    const { engine, security } = this.#dependencies;
+    const { engine, security, lagGuard } = this.#dependencies;
     const { flushMs } = engine.inspector;
     const eventLoop = this.#eventLoop.read();
     const throttled = security?.throttled.list() ?? [];
@@ -165,6 +166,7 @@ export class DiagnosticsService implements EngineListener {
     return {
       ...(lateHolders.length > 0 && { lateHolders }),
       ...(eventLoop && { eventLoop }),
+      ...(lagGuard.hasDelayedReads && { isLagging: true }),
       ...(flushMs !== undefined && { flushMs }),
       ...(throttled.length > 0 && { throttled }),
     };

@@ -82,6 +82,7 @@ export class MetricsRecorder {
       convergenceLatency: summarizeLatency(this.#convergenceLatency),
       ...computeRatios(before.counters, counters),
       topicGaps: counters.topicGaps - (before.counters?.topicGaps ?? 0),
+      laggedReads: counters.laggedReads - (before.counters?.laggedReads ?? 0),
       behind: Object.fromEntries(Object.entries(behind).slice(0, MAX_LISTED_PEERS)),
       unreachable: unreachable.slice(0, MAX_LISTED_PEERS),
     };

@@ -5,7 +5,7 @@ import { dotToText } from '../../model/vector/dot.js';
 import { splitSetMemberKey } from '../../model/policies/set.js';
 import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../protocol/limits.js';
-import type { TracedWrite, VectorSelection } from '../../protocol/messages.js';
+import type { TracedWrite } from '../../protocol/messages.js';
 import type { ClientTable } from './client-table.js';
 import type { ProvenanceLog } from './provenance-log.js';
 import type { LocalMetrics } from './metrics-recorder.js';
@@ -37,7 +37,7 @@ export interface LocalState {
   readonly provenance: ProvenanceLog;
   readonly clients: ClientTable;
   describeLimits(): Pick<PeerSummary, 'limitWarnings'>;
-  describeSpeed(): Pick<PeerSummary, 'eventLoop' | 'flushMs' | 'throttled' | 'lateHolders'>;
+  describeSpeed(): Pick<PeerSummary, 'eventLoop' | 'isLagging' | 'flushMs' | 'throttled' | 'lateHolders'>;
   describePlacement(): PlacementReport;
   /** By stored name. */
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
@@ -45,14 +45,13 @@ export interface LocalState {
 
 export interface SummaryRequest {
   readonly traced?: readonly TracedWrite[];
-  readonly vectorsOf?: VectorSelection;
   readonly maxClients?: number;
 }
 
 /** Builds the summary from state that the peer keeps anyway, so it adds no cost to writes. */
 export function buildNodeSummary(
   local: LocalState,
-  { traced = [], vectorsOf, maxClients }: SummaryRequest,
+  { traced = [], maxClients }: SummaryRequest,
   checkup?: Checkup,
 ): NodeSummary {
   const { engine, ownStatus, clock } = local;
@@ -83,7 +82,7 @@ export function buildNodeSummary(
     },
     unreachable: listUnreachable(local),
     writerId: inspector.writerId,
-    ...summarizeVectors(buckets, traced, vectorsOf?.buckets),
+    ...summarizeVectors(buckets, traced),
     ...(moving.length > 0 && { copies }),
     ...(trustHash !== undefined && { trustHash }),
     arrivals: traced.map((write) => describeArrival(local, write)),

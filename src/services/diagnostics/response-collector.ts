@@ -6,9 +6,9 @@ import { MAX_MEMBERS } from '../../protocol/limits.js';
 
 /** A peer's summary, with decoded vectors and its estimated clock offset. */
 export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'shortened' | 'clock'> {
-  /** The vector of a bucket in `shortened` is incomplete. See `completeVectors`. */
+  /** The vector of a bucket in `shortened` is incomplete. */
   readonly vectors: ReadonlyMap<string, VersionVector>;
-  readonly shortened?: ReadonlyMap<string, { readonly writes: number; readonly hash: string }> | undefined;
+  readonly shortened?: ReadonlyMap<string, { readonly writes: number }> | undefined;
   /** A lower bound on how far the peer's clock is ahead of the local clock, in milliseconds. */
   readonly clockOffsetMs: number;
 }

@@ -4,6 +4,8 @@ import { waitAtMost } from '../../contract/abort.js';
 
 /** How long a leaving peer waits for a neighbour to receive its writes, in milliseconds. */
 const MAX_NEIGHBOUR_WAIT_MS = 500;
+/** One neighbour is enough, so a frozen one delays the stop only this long. */
+const RESPONSE_WAIT_MS = 100;
 
 interface DiskConfirmation {
   /**
@@ -34,10 +36,19 @@ async function waitForNeighbour(engine: Engine): Promise<void> {
   const deadline = performance.now() + MAX_NEIGHBOUR_WAIT_MS;
   while (inspector.linkCount > 0 && performance.now() < deadline) {
     // A link delivers messages in order, so a response also confirms the writes that were sent earlier.
-    const compared = engine.request({ kind: 'compare' }).catch(() => undefined);
-    await waitAtMost(compared, deadline - performance.now());
+    const fetched = askNeighbours(engine, RESPONSE_WAIT_MS);
+    await waitAtMost(fetched, deadline - performance.now());
     if (inspector.hasPassedOnWrites()) return;
     if (inspector.resources().readOnly) return;
+  }
+}
+
+/** Resolves when the neighbours that are not suspects have responded, or after `withinMs`. It never rejects. */
+export async function askNeighbours(engine: Engine, withinMs: number): Promise<void> {
+  try {
+    await engine.request({ kind: 'fetchVectors', scope: 'neighbours', skipsSuspects: true, withinMs });
+  } catch {
+    // The replica has failed, so it has no links.
   }
 }
 

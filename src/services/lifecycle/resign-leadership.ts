@@ -2,6 +2,7 @@ import { waitAtMost } from '../../contract/abort.js';
 import { pollUntil } from '../../contract/poll-until.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
+import { askNeighbours } from './handover.js';
 
 /** Allows two round trips on the slowest supported link. A frozen neighbour must not delay the stop further. */
 const MAX_RESIGN_WAIT_MS = 2_500;
@@ -19,6 +20,6 @@ export async function resignLeadership(engine: Engine, consensus: ConsensusServi
   engine.enqueue({ kind: 'resign' });
   await pollUntil(leadsNoBucket, { intervalMs: POLL_MS, timeoutMs: MAX_RESIGN_WAIT_MS });
   // A neighbour stops forwarding when it learns of the step-down, so its response follows its last command.
-  const compared = engine.request({ kind: 'compare' }).catch(() => undefined);
-  await waitAtMost(compared, Math.max(0, deadline - performance.now()));
+  const remainingMs = Math.max(0, deadline - performance.now());
+  await waitAtMost(askNeighbours(engine, remainingMs), remainingMs);
 }

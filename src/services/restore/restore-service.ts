@@ -26,9 +26,7 @@ import {
 import { createControlBucketError, isControlBucket } from './control-state.js';
 import { planKey } from './plan-key.js';
 import { parseKeyEntries } from './restore-entries.js';
-import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
-import { hasWritesOfUnlinkedPeers } from '../cluster/compare-with-unlinked-peers.js';
-import { compareWithNeighbours } from '../cluster/compare-with-neighbours.js';
+import { checkSync } from '../cluster/check-sync.js';
 import type { SyncWait } from '../cluster/sync-wait.js';
 
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
@@ -61,7 +59,6 @@ export interface RestoreDependencies extends Pick<
   'engine' | 'reads' | 'ephemeral' | 'consensus'
 > {
   readonly kv: KvService;
-  readonly diagnostics: DiagnosticsService;
   readonly config: Config;
 }
 
@@ -95,8 +92,13 @@ export class RestoreService {
   }
 
   async #catchUp(bucket: BucketName, wait: SyncWait): Promise<boolean> {
-    const { inSync } = await compareWithNeighbours(this.#peer.engine, 'incoming', wait);
-    return inSync && hasWritesOfUnlinkedPeers(this.#peer, bucket, wait);
+    const { engine } = this.#peer;
+    const { inSync } = await checkSync(engine, 'incoming', wait);
+    // This error makes the router try another holder.
+    if (engine.placement.getCopyState(bucket) !== 'serving') {
+      throw new RumeurError('BUCKET_UNAVAILABLE', 'the bucket has moved');
+    }
+    return inSync;
   }
 
   #countUnreachableHolders(bucket: BucketName): number {

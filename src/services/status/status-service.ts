@@ -32,6 +32,7 @@ export interface StatusDependencies extends HealthDependencies {
   readonly tables: TableRegistry;
   readonly reads: Pick<ReaderProvider, 'counters'>;
   readonly pubsub: { readonly gaps: number };
+  readonly lagGuard: { readonly laggedReads: number };
   readonly latency: LatencyTracker;
   readonly placement: BucketNames & { show(name: string): BucketDetails };
   /** Absent if security is off. */
@@ -46,9 +47,17 @@ export type OwnStatus = Omit<
   keyof ReplicationStatus | keyof PlacementReport | 'limitWarnings' | 'latency' | 'counters'
 >;
 
-/** The counters of the value cache, of automatic pipelining and of topics. */
+/** The counters of the value cache, of automatic pipelining, of topics and of lags. */
 export type CallCounters = Readonly<
-  Record<'valueCacheHits' | 'valueCacheMisses' | 'pipelinedCalls' | 'pipelinedPackets' | 'topicGaps', number>
+  Record<
+    | 'valueCacheHits'
+    | 'valueCacheMisses'
+    | 'pipelinedCalls'
+    | 'pipelinedPackets'
+    | 'topicGaps'
+    | 'laggedReads',
+    number
+  >
 >;
 
 /** Reports the status and the health of this peer. It computes each report on demand. */
@@ -80,8 +89,13 @@ export class StatusService {
   }
 
   get callCounters(): CallCounters {
-    const { reads, pubsub } = this.#dependencies;
-    return { ...reads.counters, ...this.#pipelining, topicGaps: pubsub.gaps };
+    const { reads, pubsub, lagGuard } = this.#dependencies;
+    return {
+      ...reads.counters,
+      ...this.#pipelining,
+      topicGaps: pubsub.gaps,
+      laggedReads: lagGuard.laggedReads,
+    };
   }
 
   /** Counts one packet of a library client, and the calls in it. */

@@ -38,7 +38,7 @@ export interface FeedSource {
   whenFlushed?(): Promise<void>;
   /** Whether the store has failed and not recovered. It may then return writes that are not on disk. */
   hasFailed?(): boolean;
-  /** Whether the starting peer may lack writes that the reader expects. The feed is then not up to date. */
+  /** Whether a starting or stalled peer may lack writes that the reader expects. The feed is then not up to date. */
   isCatchingUp?(): boolean;
   /** Returns a buffer that already has all changes after the reader's cursor, if there is one. */
   takeBuffer?(): ChangeBuffer | undefined;

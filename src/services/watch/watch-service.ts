@@ -33,6 +33,7 @@ import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { findLargest } from '../../model/base/table-registry.js';
 import { FairShare } from '../../model/base/fair-share.js';
+import type { LagGuard } from '../coverage/lag-guard.js';
 import type { CatchUpState } from '../status/catch-up-state.js';
 
 /** Each pulled feed keeps one forwarded call waiting. This limit leaves half of those calls to others. */
@@ -51,6 +52,7 @@ export class WatchService implements EngineListener {
   readonly #ttl: TtlTracker;
   readonly #consensus: ConsensusService;
   readonly #catchUp: CatchUpState;
+  readonly #lagGuard: LagGuard;
   readonly #watchers: Watchers;
   readonly #writerTables: WriterTables;
   readonly #ephemeral: VisibilitySource;
@@ -70,8 +72,13 @@ export class WatchService implements EngineListener {
     consensus,
     tables,
     catchUp,
-  }: Omit<KvDependencies, 'latency' | 'limits'> & { readonly catchUp: CatchUpState }) {
+    lagGuard,
+  }: Omit<KvDependencies, 'latency' | 'limits'> & {
+    readonly catchUp: CatchUpState;
+    readonly lagGuard: LagGuard;
+  }) {
     this.#catchUp = catchUp;
+    this.#lagGuard = lagGuard;
     this.#engine = engine;
     this.#reads = reads;
     this.#ttl = ttl;
@@ -96,7 +103,14 @@ export class WatchService implements EngineListener {
       now: () => performance.now(),
     });
     ttl.addListener((bucket, entry, expiresAt, cell) => this.#emitExpiry(bucket, entry, expiresAt, cell));
+    lagGuard.onReconnect = () => this.#wakeFeeds();
     ephemeral.addListener((bucket, key) => this.#emitCurrentState(bucket, key));
+  }
+
+  /** After a stall, a feed notices the catch-up at its next change. Without links, that change may take seconds. */
+  #wakeFeeds(): void {
+    if (!this.#lagGuard.isRecovering) return;
+    for (const { name } of this.#engine.buckets()) this.#watchers.emitStaleCursor(name);
   }
 
   /** Counts without `parseHolds`, because a hold contains a version vector, which may be large. */
@@ -226,8 +240,11 @@ export class WatchService implements EngineListener {
       watch: this.#prepareWatch(bucket, prefix),
       takeBuffer: () => this.#starting.take(since, prefix),
       whenFlushed: () => this.#engine.whenFlushed(),
-      // A feed from now, or a watch, says nothing about earlier writes.
-      isCatchingUp: () => since !== 'now' && reader.kind !== 'watch' && this.#catchUp.isPending,
+      isCatchingUp: () => {
+        // A watch says nothing about writes that it has not delivered, and a feed from now about earlier ones.
+        if (reader.kind === 'watch') return false;
+        return this.#lagGuard.isRecovering || (since !== 'now' && this.#catchUp.isPending);
+      },
       hasFailed: () => this.#engine.failure !== undefined,
     };
     return streamChanges(source, reader, signal);

@@ -1,8 +1,8 @@
-import { afterEach, expect, jest, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { verifyBackup } from '../../../src/backup/format/read-backup.js';
 import type { WriterId } from '../../../src/model/base/ids.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { ClusterQuery } from '../../../src/services/diagnostics/cluster-query.js';
+import { editFetchedVectors, withVector } from '../../tools/edit-fetched-vectors.js';
 import { cli } from '../../tools/test-peer.js';
 import { streamBytes, takeBackup } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
@@ -86,12 +86,12 @@ test('a stalled catch-up ends at the limit of the command', async () => {
   const peer = await fixture.openWith(config);
   const other = await fixture.openWith({ ...config, peers: [peer.url] });
   await other.whenSynced();
-  const vectors = new Map([['default', new VersionVector([['withheld' as WriterId, [1, 1]]])]]);
-  using query = jest.spyOn(ClusterQuery.prototype, 'queryVectors');
-  query.mockImplementation(async function (this: ClusterQuery) {
-    const result = await this.queryPeers();
-    return { ...result, responses: result.responses.map((response) => ({ ...response, vectors })) };
-  });
+  const withheld = new VersionVector([['withheld' as WriterId, [1, 1]]]);
+  const edits = editFetchedVectors((reply) => ({
+    ...reply,
+    peers: reply.peers.map((answer) => withVector(answer, withheld)),
+  }));
+  fixture.track({ close: () => edits.mockRestore() });
   const startedAt = performance.now();
   const { stderr } = await cli(['--url', peer.url, 'backup', 'create', fixture.folder, '--timeout', '3000']);
   expect(stderr).toContain('have stopped arriving');

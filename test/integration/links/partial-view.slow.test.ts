@@ -1,11 +1,11 @@
 /** Calls that concern a peer outside the partial view must behave as in a full mesh. */
 import { afterEach, expect, jest, test } from '@jest/globals';
 import type { ConfigInput, Peer } from '../../../src/index.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { Survey } from '../../../src/services/cluster/survey.js';
-import { ClusterQuery } from '../../../src/services/diagnostics/cluster-query.js';
-import type { PeerResponse } from '../../../src/services/diagnostics/response-collector.js';
+import { VectorRound } from '../../../src/replica/coverage/vector-round.js';
+import type { VectorReport } from '../../../src/protocol/messages.js';
 import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
 import { cli } from '../../tools/test-peer.js';
@@ -47,25 +47,21 @@ async function startSyncedCluster(): Promise<Peer> {
 }
 
 /** Edits what the peers without a link to the caller report. A peer is silent if `edit` returns nothing. */
-function editDistantResponses(edit: (response: PeerResponse, waitMs: number) => PeerResponse | undefined) {
-  const spy = jest.spyOn(ClusterQuery.prototype, 'queryVectors');
-  return spy.mockImplementation(async function (this: ClusterQuery, waitMs = 0) {
-    const result = await this.queryPeers();
-    const own = result.responses[0] as PeerResponse;
-    const near = new Set([own.id, ...own.status.links.map(({ peer }) => peer)]);
-    const responses: PeerResponse[] = [];
-    const silent = [...result.silent];
-    for (const response of result.responses) {
-      const edited = near.has(response.id) ? response : edit(response, waitMs);
-      if (edited) responses.push(edited);
-      else silent.push({ ...response, disconnectedMs: 0 });
-    }
-    return { ...result, responses, silent };
+function editDistantReports(edit: (report: VectorReport) => VectorReport | undefined) {
+  const onReport = Reflect.get(VectorRound.prototype, 'onReport');
+  return jest.spyOn(VectorRound.prototype, 'onReport').mockImplementation(function (
+    this: VectorRound,
+    turn,
+    report,
+  ) {
+    // A neighbour has sent its vectors in response to a digest.
+    const edited = report.copies ? edit(report) : report;
+    if (edited) onReport.call(this, turn, edited);
   });
 }
 
 const reportVector = (vector: VersionVector) =>
-  editDistantResponses((response) => ({ ...response, vectors: new Map([['default', vector]]) }));
+  editDistantReports((report) => ({ ...report, buckets: [['default' as BucketName, vector]] }));
 
 test('wait covers the peers without a link', async () => {
   const peer = await startSyncedCluster();
@@ -82,9 +78,10 @@ test('wait covers the peers without a link', async () => {
 
 test('wait gives a slow peer without a link more time, within its limit', async () => {
   const peer = await startSyncedCluster();
-  const spy = editDistantResponses((response, waitMs) => (waitMs > 8_000 ? response : undefined));
+  const silentUntil = performance.now() + 6_000;
+  editDistantReports((report) => (performance.now() > silentUntil ? report : undefined));
   expect(await peer.checkSync({ timeoutMs: 40_000 })).toEqual({ inSync: true });
-  for (const [waitMs] of spy.mock.calls) expect(waitMs).toBeLessThanOrEqual(40_000);
+  expect(performance.now()).toBeGreaterThan(silentUntil);
 });
 
 test('a restore waits for the writes of a peer without a link', async () => {
@@ -105,12 +102,13 @@ test('the catch-up of a backup asks a slow peer without a link again', async () 
   const peer = await startSyncedCluster();
   const catchUpAfterSilence = async (): Promise<void> => {
     let hasDropped = false;
-    editDistantResponses((response) => {
-      if (hasDropped) return response;
+    const spy = editDistantReports((report) => {
+      if (hasDropped) return report;
       hasDropped = true;
       return undefined;
     });
-    expect(await peer.checkSync({ bucket: 'default' })).toEqual({ inSync: true });
+    const check = await peer.checkSync({ bucket: 'default' }).finally(() => spy.mockRestore());
+    expect(check).toEqual({ inSync: true });
     expect(hasDropped).toBe(true);
   };
   await eventuallyPasses('no peer counts as unreachable', async () => {

@@ -189,6 +189,8 @@ const command = fc.record({
   ops: fc.array(fc.record({ key, increment: count }), { maxLength: 3 }),
   leaderOnlyAck: fc.boolean(),
 });
+const ackLevel = fc.constantFrom('applied' as const, 'flushed' as const);
+const namedPeers = fc.array(fc.record({ peer, name: fc.constant('web1') }), { maxLength: 1 });
 const transientHeader = { peer, sender: peerSession, n: seq, hops: fc.nat(127) };
 
 /** A generator of valid messages for each type. */
@@ -287,15 +289,33 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     ...transientHeader,
     writes: requestedWrites,
     timeoutMs: count,
-    visible: fc.boolean(),
+    level: ackLevel,
     zone: fc.constant('eu'),
+    outOfSync: fc.array(peer, { maxLength: 3 }),
+  }),
+  vectorQuery: messageOf('vectorQuery', {
+    ...transientHeader,
+    hashes: rows(hash),
+    except: fc.array(peer, { maxLength: 3 }),
+  }),
+  vectorReport: messageOf('vectorReport', {
+    to: peerSession,
+    query: seq,
+    peer,
+    name: fc.constant('web1'),
+    neighbours: namedPeers,
+    copies: fc.option(
+      fc.constant([{ bucket: 'default' as BucketName, policy: 'lww', copy: 'serving' } as const]),
+    ),
+    buckets: rows(vector),
   }),
   vectorPart: messageOf('vectorPart', { vectors: fc.array(vector, { maxLength: 3 }) }),
   ackResponse: messageOf('ackResponse', {
     to: peerSession,
     peer,
+    level: ackLevel,
     buckets: rows(vector),
-    holders: rows(fc.array(fc.record({ peer, name: fc.constant('web1') }), { maxLength: 1 })),
+    holders: rows(namedPeers),
   }),
   statusRequest: messageOf('statusRequest', {
     sender: peerSession,

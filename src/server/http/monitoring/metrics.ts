@@ -335,6 +335,7 @@ export const COUNTERS: Readonly<Record<string, readonly [name: string, help: str
   ],
   repaired: ['repaired_total', 'Entries received by repair.'],
   visibleTimeouts: ['visible_timeouts_total', 'Visible writes whose wait for a holder has run out.'],
+  laggedReads: ['lagged_reads_total', 'Reads that waited for this peer to catch up after a lag.'],
   topicGaps: ['topic_gaps_total', 'Gaps in topic messages that this peer reported to its subscribers.'],
   backupFailures: ['backup_failures_total', 'Scheduled backups that failed at this peer.'],
   valueCacheHits: ['value_cache_hits_total', 'Reads by key that the value cache served.'],

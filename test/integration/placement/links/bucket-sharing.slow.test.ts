@@ -153,7 +153,7 @@ test('messages that cross a close and a reopening close no link, and corrupt no 
       } else if (dice < 0.8) {
         end.handle({ kind: 'verify', request: step, bucket: ORDERS });
       } else if (dice < 0.85) {
-        end.handle({ kind: 'compare', request: step });
+        end.handle({ kind: 'fetchVectors', scope: 'neighbours', request: step });
       } else {
         end.write(`k${step}`);
       }

@@ -332,7 +332,7 @@ describe('a requested comparison', () => {
     const responses = earlier.map((sent) => ({ type: 'same', round: sent.round }) as const);
     subject.receive(link, ...responses);
     subject.clear();
-    subject.handle({ kind: 'compare', request: 5 });
+    subject.handle({ kind: 'fetchVectors', scope: 'neighbours', request: 5, withinMs: 5_000 });
     const round = subject.sent('digest', link)[0]?.round ?? -1;
     const isAnswered = (...messages: PeerMessage[]): boolean =>
       subject.receive(link, ...messages).replies.some(({ request }) => request === 5);
@@ -349,7 +349,8 @@ describe('a requested comparison', () => {
   test('combines requests made in quick succession into one round, without delaying the earlier requests', () => {
     const { subject, link, round, isAnswered } = requestComparison();
 
-    for (let request = 100; request < 200; request++) subject.handle({ kind: 'compare', request });
+    for (let request = 100; request < 200; request++)
+      subject.handle({ kind: 'fetchVectors', scope: 'neighbours', request });
     expect(subject.sent('digest', link)).toEqual([]);
     subject.advance(20);
     const [next, ...more] = subject.sent('digest', link);
@@ -371,7 +372,7 @@ describe('a requested comparison', () => {
     subject.advance(1000);
     const earlier = subject.sent('digest', link);
     expect(earlier).not.toEqual([]);
-    subject.handle({ kind: 'compare', request: 5 });
+    subject.handle({ kind: 'fetchVectors', scope: 'neighbours', request: 5 });
     expect(subject.sent('digest', link)).toHaveLength(1);
     const response = { type: 'vectors', reply: true, buckets: [] } as const;
     const earlierResponses = earlier.map(() => response);
@@ -388,7 +389,8 @@ describe('a requested comparison', () => {
     const closed = subject.handle({ kind: 'linkClosed', link, reason: 'gone' });
     expect(closed.replies).toMatchObject([{ request: 5 }]);
     const late = requestComparison();
-    late.subject.now += 5_000;
+    late.subject.advance(4_900);
+    late.subject.now += 100;
     expect(late.subject.handle({ kind: 'wake' }).replies).toMatchObject([{ request: 5 }]);
   });
 });

@@ -189,7 +189,7 @@ describe('verify', () => {
     b.lose('City');
     // Peer b sends a digest that reveals the divergence, so peer a starts a repair. The repair requests are
     // not delivered yet.
-    b.handle({ kind: 'compare', request: 1 });
+    b.handle({ kind: 'fetchVectors', scope: 'neighbours', request: 1 });
     b.deliverTo(a);
     a.advance(0);
     a.verify();
@@ -209,7 +209,7 @@ describe('verify', () => {
     a.advance(0);
     const delayed = a.sentBytes.splice(0);
     // Peer b sends a digest that reveals the divergence, so peer a starts a repair.
-    b.handle({ kind: 'compare', request: 1 });
+    b.handle({ kind: 'fetchVectors', scope: 'neighbours', request: 1 });
     b.deliverTo(a);
     a.sentBytes.push(...delayed);
     runUntilIdle(a, b);
@@ -250,7 +250,7 @@ describe('verify', () => {
     const delayed = a.sentBytes.splice(0);
     b.write(['City', 'Nice']);
     b.sentBytes.length = 0;
-    b.handle({ kind: 'compare', request: 1 });
+    b.handle({ kind: 'fetchVectors', scope: 'neighbours', request: 1 });
     runUntilIdle(a, b);
     a.advance(1000);
     runUntilIdle(a, b);

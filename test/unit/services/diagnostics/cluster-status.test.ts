@@ -164,6 +164,7 @@ const createMetrics = (intervals: number): Parameters<MetricsRecorder['endInterv
     pipelinedCalls: 40 * intervals,
     pipelinedPackets: 5 * intervals,
     topicGaps: 3 * intervals,
+    laggedReads: 5 * intervals,
   },
   links: 2,
   behind: {},
@@ -195,6 +196,7 @@ test('the recorder keeps the last ten minutes of an hour of samples', () => {
     valueCacheHitRate: 0.75,
     callsPerPacket: 8,
     topicGaps: 3,
+    laggedReads: 5,
     replicationLatency: { p50Ms: 50, p99Ms: 99 },
   });
   expect(convergenceLatency).toEqual({ count: 300, p50Ms: 1_650, p99Ms: 1_797 });

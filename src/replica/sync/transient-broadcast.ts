@@ -2,7 +2,7 @@ import type { PeerId, PeerSessionId } from '../../model/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
+import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
 import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
 import { findLink, gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
@@ -210,16 +210,17 @@ export class TransientBroadcast implements Component {
     return links.filter((link) => wanted?.get(link) ?? isWantedByDefault);
   }
 
-  /** Sends a message on the links from `listTargets`. It skips those that are full. */
+  /** Sends a message on the links from `listTargets`. On a full link, only a request may pass. */
   send(turn: Turn, message: TransientMessage, from: Link | undefined, targets: readonly Link[]): void {
     const hops = from ? message.hops + 1 : message.hops;
     if (hops > MAX_HOPS) return;
-    const needsQuota = from !== undefined && message.type === 'ackRequest';
+    const isRequest = message.type === 'ackRequest' || message.type === 'vectorQuery';
     let bytes: Uint8Array | undefined;
     for (const link of targets) {
-      if (!canPush(link)) continue;
-      if (needsQuota && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
+      if (!isRequest && !canPush(link)) continue;
+      if (isRequest && from && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
       bytes ??= encodeMessage({ ...message, hops });
+      if (!tryAdmitControl(link, bytes.length)) continue;
       turn.sendBytes(link, bytes);
     }
   }

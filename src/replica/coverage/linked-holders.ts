@@ -1,6 +1,6 @@
-import type { BucketName } from '../../../model/base/ids.js';
-import type { LinkedHolder } from '../../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../../core/replica-core.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { NamedPeer } from '../../protocol/messages.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 
 export const getOwnZone = ({ placement, self }: ReplicaCore): string | undefined =>
   placement.getLabels(self.peer)['zone'];
@@ -14,8 +14,8 @@ export function listLinkedHolders(
   core: ReplicaCore,
   bucket: BucketName,
   zone: string | undefined,
-): LinkedHolder[] {
-  const holders: LinkedHolder[] = [];
+): NamedPeer[] {
+  const holders: NamedPeer[] = [];
   for (const { hello, shared } of activeLinks(core)) {
     if (hello && shared.has(bucket) && isSameZone(zone, hello.zone)) {
       holders.push({ peer: hello.peer, name: hello.name });

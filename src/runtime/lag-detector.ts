@@ -1,0 +1,54 @@
+/**
+ * Notices that this peer was late in handling the messages of its neighbours. A message waits in the socket until
+ * the event loop runs, and then in the inbox. A visible write skips a holder after a second, so the limits of both
+ * waits add up to less than that: `RUN_INTERVAL_MS` plus twice `LAG_MS`.
+ */
+
+/** While the peer has links, its loop runs at least this often. A longer gap reveals a pause of the process. */
+const RUN_INTERVAL_MS = 400;
+/** A longer delay is a lag. */
+const LAG_MS = 200;
+/** A longer delay is also a stall. After a gap of the loop, a whole second has then passed. */
+const STALL_MS = 600;
+
+/** The last times at which the peer was late, as values of `performance.now()`. */
+export interface LagTimes {
+  readonly laggedAt: number;
+  readonly stalledAt: number;
+}
+
+export const NO_LAG: LagTimes = { laggedAt: -Infinity, stalledAt: -Infinity };
+
+export class LagDetector {
+  #times = NO_LAG;
+  #dueAt = Infinity;
+  /** Since when the inbox has had received messages without a break. */
+  #backlogSince = Infinity;
+
+  /** When the loop must run next, even if it has no work. */
+  get dueAt(): number {
+    return this.#dueAt;
+  }
+
+  /** Includes a lag that still lasts, because a call may run before the loop does. */
+  read(now: number): LagTimes {
+    const delayMs = now - Math.min(this.#dueAt, this.#backlogSince);
+    if (delayMs <= LAG_MS) return this.#times;
+    return { laggedAt: now, stalledAt: delayMs > STALL_MS ? now : this.#times.stalledAt };
+  }
+
+  onReceived(): void {
+    if (this.#backlogSince === Infinity) this.#backlogSince = performance.now();
+  }
+
+  /**
+   * Call it before and after each run of the loop.
+   * @returns whether the peer has just stalled
+   */
+  update(now: number, hasLinks: boolean, hasBacklog: boolean): boolean {
+    this.#times = this.read(now);
+    this.#dueAt = hasLinks ? now + RUN_INTERVAL_MS : Infinity;
+    if (!hasBacklog) this.#backlogSince = Infinity;
+    return this.#times.stalledAt === now;
+  }
+}
