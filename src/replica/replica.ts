@@ -220,8 +220,8 @@ export class Replica {
    * closes its link.
    *
    * @throws if the store cannot be read, if another process uses the same peer id (`IN_USE`), or on a bug
-   *   that cannot be isolated (see `Component`). The caller must then discard this replica, and build a new
-   *   one from the reopened store.
+   *   (see `Component`). The caller must then discard this replica, and build a new one from the reopened
+   *   store.
    */
   handle(submitted: ReplicaInput, now: Now): Effects {
     const { core } = this;

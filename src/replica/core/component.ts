@@ -3,13 +3,13 @@ import type { PeerMessage } from '../../protocol/messages.js';
 import type { ReplicaEvent, ReplicaEventOf } from './component-events.js';
 import type { ReplicaInput, RequestOutcome } from './inputs-and-effects.js';
 import type { Turn } from './turn.js';
-import { toRumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.js';
 import { getOrCreate, incrementCount } from '../../model/base/collections.js';
 
 /**
  * Handles a received message.
  * @param size the encoded size in bytes
- * @throws MalformedMessage to close the link
+ * @throws MalformedMessage to close the link. The replica keeps running, so the state must be consistent then.
  */
 type MessageHandler<T extends PeerMessage['type']> = (
   turn: Turn,
@@ -47,13 +47,12 @@ export type EventListeners = {
  * - not scan `core.view` once `turn.hasWritten` is true, because the store does not have those writes yet.
  * - call `turn.requestFlush` and wait for the `flushed` input before it reports anything as durable.
  *
- * If a message handler, event listener, `wake` or `end` throws a `TypeError`, `RangeError` or
- * `ReferenceError`, the replica logs the bug and continues. In a message handler, such a bug also closes the
- * link, and so does a `MalformedMessage`. Any other error propagates out of `Replica.handle`, as does every
- * error from `begin`, `inputs` or `nextWakeAt`.
+ * A `MalformedMessage` closes the link of the message. Any other exception may leave the state half changed,
+ * so it propagates out of `Replica.handle`. The effects of that turn are never performed, and the supervisor
+ * builds a new replica from the store.
  */
 export interface Component {
-  /** Identifies the component in log messages. */
+  /** Identifies the component in the counts of wake-ups. */
   readonly name: string;
   readonly handlers?: MessageHandlers;
   readonly inputs?: InputHandlers;
@@ -74,8 +73,8 @@ export interface Component {
 const DONE: RequestOutcome = { kind: 'done' };
 
 /**
- * Wraps the handler of a `ReplicaInput` so that the request gets a reply: `done` on success, or the error
- * that the handler throws.
+ * Wraps the handler of a `ReplicaInput` so that the request gets a reply: `done` on success, or the
+ * `RumeurError` that the handler throws.
  */
 export function withReply<T extends { readonly request: number }>(perform: InputHandler<T>): InputHandler<T> {
   return (turn, input) => {
@@ -83,23 +82,23 @@ export function withReply<T extends { readonly request: number }>(perform: Input
       perform(turn, input);
       turn.reply(input.request, DONE);
     } catch (error) {
-      turn.reply(input.request, toRumeurError(error));
+      rejectRequest(turn, input.request, error);
     }
   };
 }
 
-/** After a component's `wake` throws, that component is not woken again for this long. */
-const FAILURE_BACKOFF_MS = 1_000;
-
-interface Listener {
-  readonly component: Component;
-  readonly handle: (turn: Turn, ...args: unknown[]) => unknown;
+/**
+ * Replies with the error that the handler of a request has thrown.
+ * @throws `error` itself if it is not a `RumeurError`, because a bug must stop the replica
+ */
+export function rejectRequest(turn: Turn, request: number, error: unknown): void {
+  if (!(error instanceof RumeurError)) throw error;
+  turn.reply(request, error);
 }
 
-/**
- * Dispatches peer messages, `ReplicaInput` values and events to the components, and isolates their failures
- * from each other.
- */
+type Listener = (turn: Turn, ...args: unknown[]) => unknown;
+
+/** Dispatches peer messages, `ReplicaInput` values and events to the components. It catches no exception. */
 export class ComponentHost {
   readonly #components: readonly Component[];
   /** The components that take part in each phase of a turn. */
@@ -109,8 +108,6 @@ export class ComponentHost {
   readonly #handlers: ReadonlyMap<string, readonly Listener[]>;
   readonly #inputs: ReadonlyMap<string, readonly Listener[]>;
   readonly #events: ReadonlyMap<string, readonly Listener[]>;
-  /** For each component whose `wake` has thrown, the earliest time at which it may be woken again. */
-  readonly #backoffUntil = new Map<Component, number>();
   /** The number of wake-ups, by the name of the component whose timer was due first. */
   readonly wakeUpCounts = new Map<string, number>();
   #firstDue: Component | undefined;
@@ -133,106 +130,46 @@ export class ComponentHost {
       const table = getTable(component) ?? {};
       for (const [kind, handle] of Object.entries(table)) {
         const listeners = getOrCreate(all, kind, () => []);
-        listeners.push({ component, handle: handle as Listener['handle'] });
+        listeners.push(handle as Listener);
       }
     }
     return all;
   }
 
-  /**
-   * Calls `begin` on every component. Errors are not caught, because the `Replica.handle` call cannot
-   * continue if its preparation has failed.
-   */
   begin(turn: Turn): void {
     for (const component of this.#withBegin) component.begin?.(turn);
   }
 
   end(turn: Turn): void {
-    for (const component of this.#withEnd) {
-      try {
-        component.end?.(turn);
-      } catch (error) {
-        reportFailure(turn, component.name, error);
-      }
-    }
+    for (const component of this.#withEnd) component.end?.(turn);
   }
 
-  /**
-   * Passes a received message to its handlers.
-   * @throws any error that a handler throws. The caller treats the error as a failure of this link.
-   */
   dispatchMessage(turn: Turn, link: Link, message: PeerMessage, size: number): void {
-    for (const { handle } of this.#handlers.get(message.type) ?? []) handle(turn, link, message, size);
+    for (const handle of this.#handlers.get(message.type) ?? []) handle(turn, link, message, size);
   }
 
-  /**
-   * Passes a `ReplicaInput` to its handlers. Errors are not caught, so they shut the replica down. Restarting
-   * is safer than continuing after a half-handled link or disk event.
-   */
   dispatchInput(turn: Turn, input: ReplicaInput): void {
-    for (const { handle } of this.#inputs.get(input.kind) ?? []) handle(turn, input);
+    for (const handle of this.#inputs.get(input.kind) ?? []) handle(turn, input);
   }
 
   readonly emit = (turn: Turn, event: ReplicaEvent): void => {
-    for (const { component, handle } of this.#events.get(event.kind) ?? []) {
-      try {
-        handle(turn, event);
-      } catch (error) {
-        reportFailure(turn, component.name, error);
-      }
-    }
+    for (const handle of this.#events.get(event.kind) ?? []) handle(turn, event);
   };
 
   wake(turn: Turn): void {
     if (this.#firstDue) incrementCount(this.wakeUpCounts, this.#firstDue.name);
-    for (const component of this.#components) {
-      if (!component.wake) continue;
-      const backoffUntil = this.#backoffUntil.get(component) ?? -Infinity;
-      if (turn.now < backoffUntil) continue;
-      try {
-        component.wake(turn);
-        this.#backoffUntil.delete(component);
-      } catch (error) {
-        reportFailure(turn, component.name, error);
-        this.#backoffUntil.set(component, turn.now + FAILURE_BACKOFF_MS);
-      }
-    }
+    for (const component of this.#components) component.wake?.(turn);
   }
 
   /** Returns the time of the next wake-up, and records which component needs it. */
   scheduleWake(now: number): number {
     let next = Infinity;
     for (const component of this.#withTimers) {
-      const wantedAt = component.nextWakeAt?.(now) ?? Infinity;
-      if (wantedAt >= next) continue;
-      const backoffUntil = this.#backoffUntil.get(component) ?? -Infinity;
-      const dueAt = Math.max(wantedAt, backoffUntil);
+      const dueAt = component.nextWakeAt?.(now) ?? Infinity;
       if (dueAt >= next) continue;
       next = dueAt;
       this.#firstDue = component;
     }
     return next;
   }
-}
-
-/**
- * The error types that indicate a bug. Errors of other types are thrown on purpose, for example when the
- * store is unreadable, and they stop the whole replica.
- */
-const BUG_ERRORS = [TypeError, RangeError, ReferenceError];
-
-/**
- * Logs an error that indicates a bug, instead of propagating it. Only the affected message, write, event or
- * timer then fails. The changes made earlier in the `Replica.handle` call remain consistent, because a write
- * is always applied before it is added to the version vector.
- * @throws `error` itself if it does not indicate a bug
- */
-export function reportFailure(turn: Turn, what: string, error: unknown): void {
-  const isBug = BUG_ERRORS.some((kind) => error instanceof kind);
-  if (!isBug) throw error;
-  const bug = error as Error;
-  turn.log('error', 'component-error', `internal error in ${what}: ${bug.message}`, {
-    component: what,
-    stack: bug.stack,
-  });
 }

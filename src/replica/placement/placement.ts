@@ -1,11 +1,16 @@
-import { toRumeurError } from '../../model/base/errors.js';
 import { BucketIds } from '../../model/placement/bucket-ids.js';
 import { describeConfigDifference } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
 import { createConflictError } from '../../model/placement/conflict-error.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
+import {
+  type Component,
+  type EventListeners,
+  type InputHandlers,
+  type MessageHandlers,
+  rejectRequest,
+} from '../core/component.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { StoredState } from '../state/store-interface.js';
@@ -90,7 +95,7 @@ export class Placement implements Component {
       this.#upkeep.onChanged(definition);
       this.#flushing.push({ mark: turn.requestFlush(this.#core), request, definition });
     } catch (error) {
-      turn.reply(request, toRumeurError(error));
+      rejectRequest(turn, request, error);
     }
   }
 

@@ -1,10 +1,15 @@
 import { getOrCreate } from '../../model/base/collections.js';
-import { toRumeurError } from '../../model/base/errors.js';
 import type { Link } from '../../protocol/link-state.js';
 import { type BucketState, isBehindOwnWatermark } from '../core/bucket-state.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
-import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
+import {
+  type MessageHandlers,
+  type InputHandlers,
+  type EventListeners,
+  type Component,
+  rejectRequest,
+} from '../core/component.js';
 import type { RepairOutcome, RepairReport } from '../core/repair-result.js';
 import type { Turn } from '../core/turn.js';
 import { RepairResponder } from './responder.js';
@@ -61,7 +66,7 @@ export class Repair implements Component {
         try {
           verification.begin(turn, request, target, bucket);
         } catch (error) {
-          turn.reply(request, toRumeurError(error));
+          rejectRequest(turn, request, error);
         }
       },
     };

@@ -1,4 +1,5 @@
 import { incrementCount } from '../../model/base/collections.js';
+import { toRumeurError } from '../../model/base/errors.js';
 import type { LinkId } from '../../model/base/ids.js';
 import { decodeMessage } from '../../protocol/codec.js';
 import { FRAME_KIND } from '../../protocol/frame/layout.js';
@@ -8,7 +9,7 @@ import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { PeerMessage } from '../../protocol/messages.js';
 import { expandResponse, isPatchable } from '../../protocol/vector-patches.js';
 import type { ReplicaCore } from '../core/replica-core.js';
-import { type ComponentHost, reportFailure } from '../core/component.js';
+import type { ComponentHost } from '../core/component.js';
 import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
 
@@ -50,18 +51,11 @@ export class MessageReceiver {
     if (!link || link.closing) return;
     link.heardAt = this.#core.pauses.toAwakeTime(turn.now);
     this.#core.counters.bytesReceived += bytes.length;
-    let what = 'a message';
     try {
-      const message = this.#decode(bytes);
-      what = message.type;
-      this.#dispatch(turn, link, this.#expand(link, message), bytes.length);
+      this.#dispatch(turn, link, this.#read(link, bytes), bytes.length);
     } catch (error) {
-      if (error instanceof MalformedMessage) {
-        return turn.emit({ kind: 'malformed', link, reason: error.message });
-      }
-      reportFailure(turn, what, error);
-      // The two ends may now disagree on the state of the link.
-      turn.emit({ kind: 'malformed', link, reason: `internal error while handling ${what}` });
+      if (!(error instanceof MalformedMessage)) throw error;
+      turn.emit({ kind: 'malformed', link, reason: error.message });
     } finally {
       turn.source = undefined;
     }
@@ -90,6 +84,20 @@ export class MessageReceiver {
       this.#decoded.set(bytes, { error });
     }
     return true;
+  }
+
+  /**
+   * Reading changes only the state of the link. Closing the link therefore repairs any failure, and bytes
+   * that the decoder does not expect cannot stop the replica.
+   * @throws MalformedMessage
+   */
+  #read(link: Link, bytes: Uint8Array): PeerMessage {
+    try {
+      return this.#expand(link, this.#decode(bytes));
+    } catch (error) {
+      if (error instanceof MalformedMessage) throw error;
+      throw new MalformedMessage(`decoding failed: ${toRumeurError(error).message}`);
+    }
   }
 
   #decode(bytes: Uint8Array): PeerMessage {

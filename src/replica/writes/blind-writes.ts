@@ -25,8 +25,7 @@ import { findWriterLimitError } from '../state/vector-limits.js';
  * frame per bucket, and then applied in the same way as a frame from another peer.
  *
  * It stops at the first other write, because alternating between the two kinds would create many small
- * frames. The caller must have checked the clock. An exception leaves a frame half applied, so the caller must
- * let it stop the replica.
+ * frames. The caller must have checked the clock.
  * @returns the outcomes of the executed writes, in order
  */
 export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly LocalWrite[]): WriteOutcome[] {

@@ -22,7 +22,6 @@ import { readClusterTime, findClockError } from '../core/clock-offset.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.js';
 import { describeOwnWriter, findIncompleteBucket, resumeSeq, switchWriterId } from '../core/own-writer-id.js';
-import { reportFailure } from '../core/component.js';
 import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
 import { findWriterLimitError } from '../state/vector-limits.js';
@@ -108,7 +107,7 @@ export class LocalWriter {
       this.#changeWriterId(turn, 'the wall clock ran ahead and was corrected');
     }
     if (!rejection) this.#requireOwnWrites(turn, writes);
-    // An internal write runs in an event listener, where an exception would not stop the replica.
+    // Internal writes come one at a time, so they gain nothing from sharing a frame.
     const mayWriteBlind = hasCaller && !rejection;
     const outcomes = mayWriteBlind ? writeBlind(this.#core, turn, writes) : [];
     for (const write of writes.slice(outcomes.length)) {
@@ -117,7 +116,7 @@ export class LocalWriter {
       const limitError = hasCaller ? findWriterLimitError(this.#core, bucket) : undefined;
       const newEntries = isDelayed ? delayed : fresh;
       const textWrite = { bucket: write.bucket, ops: write.ops.map(toTextOp) };
-      outcomes.push(this.#tryWrite(turn, textWrite, newEntries, rejection ?? limitError));
+      outcomes.push(this.#execute(turn, textWrite, newEntries, rejection ?? limitError));
     }
     if (hasCaller) turn.writeOutcomes = outcomes;
     for (const [bucket, entries] of fresh) publish(turn, bucket, entries);
@@ -151,37 +150,28 @@ export class LocalWriter {
     }
   }
 
-  /**
-   * Executes one write. If a bug interrupts it, the entries already written are still added to the version
-   * vector and broadcast.
-   */
-  #tryWrite(
+  #execute(
     turn: Turn,
     write: TextWrite,
     fresh: NewEntries,
     rejection: RumeurError | undefined,
   ): WriteOutcome {
-    try {
-      const idempotencyKey = write.ops[0]?.idempotencyKey;
-      if (idempotencyKey === undefined) return rejection ?? this.#applyWrite(turn, write, fresh);
-      const bucket = this.#core.buckets.get(write.bucket);
-      // Without a local copy there is no record to look up, and `#applyWrite` returns the error.
-      if (!bucket) return rejection ?? this.#applyWrite(turn, write, fresh);
-      const slot: RecordSlot = {};
-      return writeIdempotent(this.#core, turn, {
-        bucket,
-        idempotencyKey,
-        ops: write.ops,
-        execute: () => rejection ?? this.#applyWrite(turn, write, fresh, slot),
-        append: (key, content) => {
-          const record = this.#issue(turn, bucket, key, EMPTY_CELL, content, slot.batch);
-          getOrCreate(fresh, bucket, () => []).push(record);
-        },
-      });
-    } catch (error) {
-      reportFailure(turn, 'a write', error);
-      return toRumeurError(error);
-    }
+    const idempotencyKey = write.ops[0]?.idempotencyKey;
+    if (idempotencyKey === undefined) return rejection ?? this.#applyWrite(turn, write, fresh);
+    const bucket = this.#core.buckets.get(write.bucket);
+    // Without a local copy there is no record to look up, and `#applyWrite` returns the error.
+    if (!bucket) return rejection ?? this.#applyWrite(turn, write, fresh);
+    const slot: RecordSlot = {};
+    return writeIdempotent(this.#core, turn, {
+      bucket,
+      idempotencyKey,
+      ops: write.ops,
+      execute: () => rejection ?? this.#applyWrite(turn, write, fresh, slot),
+      append: (key, content) => {
+        const record = this.#issue(turn, bucket, key, EMPTY_CELL, content, slot.batch);
+        getOrCreate(fresh, bucket, () => []).push(record);
+      },
+    });
   }
 
   /**
@@ -207,6 +197,7 @@ export class LocalWriter {
       }
       if (slot) slot.batch = batch;
     } catch (error) {
+      // Validation stores nothing, so even a bug that a client's input provokes here fails only this write.
       return toRumeurError(error);
     }
     const entries = getOrCreate(fresh, bucket, createEntryList);

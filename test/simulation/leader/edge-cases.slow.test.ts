@@ -303,6 +303,5 @@ describe('limits and invalid input', () => {
     for (const link of two.replica.core.links.keys()) cluster.world.network.send(two, link, bytes);
     cluster.within(500);
     expect(set(one, 'k')).toEqual(DONE);
-    expect(one.hasLogged('component-error')).toBe(false);
   });
 });

@@ -178,7 +178,6 @@ function fuzzWorld(world: SecureWorld): number {
     victim.take({ kind: 'linkClosed', link, reason: 'ended' });
     ended++;
   }
-  assert(!victim.hasLogged('component-error'), 'no message may cause a component error');
   assert(getTrustStore(victim).version === version, 'no message may add a trust record');
   for (const { key, value } of [...victim.view.cells(BUCKET, {})].flat()) {
     assert(

@@ -149,6 +149,5 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))(
       for (let acts = 0; acts < 8; acts++) partition.act();
       members = partition.heal();
     }
-    expect(world.peers.filter((peer) => peer.hasLogged('component-error'))).toHaveLength(0);
   },
 );

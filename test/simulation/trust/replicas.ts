@@ -77,7 +77,6 @@ export function churnReplicas(replacements: number): number {
     if (!peer.options.settings.temporary) {
       assert.equal(state.hash, store.state.hash, 'the peers must converge');
     }
-    assert(!peer.hasLogged('component-error'));
   }
   const isSwept = world.run(world.now + RETENTION_MS, () => root.getBucket(TRUST_BUCKET).keys === store.size);
   assert(isSwept, 'the bucket must hold only the stored records');

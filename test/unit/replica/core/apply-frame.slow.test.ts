@@ -127,7 +127,6 @@ describe('a received frame', () => {
         return describeEffects(subject.receive(link, ...pushes));
       });
       expect(subject.closes).toEqual([]);
-      expect(subject.logEvents.includes('component-error')).toBe(false);
       return [effects, describeState(subject)];
     };
     fc.assert(

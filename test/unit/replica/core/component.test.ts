@@ -8,7 +8,9 @@ import { Membership } from '../../../../src/replica/membership/membership.js';
 import { MembershipSync } from '../../../../src/replica/membership/membership-sync.js';
 import { Broadcast } from '../../../../src/replica/broadcast/broadcast.js';
 import { EagerPush } from '../../../../src/replica/broadcast/eager-push.js';
-import { type Component, ComponentHost } from '../../../../src/replica/core/component.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
+import { ComponentHost } from '../../../../src/replica/core/component.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
 import { RepairResponder } from '../../../../src/replica/repair/responder.js';
 import { Repair } from '../../../../src/replica/repair/repair.js';
 import { RollbackDetector } from '../../../../src/replica/writes/rollback-detector.js';
@@ -38,6 +40,7 @@ describe('an exception in a component', () => {
   const roster: PeerMessage = { type: 'roster', full: true, members: [] };
   const digest: PeerMessage = { type: 'digest', round: 1, buckets: [], membersHash: new Uint8Array(16) };
   const vectors: PeerMessage = { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] };
+  const writes = [{ bucket: BUCKET, ops: [{ key: 'one', value: '1', ifVersion: null }] }];
 
   test.each([
     ['links', Heartbeat.prototype, 'onPing', ping],
@@ -46,66 +49,62 @@ describe('an exception in a component', () => {
     ['repair', RepairResponder.prototype, 'enqueue', compare],
     ['membership', MembershipSync.prototype, 'onRoster', roster],
     ['writes', RollbackDetector.prototype, 'check', vectors],
-  ])('in %s closes only the link of the message', (_name, prototype, method, message) => {
+  ])('stops the replica if it interrupts a message of %s', (_name, prototype, method, message) => {
     const subject = new TestReplica();
     const link = subject.connect('A');
-    subject.logEvents.length = 0;
-    const spy = jest
-      .spyOn(prototype as unknown as Record<string, () => unknown>, method)
-      .mockImplementation(broken);
-    subject.receive(link, message);
-    expect(subject.logEvents).toEqual(['component-error', 'link-refused']);
-    expect(subject.closes).toEqual([link]);
-    spy.mockRestore();
-    expectReplicating(subject);
+    jest.spyOn(prototype as unknown as Record<string, () => unknown>, method).mockImplementation(broken);
+    expect(() => subject.receive(link, message)).toThrow('a mistake');
   });
 
   test.each([Overlay, AntiEntropy, Broadcast, Repair, Membership, WritePath])(
-    'in a timer pauses that timer for a second: %p',
+    'stops the replica if it interrupts a timer: %p',
     ({ prototype }) => {
       const subject = new TestReplica();
-      subject.connect('A');
-      subject.logEvents.length = 0;
-      const wake = jest.spyOn(prototype, 'wake').mockImplementation(broken);
-      jest.spyOn(prototype, 'nextWakeAt').mockReturnValue(0);
-      subject.advance(2_500);
-      expect(wake).toHaveBeenCalledTimes(3);
-      expect(subject.logEvents.filter((event) => event === 'component-error')).toHaveLength(3);
-      jest.restoreAllMocks();
-      subject.advance(1_000);
-      expectReplicating(subject);
+      jest.spyOn(prototype, 'wake').mockImplementation(broken);
+      expect(() => subject.handle({ kind: 'wake' })).toThrow('a mistake');
     },
   );
 
-  test('in a conditional write fails only that write', () => {
+  test('stops the replica if it interrupts a write', () => {
+    const subject = new TestReplica();
+    jest.spyOn(subject.bucket.policy, 'admit').mockImplementationOnce(broken);
+    expect(() => subject.handle({ kind: 'writes', writes })).toThrow('a mistake');
+  });
+
+  test('stops the replica if it interrupts a request', () => {
+    const subject = new TestReplica();
+    jest.spyOn(Turn.prototype, 'log').mockImplementationOnce(broken);
+    expect(() => subject.handle({ kind: 'addPeer', request: 1, url: 'http://a:1' })).toThrow('a mistake');
+  });
+
+  test('stops the replica if it interrupts an event listener or the end of a turn', () => {
+    const host = new ComponentHost([{ name: 'broken', on: { mayFetch: broken }, end: broken }]);
+    const turn = {} as Turn;
+    expect(() => host.emit(turn, { kind: 'mayFetch' })).toThrow('a mistake');
+    expect(() => host.end(turn)).toThrow('a mistake');
+  });
+
+  test('fails only the write that is being validated', () => {
     const subject = new TestReplica();
     const neighbour = subject.connect('A');
     subject.clear();
-    const admit = jest.spyOn(subject.bucket.policy, 'admit').mockImplementationOnce(broken);
-    const writes = [{ bucket: BUCKET, ops: [{ key: 'one', value: '1', ifVersion: null }] }];
+    jest.spyOn(subject.bucket.policy, 'prepare').mockImplementationOnce(broken);
     expect(subject.handle({ kind: 'writes', writes }).writeOutcomes).toMatchObject([{ code: 'INTERNAL' }]);
-    expect(admit).toHaveBeenCalledTimes(1);
     expect(subject.write(['two', 'x'])).toMatchObject([{ found: false }]);
-    expect(formatMessageDots(subject.sent('push', neighbour))).toEqual(['m2']);
+    expect(formatMessageDots(subject.sent('push', neighbour))).toEqual(['m1']);
   });
 
-  test('in an event listener does not affect the other listeners', () => {
-    const notified: string[] = [];
-    const createListener = (name: string): Component => ({
-      name,
-      on: { mayFetch: () => void notified.push(name) },
+  test.each([TypeError, Error])('closes only the link of the message that is being decoded: %p', (Kind) => {
+    const subject = new TestReplica();
+    const link = subject.connect('A');
+    subject.logEvents.length = 0;
+    const message = push(op('a', 1, 1, 'x'));
+    jest.spyOn(Frame, 'open').mockImplementationOnce(() => {
+      throw new Kind('a mistake');
     });
-    const host = new ComponentHost([
-      createListener('first'),
-      { name: 'second', on: { mayFetch: broken } },
-      createListener('third'),
-    ]);
-    const logEvents: string[] = [];
-    const turn = { log: (_level: string, event: string) => logEvents.push(event) };
-    host.emit(turn as never, {
-      kind: 'mayFetch',
-    });
-    expect(notified).toEqual(['first', 'third']);
-    expect(logEvents).toEqual(['component-error']);
+    subject.receive(link, message);
+    expect(subject.logEvents).toEqual(['link-refused']);
+    expect(subject.closes).toEqual([link]);
+    expectReplicating(subject);
   });
 });
