@@ -37,6 +37,7 @@ import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
 import { getPolicy } from '../model/policies/get-policy.js';
 import type { Services } from '../services/services.js';
+import type { CatchUpProgress } from '../runtime/inspection/catch-up-tracker.js';
 import { LocalEngine } from '../runtime/local-engine.js';
 import { TableRegistry } from '../model/base/table-registry.js';
 import { createServices } from './create-services.js';
@@ -99,6 +100,7 @@ export class PeerNode {
   readonly #prepareHttp: () => Promise<void>;
   #backupScheduler: BackupScheduler | undefined;
   #connectorHost: ConnectorHost | undefined;
+  #released: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
   /**
    * Unregisters this peer from the list of peers that are open in this process, so that the process can open
@@ -172,10 +174,8 @@ export class PeerNode {
     this.#socketIo = this.#attachClients(tables);
   }
 
-  /** Whether the starting peer is still dialling its peers, or fetching the writes that it has missed. */
-  get isCatchingUp(): boolean {
-    const { source, isWaiting } = this.#engine.inspector.measureCatchUp();
-    return source !== undefined || isWaiting;
+  measureCatchUp(): CatchUpProgress {
+    return this.#engine.inspector.measureCatchUp();
   }
 
   #attachClients(tables: TableRegistry): SocketIoServer {
@@ -193,6 +193,13 @@ export class PeerNode {
       report: (error, event) =>
         this.logger.error({ event, err: error }, `'${event}' failed: ${error.message}`),
     };
+  }
+
+  /** Loads the slow modules that `open` needs for this config, so that a later `open` is fast. */
+  static async preload(config: Config): Promise<void> {
+    // Loading this module on the first request can block the event loop long enough to lose the leadership.
+    if (mayLead(config)) await import('../server/http/app.js');
+    if (isSecure(config)) await import('./security-module.js');
   }
 
   /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
@@ -217,13 +224,7 @@ export class PeerNode {
 
   static async #open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
     const { server, restoreFrom, generation } = environment;
-    // Preload the HTTP module if this peer can become a leader. Loading the module on the first request can
-    // block the event loop long enough for the peer to lose its leadership.
-    const hasLeaderBucket = Object.values(config.buckets).some(
-      ({ policy }) => getPolicy(policy).usesConsensus,
-    );
-    const mayLead = hasLeaderBucket || config.connectors !== undefined;
-    if (mayLead) await import('../server/http/app.js');
+    await PeerNode.preload(config);
     // A missing S3 driver must fail the start, not the first backup.
     if (config.backup) {
       const { openTarget } = await import('../backup/targets/locations.js');
@@ -264,7 +265,10 @@ export class PeerNode {
       );
       const refusal = node.#engine.writeRefusal;
       if (refusal) logger.warn({ event: 'decommissioned', hint: refusal.hint }, refusal.message);
-      if (mayLead) await node.#prepareHttp();
+      // The processes of a shared peer are waiting, and most never need the API. With its module loaded, the
+      // first request builds it in a tenth of the default election timeout.
+      const isShared = environment.trustedServer !== undefined;
+      if (mayLead(config) && !isShared) await node.#prepareHttp();
       if (config.backup) await node.#scheduleBackups(config.backup);
       if (config.connectors) await node.#hostConnectors();
       return node;
@@ -294,23 +298,34 @@ export class PeerNode {
     this.#connectorHost = new ConnectorHost({ config, dispatcher, logger });
   }
 
-  /**
-   * Finishes pending requests, leaves the cluster, flushes, and releases the port and the store.
-   * @throws RumeurError `QUORUM_NOT_REACHED` afterwards, if the handover of a temporary peer failed
-   */
+  /** Like `release`, but then also waits until the last connections have closed. */
   close(): Promise<void> {
-    this.#closed ??= this.#close();
+    this.#closed ??= this.release().finally(() => this.#disconnect());
     return this.#closed;
   }
 
-  async #close(): Promise<void> {
+  /**
+   * Finishes pending requests, leaves the cluster, flushes, and releases the port and the store. It waits
+   * neither for a frozen neighbour to close its link, nor for a blocked trusted client. Call `close` afterwards.
+   * @throws RumeurError `QUORUM_NOT_REACHED` afterwards, if the handover of a temporary peer failed
+   */
+  release(): Promise<void> {
+    this.#released ??= this.#release();
+    return this.#released;
+  }
+
+  async #disconnect(): Promise<void> {
+    await Promise.all([this.#engine.supervisor.stop(), this.#trustedSocketIo?.close()]);
+  }
+
+  async #release(): Promise<void> {
     this.ownAddress.remember();
     this.services.status.markStopping();
     this.#engine.enqueue({ kind: 'stopLending' });
     if (this.#connectorHost) await this.#connectorHost.close();
     if (this.#backupScheduler) await this.#backupScheduler.close();
     // These clients have no other peer to move to, so their last calls may still need the router.
-    if (this.#trustedSocketIo) await this.#trustedSocketIo.close();
+    if (this.#trustedSocketIo) await this.#trustedSocketIo.stopServing();
     await Promise.all([this.#socketIo.close(CLIENT_GRACE_MS), this.#router.drain()]);
     await this.services.ephemeral.close();
     const handoverError = await this.#handOver();
@@ -321,7 +336,8 @@ export class PeerNode {
     await releaseWriterIds(this.#engine, departs);
     const { supervisor } = this.#engine;
     await supervisor.leave();
-    await Promise.all([supervisor.stop(), this.#http.close()]);
+    void supervisor.stop();
+    await this.#http.close();
     this.#engine.close();
     await this.#security?.close();
     await supervisor.close().finally(this.#unregister);
@@ -347,6 +363,11 @@ export class PeerNode {
       return error;
     }
   }
+}
+
+function mayLead({ buckets, connectors }: Config): boolean {
+  const hasLeaderBucket = Object.values(buckets).some(({ policy }) => getPolicy(policy).usesConsensus);
+  return hasLeaderBucket || connectors !== undefined;
 }
 
 /** Returns `undefined` if `peers` has no DNS entries. */

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Config } from '../../config/config.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
+import { PeerNode } from '../peer-node.js';
 import { SharedPeerOwner, watchOwner } from './shared-peer-owner.js';
 import { digestConfig, findMismatch } from './shared-config.js';
 import { type OwnerRecord, SharedDirectory } from './shared-directory.js';
@@ -54,6 +55,8 @@ export class OwnerElection {
 
   /** Resolves when some process serves the peer. @throws the errors of `openShared` */
   async join(): Promise<void> {
+    // During a takeover, the calls of all processes would wait for these modules.
+    if (this.#options.canOwn) await PeerNode.preload(this.#config);
     this.#elected = await this.#elect();
     const mismatch = this.#compareConfig(this.#elected.record);
     if (mismatch) throw mismatch;

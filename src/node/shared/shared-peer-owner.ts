@@ -24,6 +24,8 @@ const SERVING_STATUS = 200;
 const BUSY_STATUS = 503;
 /** The limit keeps a silent peer or a long transfer from using up the deadlines of the waiting calls. */
 const CATCH_UP_WAIT = { intervalMs: 10, timeoutMs: 2_000 };
+/** How much longer than its first neighbour another host may take to respond, before it counts as frozen. */
+const MAX_SILENT_HOST_WAIT_MS = 250;
 
 export class SharedPeerOwner {
   readonly #lock: DirectoryLock;
@@ -62,7 +64,7 @@ export class SharedPeerOwner {
     const node = await PeerNode.open(config, () => Date.now(), { trustedServer: this.#trustedServer });
     // The other processes are already serving users. Without this wait, they would read outdated web sessions,
     // and their messages would reach no other host.
-    await pollUntil(() => !node.isCatchingUp, CATCH_UP_WAIT);
+    await waitForCatchUp(node);
     this.#node = node;
     node.logger.info({ event: 'shared-owner' }, `process ${record.pid} runs the shared peer`);
     return record;
@@ -89,13 +91,30 @@ export class SharedPeerOwner {
     const node = this.#node;
     this.#node = undefined;
     try {
-      await node?.close();
+      await node?.release();
     } finally {
       await this.#lock.release();
       this.#listener.close();
       this.#listener.closeAllConnections();
+      await node?.close();
     }
   }
+}
+
+async function waitForCatchUp(node: PeerNode): Promise<void> {
+  let silenceDeadline = Infinity;
+  const isOver = (): boolean => {
+    const { source, isWaiting, hasClusterData } = node.measureCatchUp();
+    // A host that responds is awaited until this peer has its writes.
+    if (source !== undefined) return false;
+    if (!isWaiting) return true;
+    // Without the writes of any host, a silent one may be the only source of the latest web sessions.
+    if (!hasClusterData) return false;
+    // The neighbour that has responded also had the visible writes of the silent hosts.
+    silenceDeadline = Math.min(silenceDeadline, performance.now() + MAX_SILENT_HOST_WAIT_MS);
+    return performance.now() >= silenceDeadline;
+  };
+  await pollUntil(isOver, CATCH_UP_WAIT);
 }
 
 export type OwnerState =

@@ -8,7 +8,7 @@ import { coalesceWrites, createWebSocketEngine, whenWebSocket } from '../../net/
 import { rejectUpgradeAsNotReady } from '../../net/http/http-mux.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
-import { checkProtocol, LibraryClients } from './library-clients.js';
+import { checkProtocol, LibraryClients, MAX_DRAIN_MS } from './library-clients.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
 import { ClientConnection, type ServerState } from './client-connection.js';
 import { ConditionVariable } from '../../contract/condition-variable.js';
@@ -23,6 +23,8 @@ import type { SocketAuthMiddleware } from './auth-middleware.js';
 import { waitAtMost } from '../../contract/abort.js';
 
 const PATH = '/socket.io';
+/** A client on this host needs less time than this to react to the shutdown notice, unless it is blocked. */
+const MAX_LOCAL_DRAIN_MS = 250;
 
 export interface SocketIoOptions {
   /** The limits that `DEFAULT_EVENT_LIMITS` contains are optional, and the others are required. */
@@ -45,6 +47,12 @@ export interface SocketIoOptions {
 export interface SocketIoServer {
   /** Makes the library clients finish their calls and reconnect. Behind a proxy, that leads to another peer. */
   moveClients(): Promise<void>;
+  /**
+   * Finishes the pending calls of library clients on this host, so that the peer can stop before a blocked
+   * client has disconnected. That client stays connected until `close`, and its further calls are refused as
+   * not started. On a closed connection, the outcome of those calls would be unknown to it.
+   */
+  stopServing(): Promise<void>;
   /**
    * Rejects new clients, and lets the library clients move to other peers. Then rejects new requests, waits at
    * most `graceMs` (default 1,000) for pending requests, and disconnects all clients. The HTTP server stays
@@ -81,6 +89,7 @@ export function attachSocketIo(
     heldBytes: new FairShare(limits.pendingWriteBytes),
     waiting: new Set(),
     requests: 0,
+    blockingRequests: 0,
     bytes: 0,
     stopping: false,
   };
@@ -116,22 +125,41 @@ export function attachSocketIo(
   const connections = new ConnectionTracker(httpServer, io, PATH);
   return {
     moveClients: () => shared.libraryClients.move(),
+    stopServing: () => stopServing(shared),
     close: async (graceMs = 1000) => {
-      const drained = shared.libraryClients.drain();
-      if (drained) await drained;
-      shared.stopping = true;
-      wakeWaiting(shared);
-      const deadline = Date.now() + graceMs;
-      await waitAtMost(whenIdle(shared), graceMs);
-      await connections.close(deadline - Date.now());
+      await closeConnections(shared, connections, graceMs);
       io.engine.close();
     },
   };
 }
 
-async function whenIdle(shared: ServerState): Promise<void> {
+async function closeConnections(
+  shared: ServerState,
+  connections: ConnectionTracker,
+  graceMs: number,
+): Promise<void> {
+  const drained = shared.libraryClients.drain();
+  if (drained) await drained;
+  shared.stopping = true;
+  wakeWaiting(shared);
+  const deadline = Date.now() + graceMs;
+  const idle = waitForRequests(shared, () => shared.requests === 0);
+  await waitAtMost(idle, graceMs);
+  await connections.close(deadline - Date.now());
+}
+
+async function stopServing(shared: ServerState): Promise<void> {
+  await shared.libraryClients.drain(MAX_LOCAL_DRAIN_MS);
+  shared.stopping = true;
+  wakeWaiting(shared);
+  const finished = waitForRequests(shared, () => shared.requests === shared.blockingRequests);
+  await waitAtMost(finished, MAX_DRAIN_MS);
+  shared.libraryClients.endWaits();
+}
+
+async function waitForRequests(shared: ServerState, isDone: () => boolean): Promise<void> {
   const requestEnded = new ConditionVariable();
-  while (shared.requests > 0) {
+  while (!isDone()) {
     shared.waiting.add(requestEnded);
     await requestEnded.wait();
   }

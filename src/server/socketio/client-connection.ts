@@ -66,6 +66,7 @@ const MAX_FREE_UPDATES = 64;
 const MAX_EVENT_NAME_LENGTH = 64;
 
 type Ack = (body: object) => void;
+const IGNORE_REPLY: Ack = () => undefined;
 
 /**
  * Handles the events of one client. It responds through the event's ack, or with a `failed` event. Each call of
@@ -137,8 +138,7 @@ export class ClientConnection implements FullCaller {
     socket.onAny((...packet: unknown[]) => this.#receivePacket(packet));
     socket.on('disconnect', () => {
       this.#flow.close();
-      this.watches.stopAll();
-      this.#disconnected.abort();
+      this.#endWaits();
       if (this.#owner) this.services.ephemeral.closeOwner(this.#owner);
     });
     const timeoutMs = readClientTimeout(socket);
@@ -153,11 +153,16 @@ export class ClientConnection implements FullCaller {
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
     this.expiry = new RequestExpiry();
-    shared.libraryClients.add(socket);
+    shared.libraryClients.add(socket, () => this.#endWaits());
     const { valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
     const { protocol } = LIBRARY_HANDSHAKE;
     socket.emit(LIMITS_EVENT, { protocol, valueBytes, valueDepth, messageBytes } satisfies LibraryLimits);
+  }
+
+  #endWaits(): void {
+    this.watches.stopAll();
+    this.#disconnected.abort();
   }
 
   getOwner(): LocalOwner {
@@ -338,7 +343,9 @@ export class ClientConnection implements FullCaller {
     } catch (thrown) {
       // End it first, so that a lone call does not look like a burst.
       this.#flow.onEnd(operation);
-      this.#fail(thrown, operation.name, ack);
+      // The client repeats a call that `#endWaits` has ended, so it must not receive that error.
+      const isEnded = this.#disconnected.signal.aborted;
+      this.#fail(thrown, operation.name, isEnded ? IGNORE_REPLY : ack);
     }
   }
 

@@ -33,6 +33,8 @@ export interface ServerLoad {
   readonly waiting: Set<ConditionVariable>;
   /** The number of pending requests. */
   requests: number;
+  /** The part of `requests` that may wait for ever, such as a request for a lock that is held. */
+  blockingRequests: number;
   /** The size of the pending writes. */
   bytes: number;
   stopping: boolean;
@@ -185,6 +187,7 @@ export class ConnectionFlow {
   onStart({ name, ignoresPendingLimit }: Operation): void {
     this.#requests++;
     this.#load.requests++;
+    if (findTraits(name)?.isBlocking) this.#load.blockingRequests++;
     if (isLockCall(name)) this.#lockRequests++;
     if (ignoresPendingLimit) this.#holderRequests++;
   }
@@ -192,6 +195,7 @@ export class ConnectionFlow {
   onEnd({ name, ignoresPendingLimit }: Operation): void {
     this.#requests--;
     this.#load.requests--;
+    if (findTraits(name)?.isBlocking) this.#load.blockingRequests--;
     if (isLockCall(name)) this.#lockRequests--;
     if (ignoresPendingLimit) this.#holderRequests--;
     wakeWaiting(this.#load);

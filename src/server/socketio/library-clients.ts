@@ -12,7 +12,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { MAX_RTT_MS } from '../../model/base/supported-links.js';
 
 /** How long a stopping peer waits for its library clients to disconnect, in milliseconds. */
-const MAX_DRAIN_MS = 3_000;
+export const MAX_DRAIN_MS = 3_000;
 /** A library client does not give up on a peer that reports progress at least this often. */
 const MAX_PROGRESS_GAP_MS = 1_000;
 
@@ -29,26 +29,32 @@ export function checkProtocol(socket: Socket): void {
 export class LibraryClients {
   /** Whether the clients have been notified of the shutdown. */
   isDraining = false;
-  readonly #sockets = new Set<Socket>();
+  /** For each client, the function that ends its streams and waits. */
+  readonly #sockets = new Map<Socket, () => void>();
 
-  add(socket: Socket): void {
-    this.#sockets.add(socket);
+  add(socket: Socket, endWaits: () => void): void {
+    this.#sockets.set(socket, endWaits);
     socket.once('disconnect', () => this.#sockets.delete(socket));
     if (this.isDraining) socket.emit(STOPPING_EVENT);
   }
 
   /** Notifies the current clients, and waits until they have received their replies and disconnected. */
-  async move(): Promise<void> {
-    const sockets = [...this.#sockets];
+  async move(withinMs = MAX_DRAIN_MS): Promise<void> {
+    const sockets = [...this.#sockets.keys()];
     const disconnects = sockets.map((socket) => new Promise((resolve) => socket.once('disconnect', resolve)));
     for (const socket of sockets) socket.emit(STOPPING_EVENT);
-    await waitAtMost(Promise.all(disconnects), MAX_DRAIN_MS);
+    await waitAtMost(Promise.all(disconnects), withinMs);
   }
 
   /** Like `move`, but also notifies the clients that connect later. */
-  drain(): Promise<void> | undefined {
+  drain(withinMs?: number): Promise<void> | undefined {
     this.isDraining = true;
-    return this.#sockets.size > 0 ? this.move() : undefined;
+    return this.#sockets.size > 0 ? this.move(withinMs) : undefined;
+  }
+
+  /** Ends the streams and the lock requests of all clients. A client repeats them on its next connection. */
+  endWaits(): void {
+    for (const endWaits of this.#sockets.values()) endWaits();
   }
 }
 

@@ -1,6 +1,6 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PeerProcess } from '../../../cli/demo/peer-process.js';
 import type { ConfigInput, Database, OpenSharedOptions, Peer, SharedDatabase } from '../../../src/index.js';
@@ -51,12 +51,17 @@ export class SharedHost {
     return holder;
   }
 
-  async startWorker(): Promise<ChildProcess> {
-    const script = join(ROOT, 'test/integration/shared/worker.mjs');
+  async startWorker(file = 'worker.mjs'): Promise<ChildProcess> {
+    const script = join(ROOT, 'test/integration/shared', file);
     const { child: worker } = new PeerProcess([script, JSON.stringify(this.config)], { ipc: 'json' });
     this.#workers.push(worker);
     await once(worker, 'message');
     return worker;
+  }
+
+  /** Ends the block of `blocking-worker.mjs`. */
+  unblockWorker(): void {
+    writeFileSync(join(this.dataDir, 'unblock'), '');
   }
 
   async remove(): Promise<void> {

@@ -14,6 +14,7 @@ function createFlow(size: number, isLibrary = true): ConnectionFlow {
     heldBytes: new FairShare(1000),
     waiting: new Set(),
     requests: 0,
+    blockingRequests: 0,
     bytes: 0,
     stopping: false,
   };
