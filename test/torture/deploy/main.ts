@@ -7,7 +7,7 @@ import { THIS_CHECKOUT } from '../../../bench/systems/rumeur-peer.js';
 import { parsePositive } from '../../tools/parse-positive.js';
 import { Recorder } from './recorder.js';
 import { type ProfileName, PROFILES, runDeploy } from './run.js';
-import { type SetupName, SETUPS } from './testbed.js';
+import { scalePace, type SetupName, SETUPS } from './testbed.js';
 
 const SETUP_NAMES = Object.keys(SETUPS);
 
@@ -24,6 +24,8 @@ const command = new Command('npm run torture -- deploy')
       .default('planned'),
   )
   .option('--repeat <n>', 'number of runs of each setup', parsePositive, 1)
+  .option('--users <n>', 'number of shoppers; the minimum rate changes in proportion', parsePositive)
+  .option('--allow-slow', 'report a low rate, but do not fail for it', false)
   .option('--checkout <folder>', 'take the build and the config of nginx from another checkout')
   .option('--keep', 'keep the logs and data of a passed run too', false)
   .parse();
@@ -31,6 +33,8 @@ const options = command.opts<{
   setup: SetupName[];
   profile: ProfileName;
   repeat: number;
+  users?: number;
+  allowSlow: boolean;
   checkout?: string;
   keep: boolean;
 }>();
@@ -38,8 +42,15 @@ const checkout = resolve(options.checkout ?? THIS_CHECKOUT);
 if (!Number.isInteger(options.repeat)) {
   command.error(`error: --repeat must be an integer, got ${options.repeat}`);
 }
+if (options.users !== undefined && !Number.isInteger(options.users)) {
+  command.error(`error: --users must be an integer, got ${options.users}`);
+}
 if (!existsSync(join(checkout, 'dist/lib'))) {
   command.error(`error: ${checkout} has no build; run \`npm ci\` there`);
+}
+
+function hasPassed({ problems }: Recorder): boolean {
+  return problems.every(({ kind }) => kind === 'low rates' && options.allowSlow);
 }
 
 async function runAndReport(setup: SetupName, run: number): Promise<Recorder> {
@@ -48,11 +59,12 @@ async function runAndReport(setup: SetupName, run: number): Promise<Recorder> {
   const recorder = new Recorder(folder);
   const startedAt = performance.now();
   console.error(`${title}: starting`);
-  await runDeploy(options.profile, { setup, checkout, folder, recorder });
+  const pace = scalePace(SETUPS[setup].pace, options.users);
+  await runDeploy(options.profile, pace, { setup, checkout, folder, recorder });
   const seconds = Math.round((performance.now() - startedAt) / 1000);
-  const hasPassed = recorder.problems.length === 0;
-  console.log(`${title}: ${hasPassed ? 'passed' : 'FAILED'} in ${seconds} s\n${recorder.formatReport()}`);
-  if (hasPassed && !options.keep) rmSync(folder, { recursive: true, force: true });
+  const verdict = hasPassed(recorder) ? 'passed' : 'FAILED';
+  console.log(`${title}: ${verdict} in ${seconds} s\n${recorder.formatReport()}`);
+  if (hasPassed(recorder) && !options.keep) rmSync(folder, { recursive: true, force: true });
   else console.log(`  history, logs and data: ${folder}`);
   return recorder;
 }
@@ -65,10 +77,10 @@ for (const setup of options.setup) {
   let passed = 0;
   let slowestMs = 0;
   for (let run = 1; run <= options.repeat; run++) {
-    const { problems, slowestRequest } = await runAndReport(setup, run);
-    if (problems.length === 0) passed++;
+    const recorder = await runAndReport(setup, run);
+    if (hasPassed(recorder)) passed++;
     else process.exitCode = 1;
-    slowestMs = Math.max(slowestMs, slowestRequest.ms);
+    slowestMs = Math.max(slowestMs, recorder.slowestRequest.ms);
   }
   summary.push(`${setup}: ${passed} of ${options.repeat} passed, slowest request ${slowestMs} ms`);
 }

@@ -11,6 +11,7 @@ const PROBLEM_KINDS = [
   'lost locks',
   'failed calls',
   'failed steps',
+  'low rates',
 ] as const;
 export type ProblemKind = (typeof PROBLEM_KINDS)[number];
 

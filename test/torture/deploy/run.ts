@@ -1,17 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LOCK_TTL_MS } from '../../../src/contract/lock-retry.js';
-import { pollUntil } from '../../../src/contract/poll-until.js';
 import { eventually } from '../../tools/eventually.js';
 import { Audience, type StepImpact } from './audience.js';
 import type { Recorder } from './recorder.js';
 import type { Service } from './service.js';
-import { type Host, SEED_COUNT, SETUPS, Testbed, type TestbedOptions } from './testbed.js';
+import { type Host, type Pace, SEED_COUNT, Testbed, type TestbedOptions } from './testbed.js';
 import { Users } from './users.js';
 
 /** The traffic continues for this long between two steps. */
 const STEP_PAUSE_MS = 1000;
-/** It continues for up to this long, until the mean rate of the run has reached the minimum. */
-const RATE_RECOVERY = { intervalMs: 250, timeoutMs: 30_000 };
 const PROXIED_SOCKETS = 3;
 /** The lock of a killed holder lasts for its TTL, and an election restarts that TTL. */
 const JOB_TIMEOUT_MS = 2 * LOCK_TTL_MS;
@@ -19,20 +16,14 @@ const JOB_TIMEOUT_MS = 2 * LOCK_TTL_MS;
 interface Step extends StepImpact {
   readonly name: string;
   readonly run: () => Promise<void>;
-  /** Whether the step alone must reach the minimum rate, as the whole run must. */
-  readonly mustKeepRate?: boolean;
 }
 
 export const PROFILES = { planned: planChanges, kill: planKills };
 export type ProfileName = keyof typeof PROFILES;
 
 /** Runs one deploy. The recorder receives the result, including a step that has failed. */
-export async function runDeploy(profile: ProfileName, options: TestbedOptions): Promise<void> {
+export async function runDeploy(profile: ProfileName, pace: Pace, options: TestbedOptions): Promise<void> {
   const { recorder } = options;
-  const { pace } = SETUPS[options.setup];
-  const checkRate = (rate: number): void => {
-    if (rate < pace.minRate) throw new Error(`${rate} carts per second, expected at least ${pace.minRate}`);
-  };
   const testbed = new Testbed(options);
   const audience = new Audience(recorder);
   let users: Users | undefined;
@@ -56,14 +47,13 @@ export async function runDeploy(profile: ProfileName, options: TestbedOptions): 
       await sleep(STEP_PAUSE_MS);
       await waitForJob(recorder);
       await audience.check(step);
-      recorder.endStep(getStepRate());
-      if (step.mustKeepRate) checkRate(getStepRate());
-      // Each shopper waits for its response, so a takeover at one host soon holds up all of them.
-      await pollUntil(() => {
-        recorder.rate = getRunRate();
-        return recorder.rate >= pace.minRate;
-      }, RATE_RECOVERY);
-      checkRate(recorder.rate);
+      const rate = getStepRate();
+      recorder.endStep(rate);
+      recorder.rate = getRunRate();
+      // The shoppers arrive during the warm-up.
+      if (step !== warmUp && rate < pace.minRate) {
+        recorder.addProblem('low rates', `${rate} carts per second, expected at least ${pace.minRate}`);
+      }
     }
   } catch (error) {
     recorder.addProblem('failed steps', (error as Error).message);
@@ -105,7 +95,6 @@ function planKill(testbed: Testbed, audience: Audience, host: Host, apps: Servic
     mayLosePeer: (peer ? testbed.apps : host.apps).map(({ name }) => name),
     // A killed peer may also have relayed the broadcasts of others.
     mayChangePeers: 'all',
-    mustKeepRate: isWholeHost,
     async run() {
       await testbed.kill(peer ? [peer, ...apps] : apps);
       for (const name of stops) audience.remove(name);
@@ -139,7 +128,9 @@ function planChanges(testbed: Testbed, audience: Audience): Step[] {
   return [
     ...hosts.flatMap((host) => planPeerRestart(testbed, host)),
     ...hosts.flatMap(planAppRestarts),
-    ...removed.flatMap((host) => [addHost, ...planRemoval(testbed, audience, host)]),
+    addHost,
+    addHost,
+    ...removed.flatMap((host) => planRemoval(testbed, audience, host)),
     { name: 'wait until a lock without renewals would be lost', run: outlastLock },
   ];
 }

@@ -1,18 +1,20 @@
-import { randomInt } from 'node:crypto';
 import { promisify } from 'node:util';
 import { type Request, Router } from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
-import { PAGE, PAGE_TTL_MS, SESSION_OPTIONS, USER_HEADER } from '../../../bench/scenarios/app/create-app.js';
+import {
+  choosePageKey,
+  PAGE,
+  PAGE_TTL_MS,
+  RATE_LIMIT,
+  SESSION_OPTIONS,
+  USER_HEADER,
+} from '../../../bench/scenarios/app/create-app.js';
 import { importLibrary } from '../../../bench/systems/rumeur-peer.js';
 import type { Database, RumeurError } from '../../../src/index.js';
 import type * as Sessions from '../../../src/integrations/express-session.js';
 import type * as Limits from '../../../src/integrations/rate-limit.js';
 import { addItem, type Cart, COUPON_LIMIT } from './app-protocol.js';
-
-/** The users share this limit, and stay below it. A limit for each would cost a write for most requests. */
-const SHOP_LIMIT = { limit: 20_000, windowMs: 60_000 };
-const PAGE_COUNT = 50;
 
 const readUser = (request: Request): string => request.get(USER_HEADER) ?? '';
 
@@ -29,16 +31,16 @@ export async function createShop(
 ): Promise<Router> {
   const { RumeurStore } = await importLibrary<typeof Sessions>(checkout, './express-session');
   const { RumeurRateLimitStore } = await importLibrary<typeof Limits>(checkout, './rate-limit');
-  const limitTo = (limit: typeof SHOP_LIMIT): ReturnType<typeof rateLimit> =>
+  const limitTo = (limit: typeof RATE_LIMIT): ReturnType<typeof rateLimit> =>
     rateLimit({
       ...limit,
-      keyGenerator: () => 'all users',
+      keyGenerator: readUser,
       store: new RumeurRateLimitStore(db.bucket('limits'), { onError }),
     });
 
   const shop = Router();
   shop.get('/coupon', limitTo(COUPON_LIMIT), (_request, response) => response.end());
-  shop.use(limitTo(SHOP_LIMIT), session({ ...SESSION_OPTIONS, store: new RumeurStore(db) }));
+  shop.use(limitTo(RATE_LIMIT), session({ ...SESSION_OPTIONS, store: new RumeurStore(db) }));
   shop.put('/session', async (request, response) => {
     await promisify(request.session.regenerate.bind(request.session))();
     Object.assign(request.session, { user: readUser(request), items: [] });
@@ -52,7 +54,7 @@ export async function createShop(
     response.end(formatCart(request));
   });
   shop.get('/cart', async (request, response) => {
-    const key = `page:${randomInt(PAGE_COUNT)}`;
+    const key = choosePageKey();
     if (!(await db.get(key))) await db.set(key, PAGE, { ttlMs: PAGE_TTL_MS });
     response.end(formatCart(request));
   });

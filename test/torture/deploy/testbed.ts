@@ -18,7 +18,7 @@ import { Service } from './service.js';
  * The times are the mean interval between two requests of a user, and the duration of the shared job. The
  * shoppers must get `minRate` responses per second.
  */
-const NORMAL_PACE = { shoppers: 24, shopperMs: 200, minRate: 100, publisherMs: 1000, jobMs: 500 };
+const NORMAL_PACE = { shoppers: 24, shopperMs: 200, minRate: 100, publisherMs: 600, jobMs: 500 };
 /** Every peer handles every write, and two cores must carry all peers. */
 const SLOW_PACE = { shoppers: 4, shopperMs: 6000, minRate: 0, publisherMs: 2000, jobMs: 2000 };
 export type Pace = typeof NORMAL_PACE;
@@ -30,6 +30,11 @@ export const SETUPS = {
   clients: { kind: 'clients', hosts: 3, pace: NORMAL_PACE, appsPerHost: 2 },
 } as const;
 export type SetupName = keyof typeof SETUPS;
+
+/** Each shopper keeps its pace and its share of writes, so the minimum rate follows their number. */
+export function scalePace(pace: Pace, shoppers = pace.shoppers): Pace {
+  return { ...pace, shoppers, minRate: Math.floor((pace.minRate * shoppers) / pace.shoppers) };
+}
 
 /** The first hosts are the seeds and the voters. */
 export const SEED_COUNT = 3;

@@ -8,9 +8,9 @@ import type { Pace } from './testbed.js';
 const PUBLISHERS = 4;
 /** The shoppers take these habits in turn. */
 const HABITS = [
-  { itemsPerVisit: 1, viewsPerItem: 3 },
-  { itemsPerVisit: 5, viewsPerItem: 4 },
-  { itemsPerVisit: Infinity, viewsPerItem: 4 },
+  { itemsPerVisit: 1, viewsPerItem: 2 },
+  { itemsPerVisit: 5, viewsPerItem: 2 },
+  { itemsPerVisit: Infinity, viewsPerItem: 2 },
   // A restarted peer must serve a cart that was last saved while it was down.
   { itemsPerVisit: Infinity, viewsPerItem: 20 },
 ];
