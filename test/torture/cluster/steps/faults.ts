@@ -1,8 +1,11 @@
 import type { Proxy } from '../../../tools/proxy.js';
 import type { RunContext } from '../checkpoint.js';
 import type { FaultName } from '../plan.js';
+import { checkStalledReads } from '../promises/stalls.js';
+import type { Deployment } from '../testbed/deployment.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';
 import { APPLICATION_HOST } from '../testbed/routed-network.js';
+import { STALLS, type StallName } from '../testbed/stall-process.js';
 import { CONNECTOR_NAME } from '../work/connector.js';
 import { beginLateHolder } from './late-holder.js';
 import { freezeLeader, isolateAll, isolateLeader, killLeader } from './long-faults.js';
@@ -43,6 +46,16 @@ function splitNetwork(
   };
 }
 
+/** An action may stop the writer or replace a bucket, so the reads are checked in a stall that precedes it. */
+async function stallBeforeAction(deployment: Deployment, idlePeer: OperatedPeer): Promise<void> {
+  const { plan, availability, sharedPeer } = deployment;
+  // A random choice would change the later choices of each known seed.
+  const turn = plan.seed + (availability.step?.number ?? 0);
+  const stallName = STALLS[turn % STALLS.length] as StallName;
+  const peer = sharedPeer?.shared?.owningWorker ? sharedPeer : idlePeer;
+  await checkStalledReads(deployment, peer, stallName, peer.stall(stallName));
+}
+
 export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
   async kill({ choose }, idlePeers) {
     if (idlePeers.length === 0) return undefined;
@@ -51,9 +64,10 @@ export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
     return () => Promise.all(peers.map((peer) => peer.start()));
   },
 
-  freeze({ choose }, idlePeers) {
+  async freeze({ deployment, choose }, idlePeers) {
     const peer = choose.oneIfAny(idlePeers);
     if (!peer) return undefined;
+    await stallBeforeAction(deployment, peer);
     peer.signal('SIGSTOP');
     return () => peer.signal('SIGCONT');
   },

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import type { RunContext } from '../checkpoint.js';
 import { assertSoon } from '../promises/split.js';
+import { checkStalledReads } from '../promises/stalls.js';
 import { describeError } from '../recorder.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';
+import { STALLS } from '../testbed/stall-process.js';
 import { UNMODELLED_PREFIX } from '../work/workload.js';
 import type { EndFault } from './slow-faults.js';
 
@@ -14,9 +16,15 @@ const MAX_RESYNC_MS = 20_000;
 const KEY = `${UNMODELLED_PREFIX}late`;
 const VISIBLE = { bucket: 'default', acks: 'visible' };
 
-/** A holder lets one visible write wait in vain. Later ones must wait for it again. */
+/**
+ * A holder lets visible writes wait in vain, first in each kind of stall and then because of its links. Later
+ * writes must wait for it again.
+ */
 export async function beginLateHolder({ deployment, application, choose }: RunContext): Promise<EndFault> {
   const [holder, writer] = choose.shuffle(deployment.peers) as [OperatedPeer, OperatedPeer];
+  for (const stallName of STALLS) {
+    await checkStalledReads(deployment, holder, stallName, holder.stall(stallName));
+  }
   const proxies = deployment.network.listPeerCrossings([holder.host]);
   for (const proxy of proxies) proxy.hold('both');
   await writer.admin.set(KEY, 'late', VISIBLE);

@@ -10,6 +10,7 @@ import { APPLICATION_HOST, type RoutedNetwork } from './routed-network.js';
 import { RoutedProcess, type RoutedProcessOptions } from './routed-process.js';
 import { PEER_HOST } from './routes.js';
 import { SharingProcesses } from './sharing-processes.js';
+import { STALL_PROCESS, type StallName } from './stall-process.js';
 
 interface Surroundings {
   readonly plan: ClusterPlan;
@@ -122,6 +123,17 @@ export class OperatedPeer {
     this.#surroundings.recorder.log(`# ${signal} ${this.name}`);
     this.isDisturbed = true;
     this.#process?.child.kill(signal);
+  }
+
+  /** Resolves when the stall has ended. @throws if the test process runs this peer */
+  async stall(stallName: StallName): Promise<void> {
+    const { recorder } = this.#surroundings;
+    const runner = this.#process ?? this.shared?.owningWorker;
+    if (!runner) throw new Error(`${this.name} has no process of its own to stall`);
+    recorder.log(`# ${stallName} at ${this.name}`);
+    this.isDisturbed = true;
+    await STALL_PROCESS[stallName](runner.child);
+    recorder.log(`# the stall of ${this.name} ends`);
   }
 
   get #diskFaultFile(): string {

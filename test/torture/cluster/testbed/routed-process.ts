@@ -7,6 +7,7 @@ import { type ProxyRoutes, ROUTES_VARIABLE } from './routes.js';
 
 const ROUTES_MODULE = new URL('./routes.js', import.meta.url).href;
 const DISK_MODULE = new URL('./faulty-disk.js', import.meta.url).href;
+const BLOCK_MODULE = new URL('./blocked-loop.js', import.meta.url).href;
 
 const children = new Set<ChildProcess>();
 process.on('exit', () => {
@@ -32,7 +33,7 @@ export class RoutedProcess extends PeerProcess {
       [DISK_FAULT_VARIABLE]: options.diskFaultFile,
     };
     const log = openSync(options.logFile, 'a');
-    const nodeArgs = ['--import', ROUTES_MODULE, '--import', DISK_MODULE, ...args];
+    const nodeArgs = ['--import', ROUTES_MODULE, '--import', DISK_MODULE, '--import', BLOCK_MODULE, ...args];
     super(nodeArgs, { env, stderr: log });
     closeSync(log);
     children.add(this.child);

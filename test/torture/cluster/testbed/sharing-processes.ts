@@ -30,6 +30,12 @@ export class SharingProcesses {
     return this.#readOwnerPid() === process.pid;
   }
 
+  /** Absent if the test process runs the peer. */
+  get owningWorker(): RoutedProcess | undefined {
+    const pid = this.#readOwnerPid();
+    return [...this.#workers].find(({ child }) => child.pid === pid);
+  }
+
   /** The workers start first, so one of them becomes the owner. */
   async start(): Promise<void> {
     await Promise.all([this.#startWorker(), this.#startWorker()]);
@@ -43,9 +49,8 @@ export class SharingProcesses {
   /** Ends the worker that runs the peer, and starts a new one, as a process manager would. */
   async replaceOwner(signal: NodeJS.Signals): Promise<void> {
     const { name, recorder } = this.#options;
-    const pid = this.#readOwnerPid();
-    const owner = [...this.#workers].find(({ child }) => child.pid === pid);
-    if (!owner) throw new Error(`process ${pid} owns ${name}, but is not a worker`);
+    const owner = this.owningWorker;
+    if (!owner) throw new Error(`process ${this.#readOwnerPid()} owns ${name}, but is not a worker`);
     recorder.log(`# ${signal} the owner of ${name}`);
     await owner.stop(signal);
     this.#workers.delete(owner);
