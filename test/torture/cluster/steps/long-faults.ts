@@ -10,6 +10,7 @@ import { checkMetadata } from '../promises/metadata.js';
 import { checkRaces } from '../promises/races.js';
 import * as services from '../promises/services.js';
 import { checkSessions } from '../promises/sessions.js';
+import { checkStalledReads } from '../promises/stalls.js';
 import { checkTransactions } from '../promises/transactions.js';
 import type { FaultCheck, PlacedBucket, Site, Split } from '../promises/split.js';
 import type { Deployment } from '../testbed/deployment.js';
@@ -22,6 +23,8 @@ import type { EndFault } from './slow-faults.js';
 const LONG_FAULT_MS = 20_000;
 /** With the default timers, a peer suspects a silent neighbour after about 7 seconds. */
 const FAILOVER_MS = 10_000;
+/** The reads that a frozen peer finds at its return are at most this old, so they do not time out. */
+const QUEUED_READS_MS = 700;
 
 type Groups = readonly (readonly OperatedPeer[])[];
 
@@ -148,10 +151,20 @@ export async function killLeader({ deployment }: RunContext): Promise<EndFault> 
 
 export async function freezeLeader({ deployment }: RunContext): Promise<EndFault> {
   const { leader, others } = await findLeader(deployment);
-  return beginLongFault(deployment, [others], () => {
+  let readsChecked: Promise<void> | undefined;
+  const endFault = await beginLongFault(deployment, [others], () => {
     leader.signal('SIGSTOP');
-    return () => leader.signal('SIGCONT');
+    return () => {
+      const resumed = sleep(QUEUED_READS_MS).then(() => leader.signal('SIGCONT'));
+      // The other peers have closed their links to the leader by now.
+      readsChecked = checkStalledReads(deployment, leader, 'long-freeze', resumed);
+      return resumed;
+    };
   });
+  return async () => {
+    await endFault();
+    await readsChecked;
+  };
 }
 
 /** A planned change: the calls at the other peers succeed, and their locks last. */
