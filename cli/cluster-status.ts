@@ -75,5 +75,8 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
   const head = ['name', ...zoneColumn('zone'), 'url', 'state', 'links'];
   const omitted = peers.length - shown.length;
   const footer = omitted > 0 ? `and ${omitted} more, all in sync (--json lists every peer)\n` : '';
-  return `${report}\n${formatTable(head, rows)}${footer}`;
+  const reasons = shown.flatMap(({ name, status }) =>
+    status?.notReady === undefined ? [] : `${formatName(`${name} is not ready: ${status.notReady}`)}\n`,
+  );
+  return `${report}\n${formatTable(head, rows)}${footer}${reasons.join('')}`;
 }

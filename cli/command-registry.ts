@@ -248,7 +248,7 @@ export const COMMANDS = {
   wait: {
     group: 'cluster',
     aliases: [],
-    summary: 'waits until the peers are in sync',
+    summary: 'waits until the peer is in sync, or ready',
     load: loadBasic('wait'),
   },
   verify: {

@@ -5,6 +5,7 @@
  */
 export { Peer, type Snapshot } from './node/peer.js';
 export { openShared } from './node/shared/open-shared.js';
+export type { PeerWaits, WaitOptions } from './contract/types/peer-waits.js';
 export type { OpenSharedOptions, SharedDatabase } from './contract/types/open-shared-options.js';
 export type * from './contract/database.js';
 export {
@@ -26,6 +27,7 @@ export type {
   DnsStatus,
   GcBlocker,
   LinkOutcome,
+  NotReady,
   PeerInfo,
   PeerState,
   PeerSync,

@@ -77,6 +77,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatProblems(status),
     formatSyncSummary(status),
   );
+  if (status.notReady) lines.push(pc.yellow(formatName(status.notReady.reason)));
   const buckets = Object.entries(status.buckets).map(([bucket, info]) => [
     bucket,
     info.policy,

@@ -26,6 +26,7 @@ export const CODES = {
   PEER_NOT_RUNNING: ['peer', 'error'],
   PORT_UNAVAILABLE: ['peer', 'error'],
   STATUS_UNAVAILABLE: ['peer', 'error'],
+  PEER_NOT_READY: ['peer', 'warning'],
   MEMORY_LOW: ['peer', 'warning'],
   EVENT_LOOP_BLOCKED: ['peer', 'warning'],
   WRITES_FAIL: ['peer', 'error'],

@@ -6,11 +6,13 @@ import { type TableCell, formatPeerState, formatTable } from './table.js';
 import { formatNumber, pluralize } from '../../src/reporting/format.js';
 
 /** Formats whether the peers are in sync, and how many are connected. */
-export function formatSyncSummary({ inSync, peers, unreachedSeeds = [], activeView }: Status): string {
+export function formatSyncSummary(status: Status): string {
+  const { inSync, notReady, peers, unreachedSeeds = [], activeView } = status;
   const known = peers.length + unreachedSeeds.length;
   if (known === 0) return 'alone: no other peer is known';
   const connected = peers.filter(({ state }) => state === 'connected').length;
-  const verdict = inSync ? pc.green('in sync') : pc.yellow('not in sync');
+  const problem = notReady ? 'not ready' : 'not in sync';
+  const verdict = inSync ? pc.green('in sync') : pc.yellow(problem);
   const others = known === 1 ? 'peer' : 'peers';
   if (connected === 0) return `${verdict}, none of ${known} known ${others} connected`;
   return `${verdict}, ${connected} of ${known} other ${others} connected${formatLinkTarget(connected, activeView)}`;

@@ -21,7 +21,7 @@ const db = await Peer.open({
   buckets: { exact: { policy: 'leader' } },
   log: { level: 'error' },
 });
-await db.whenSynced();
+await db.whenReady();
 
 const sessions = createSessions(db, CHAT_SECRET);
 const server = createServer(createApp(db, sessions, CHAT_PASSWORD));

@@ -116,6 +116,7 @@ export interface Admin {
   /**
    * Compares version vectors with every live peer. `status` then shows the current lag of the linked ones.
    * With `timeoutMs`, it waits up to that long until all have the writes from before the call.
+   * A peer that is not ready is never in sync. `whenSynced` is the form that throws.
    *
    * With `bucket`, the holders that answer this peer's reads instead fetch the bucket's writes from all peers.
    * `inSync` is then true if they have every write from before the call, and false if a peer is unreachable.

@@ -6,12 +6,13 @@ import { createKeyReader } from '../client/key-value-store.js';
 import type { ConfigInput } from '../config/config.js';
 import { loadConfig } from '../config/load-config.js';
 import type { Database, KeyReader } from '../contract/database.js';
-import { pickOptions } from '../contract/shared-options.js';
 import type { AbortOption, BackupOptions, OpenOptions } from '../contract/types/options.js';
+import type { PeerWaits } from '../contract/types/peer-waits.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { PeerId } from '../model/base/ids.js';
 import { validateOptions } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
+import { createPeerWaits } from './create-peer-waits.js';
 import { createLocalInvoker, observeCalls, scheduleCalls } from './local-invoker.js';
 import { PeerNode } from './peer-node.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
@@ -27,7 +28,7 @@ import { createDatabase } from '../client/create-database.js';
  * await peer.close();
  * ```
  */
-export interface Peer extends Database {
+export interface Peer extends Database, PeerWaits {
   /** A 21-character id that identifies this peer across restarts. */
   readonly id: PeerId;
   /** The name from the config. */
@@ -42,15 +43,6 @@ export interface Peer extends Database {
    * starts listening.
    */
   readonly url: string;
-  /**
-   * Resolves when the local peer is ready, as reported by `/readyz`. The peer is ready once it has fetched
-   * the writes of the peers that it can reach, and has caught up as a voter. Unreachable peers and a missing
-   * leader delay readiness by 10 seconds. A new peer waits without a limit for a peer that is not new or, in a
-   * new cluster, for all its `peers`.
-   * @param options `timeoutMs` is the time limit. Default: none
-   * @throws `TIMEOUT`
-   */
-  whenSynced(options?: AbortOption & { readonly timeoutMs?: number | undefined }): Promise<void>;
   /**
    * Takes a snapshot of the buckets that this peer holds. Only an embedded peer has snapshots, because an
    * open snapshot slows every commit and keeps replaced values in memory. Await the writes that it must contain.
@@ -124,14 +116,9 @@ function createPeer(node: PeerNode): Peer {
    * Runs a method that bypasses the dispatcher. Checks the options and the abort signal as for any other
    * call.
    */
-  const run = <T>(
-    name: string,
-    optionNames: 'timeoutMs'[],
-    options: unknown,
-    action: () => Promise<T>,
-  ): Promise<T> =>
+  const run = <T>(name: string, options: unknown, action: () => Promise<T>): Promise<T> =>
     guard.run(options, (signal) => {
-      const signature = { name, args: [], options: pickOptions(...optionNames) };
+      const signature = { name, args: [], options: {} };
       validateOptions(signature, options, signal);
       return action().catch((thrown: unknown) => Promise.reject(toRumeurError(thrown)));
     });
@@ -148,13 +135,10 @@ function createPeer(node: PeerNode): Peer {
     get url() {
       return node.ownAddress.url;
     },
-    whenSynced: (options) =>
-      run('whenSynced', ['timeoutMs'], options, () =>
-        services.status.whenReady(options?.timeoutMs ?? Infinity),
-      ),
+    ...createPeerWaits(guard, (timeoutMs) => services.status.checkReady(timeoutMs)),
     backup: (options) => services.backupStreams.create(options),
     snapshot: (options) =>
-      run('snapshot', [], options, async () => {
+      run('snapshot', options, async () => {
         const { reads, end } = await services.kv.snapshot();
         // The cast is safe, because `KeyReader` operations use only the `Reads` methods of the key-value
         // service.

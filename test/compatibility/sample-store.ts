@@ -115,7 +115,7 @@ export async function writeSampleStore(dataDir: string, otherDir: string): Promi
     const total = await one.bucket('counter').get('k');
     return total === SAMPLE_DATA.counter;
   });
-  await one.whenSynced();
+  await one.whenReady();
   await two.close();
   await one.removePeer(two.id, { evict: true });
   return one;

@@ -64,7 +64,7 @@ beforeAll(async () => {
     ),
   );
   [paris, lyon, ohio] = (await Promise.all(openings)) as [Peer, Peer, Peer];
-  await Promise.all([paris, lyon, ohio].map((peer) => peer.whenSynced()));
+  await Promise.all([paris, lyon, ohio].map((peer) => peer.whenReady()));
 });
 afterAll(() => fixture.close());
 

@@ -194,6 +194,10 @@ export class FakeService {
     return Promise.reject(new RumeurError('NOT_FOUND', `no member ${target}`));
   }
 
+  findNotReady(): undefined {
+    return undefined;
+  }
+
   checkSync(): Promise<SyncCheck> {
     return Promise.resolve({ inSync: true });
   }

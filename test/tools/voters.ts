@@ -25,7 +25,7 @@ export async function openVoters(fixture: PeerFixture, count = 3): Promise<[Peer
   const peers = await Promise.all(
     ports.map((port, i) => fixture.openWith({ ...common, port, name: `node${i + 1}`, peers: ports })),
   );
-  await Promise.all(peers.map((peer) => peer.whenSynced()));
+  await Promise.all(peers.map((peer) => peer.whenReady()));
   return peers as [Peer, Peer, Peer];
 }
 

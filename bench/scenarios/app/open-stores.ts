@@ -98,6 +98,6 @@ async function openDatabase(settings: RumeurSettings, options: object = {}): Pro
   const library = await importLibrary<typeof Library>(settings.checkout);
   if (settings.kind === 'shared') return library.openShared(settings.config, options);
   const peer = await library.Peer.open(settings.config);
-  await peer.whenSynced();
+  await peer.whenReady();
   return peer;
 }

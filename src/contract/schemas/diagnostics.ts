@@ -130,6 +130,8 @@ const peerSummary = z.object({
   labels: z.record(text, text).exactOptional(),
   /** Why the peer rejects all writes; absent if it does not. */
   failure: z.object({ code, message: text }).exactOptional(),
+  /** Why the peer is not ready; absent if it is. */
+  notReady: text.exactOptional(),
   /** The memory pressure on the peer's heap; absent if the state is `ok`. */
   memory: z.enum(MEMORY_STATES).exactOptional(),
   /**

@@ -211,6 +211,15 @@ export const peerSync = z.strictObject({
 /** Another peer, as `status` shows it. @interface */
 export type PeerSync = Infer<typeof peerSync>;
 
+const notReady = z.strictObject({
+  /** The text that `/readyz?verbose` shows. */
+  reason: text,
+  /** The peers that it waits for: the address of each one without a link, and the name of each other one. */
+  waitingFor: z.array(text),
+});
+/** Why a peer is not ready. @interface */
+export type NotReady = Infer<typeof notReady>;
+
 export const diskStatus = z.strictObject({
   /**
    * In the states `full` and `failed`, the peer rejects writes until it recovers. It may reject reads too.
@@ -371,6 +380,8 @@ export const status = z.strictObject({
    * links when it has more than `max`. Present only in clusters that are too large for a full mesh.
    */
   activeView: z.strictObject({ min: count, max: count }).exactOptional(),
+  /** Present while `/readyz` fails. `inSync` is then false, also for each bucket. */
+  notReady: notReady.exactOptional(),
   inSync: z.boolean(),
   /**
    * The buckets that are deferring writes because the timestamps of those writes are too far in the future.
@@ -392,10 +403,17 @@ export const status = z.strictObject({
 export type Status = Infer<typeof status>;
 
 export const syncCheck = z.strictObject({
-  /** True if all live peers have responded, and all have the writes from before the call. */
+  /** True if the peer is ready, all live peers have responded, and all have the writes from before the call. */
   inSync: z.boolean(),
   /** The number of peers that did not respond within 5 seconds; absent if all responded. */
   timedOut: count.exactOptional(),
+  /** Why the peer is not ready; absent if it is. */
+  notReady: text.exactOptional(),
+  /**
+   * The names of the peers that lack writes, have writes that this peer lacks, or did not respond. With
+   * `notReady`, the peers that this peer waits for, as in the status.
+   */
+  waitingFor: z.array(text).exactOptional(),
 });
 /**
  * The result of comparing version vectors with all live peers.

@@ -1,18 +1,10 @@
 import type { RumeurError } from '../../model/base/errors.js';
 import type { Database } from '../database.js';
 import type { CacheRule } from './cache.js';
-import type { AbortOption } from './options.js';
+import type { PeerWaits } from './peer-waits.js';
 
 /** The result of `openShared`. */
-export interface SharedDatabase extends Database {
-  /**
-   * Resolves when the shared peer has caught up with the other peers, as `Peer.whenSynced` does. The wait
-   * continues during a takeover.
-   * @param options `timeoutMs` is the time limit. Default: none
-   * @throws `TIMEOUT`
-   */
-  whenSynced(options?: AbortOption & { readonly timeoutMs?: number | undefined }): Promise<void>;
-}
+export interface SharedDatabase extends Database, PeerWaits {}
 
 /** The options of `openShared`. They may differ between calls and between processes. */
 export interface OpenSharedOptions {

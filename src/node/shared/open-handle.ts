@@ -21,7 +21,7 @@ import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from 
 import { SharedDirectory } from './shared-directory.js';
 import { checkOptionNames } from '../../contract/key-value-validation.js';
 import { parseCacheRules } from '../../client/cache/cache-rules.js';
-import { waitUntilSynced } from './wait-until-synced.js';
+import { createPeerWaits } from '../create-peer-waits.js';
 import { checkDataDir } from '../../storage/open-store.js';
 
 /** Two versions of the package share a peer as two processes do. */
@@ -67,8 +67,13 @@ export async function openHandle(
     const { invoker, session } = await entry.client;
     const lifetime = new Lifetime(entry.lifetime, session);
     const handleInvoker = createHandleInvoker(invoker, release);
-    const db = createDatabase(new CallGuard(handleInvoker, lifetime));
-    return { ...db, whenSynced: (waitOptions) => waitUntilSynced(db, waitOptions) };
+    const guard = new CallGuard(handleInvoker, lifetime);
+    const db = createDatabase(guard);
+    const waits = createPeerWaits(
+      guard,
+      async (_timeoutMs, signal) => (await db.status({ signal })).notReady,
+    );
+    return { ...db, ...waits };
   } catch (error) {
     await release();
     return rethrowAsOwn(error);

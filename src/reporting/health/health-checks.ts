@@ -404,6 +404,19 @@ const checkStarting: Check = ({ up }) => {
   };
 };
 
+/** A peer whose store has failed is not ready either, but `checkFailedPeers` reports it. */
+const checkReadiness: Check = ({ up }) => {
+  const all = up.filter(({ status }) => status.notReady !== undefined && !status.failure);
+  const [first] = all;
+  if (!first) return undefined;
+  return {
+    state: 'behind',
+    sentence: `${formatList(listNames(all))} ${pickForm(all, 'is', 'are')} not ready`,
+    detail: `${first.name} reports: ${first.status.notReady}.`,
+    remedy: suggestInspecting(first),
+  };
+};
+
 const checkMoves: Check = ({ clusterStatus: { placement = {} } }) => {
   for (const [bucket, summary] of Object.entries(placement)) {
     const progress = describeProgress(summary);
@@ -493,6 +506,7 @@ const CHECKS = {
   DATA_DIFFERS: checkDivergence,
   CLOCK_OFFSET: checkClocks,
   WRITES_FAIL: checkWrites,
+  PEER_NOT_READY: checkReadiness,
   BUCKET_MOVING: checkMoves,
   EVENT_LOOP_BLOCKED: checkSpeed('EVENT_LOOP_BLOCKED'),
   DISK_SLOW: checkSpeed('DISK_SLOW'),

@@ -16,6 +16,8 @@ export const HEALTH_FIXES = {
   DATA_DIFFERS: 'run `rumeur <config> verify`; if the difference remains, report a bug',
   CLOCK_OFFSET: 'run `timedatectl set-ntp true` on that machine',
   WRITES_FAIL: 'run the `status` command at that peer',
+  PEER_NOT_READY:
+    'start the peers that it waits for, or run `rumeur <config> wait --ready` while it catches up',
   BUCKET_MOVING: 'wait; `rumeur <config> bucket show <name>` lists the holders, which must all be running',
   PEER_BEHIND: 'run `rumeur <config> wait --synced`',
   MEMBER_REPLACED: 'run `rumeur <config> removePeer --evict <id>`',

@@ -149,6 +149,7 @@ export function getPeerCondition(
     return { state: 'cut', note: missing > 0 ? `cut off, ${formatNumber(missing)} behind` : 'cut off' };
   }
   if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${formatClockOffset(peer)}` };
+  if (status.notReady !== undefined) return { state: 'behind', note: 'not ready' };
   if (isBehind(peer)) return { state: 'behind', note: `${formatNumber(missing)} behind` };
   const refused = status.links.filter((link) => link.refused);
   const isMostlyRefused = refused.length > status.links.length / 2;

@@ -1,3 +1,4 @@
+import type { PeerInfo } from '../../contract/schemas/status.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { within } from '../../model/base/intervals.js';
@@ -16,6 +17,8 @@ export interface CatchUpProgress {
   readonly source: string | undefined;
   /** Whether a first dial or ping is unfinished, or an unresponsive neighbour may have further writes. */
   readonly isWaiting: boolean;
+  /** The peers that it waits for: the address of each one without a link, and the name of each other one. */
+  readonly waitingFor: readonly string[];
   /** Whether a seed, a stored address or a member record leads to another peer. */
   readonly expectsOthers: boolean;
   /** Whether this peer has fetched the writes of at least one neighbour. */
@@ -30,6 +33,16 @@ export interface CatchUpProgress {
 
 interface LinkTargets extends Pick<Link, 'caughtUpAt'> {
   readonly byBucket: Map<BucketName, VersionVector>;
+}
+
+/** If all peers are connected, any of them may be the one that is late or new. */
+function listAwaited(peers: readonly PeerInfo[]): string[] {
+  const absent = peers.filter(({ state }) => state !== 'connected');
+  const awaited = absent.length > 0 ? absent : peers;
+  const labels = awaited.flatMap(
+    ({ direction, url, name }) => (direction === null ? url : null) ?? name ?? [],
+  );
+  return labels.sort();
 }
 
 /**
@@ -71,6 +84,7 @@ export class CatchUpTracker {
     return {
       source: source?.hello?.name,
       isWaiting: ahead.length > 0 || awaitsDial || awaitsPong,
+      waitingFor: listAwaited(others),
       expectsOthers,
       hasSyncedLink: synced.length > 0,
       hasClusterData: synced.some((link) => !mayBeNew(link) || isClusterNew(core)),

@@ -7,9 +7,9 @@ import { invalidArgument } from '../../model/base/errors.js';
 import { signedLabels } from '../../model/security/trust-statement-schemas.js';
 import { syncBucket } from './sync-bucket.js';
 import { verifyAllBuckets, verifyBucket } from './verify-buckets.js';
-import type { BucketComparison } from '../../contract/schemas/status.js';
+import type { BucketComparison, NotReady, SyncCheck } from '../../contract/schemas/status.js';
 import type { ResolvedBucket } from '../placement/bucket-names.js';
-import { startWait } from './sync-wait.js';
+import { getRemainingMs, startWait } from './sync-wait.js';
 
 const ADDRESS = defineArgument({
   name: 'url',
@@ -38,6 +38,13 @@ function toUserNames(comparisons: BucketComparison[], buckets: ResolvedBucket[])
   }
   return comparisons.map((comparison) => ({ ...comparison, ...names.get(comparison.bucket) }));
 }
+
+/** A peer that is not ready is not in sync, even if it has all the writes of its neighbours. */
+const toFailedCheck = ({ reason, waitingFor }: NotReady): SyncCheck => ({
+  inSync: false,
+  notReady: reason,
+  waitingFor,
+});
 
 export const CLUSTER_OPERATIONS: readonly Operation[] = [
   defineOperation({
@@ -123,16 +130,22 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'cluster',
     http: { method: 'GET', path: '/check-sync' },
-    uses: ['cluster', 'placement'],
+    uses: ['cluster', 'placement', 'status'],
     handler: async (caller, _args, { bucket, timeoutMs }) => {
-      const { cluster, placement } = caller.services;
-      if (timeoutMs !== undefined) {
-        if (bucket !== undefined) throw invalidArgument('pass either "bucket" or "timeoutMs", but not both');
-        const wait = startWait(timeoutMs, caller.disconnectSignal?.());
-        return { value: await cluster.checkSync(wait) };
+      const { cluster, placement, status } = caller.services;
+      if (timeoutMs !== undefined && bucket !== undefined) {
+        throw invalidArgument('pass either "bucket" or "timeoutMs", but not both');
       }
-      if (bucket === undefined) return { value: await cluster.checkSync() };
-      return { value: await syncBucket(caller, placement.resolve(bucket).storedNames) };
+      const signal = caller.signal ?? caller.disconnectSignal?.();
+      const wait = timeoutMs === undefined ? undefined : startWait(timeoutMs, signal);
+      const startupProblem = wait && (await status.checkReady(getRemainingMs(wait)));
+      if (startupProblem) return { value: toFailedCheck(startupProblem) };
+      const check =
+        bucket === undefined
+          ? await cluster.checkSync(wait)
+          : await syncBucket(caller, placement.resolve(bucket).storedNames);
+      const notReady = status.findNotReady();
+      return { value: notReady ? toFailedCheck(notReady) : check };
     },
   }),
   defineOperation({

@@ -149,6 +149,7 @@ export class DiagnosticsService implements EngineListener {
       clock: Math.floor(wallClock()),
       provenance: this.#provenance,
       clients: this.clients,
+      findNotReady: () => status.findNotReady(),
       describeLimits: () => status.describeLimits(),
       describeSpeed: () => this.#describeSpeed(),
       describePlacement: () => status.describePlacement(),

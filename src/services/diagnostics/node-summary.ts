@@ -18,6 +18,7 @@ import type {
   RecentWrite,
   WriteArrival,
 } from '../../contract/schemas/diagnostics.js';
+import type { NotReady } from '../../contract/schemas/status.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { PlacementReport } from '../status/placement-report.js';
 import type { ExpectedPeer } from './lag-table.js';
@@ -36,6 +37,7 @@ export interface LocalState {
   readonly clock: number;
   readonly provenance: ProvenanceLog;
   readonly clients: ClientTable;
+  findNotReady(): NotReady | undefined;
   describeLimits(): Pick<PeerSummary, 'limitWarnings'>;
   describeSpeed(): Pick<PeerSummary, 'eventLoop' | 'flushMs' | 'throttled' | 'lateHolders'>;
   describePlacement(): PlacementReport;
@@ -60,6 +62,7 @@ export function buildNodeSummary(
   const { trustHash } = inspector;
   const buckets = engine.buckets();
   const { bucketWarnings } = local.describePlacement();
+  const notReady = local.findNotReady();
   const moving = buckets.filter(({ copy }) => copy !== 'serving');
   const copies = Object.fromEntries(moving.map(({ name, copy }) => [name, copy]));
   return {
@@ -71,6 +74,7 @@ export function buildNodeSummary(
     status: {
       ...summarizeOwnStatus(ownStatus),
       ...inspector.labels(),
+      ...(notReady && { notReady: notReady.reason }),
       ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
       buckets: summarizeBuckets(local),
       ...(bucketWarnings && { bucketWarnings }),

@@ -8,7 +8,8 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Config } from '../../config/config.js';
-import type { DnsStatus } from '../../contract/schemas/status.js';
+import type { DnsStatus, NotReady } from '../../contract/schemas/status.js';
+import { describeWait } from '../../contract/wait-errors.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { STARTING, StartingCalls } from './starting-calls.js';
@@ -29,6 +30,8 @@ interface CatchUpDependencies {
   readonly dns: { readonly status: DnsStatus[] } | undefined;
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;
+  /** Called when the peer starts to wait for its catch-up. */
+  readonly onWait: () => void;
 }
 
 export class CatchUpState implements EngineListener {
@@ -71,16 +74,17 @@ export class CatchUpState implements EngineListener {
   }
 
   /** Measures the progress, and returns why this peer has not caught up. */
-  update(): string | undefined {
+  update(): NotReady | undefined {
     if (this.#isDone) return undefined;
     const problem = this.#findProblem();
     if (problem === undefined) {
       this.#finish();
       return undefined;
     }
-    if (this.#dependencies.engine.closedError) return problem;
+    if (this.#dependencies.engine.closedError || this.isPending) return problem;
     // Poll, so that a finished catch-up is recorded before its link closes.
-    this.#timer ??= setInterval(() => this.update(), POLL_MS).unref();
+    this.#timer = setInterval(() => this.update(), POLL_MS).unref();
+    this.#dependencies.onWait();
     return problem;
   }
 
@@ -100,28 +104,30 @@ export class CatchUpState implements EngineListener {
     clearInterval(this.#timer);
   }
 
-  #findProblem(): string | undefined {
+  #findProblem(): NotReady | undefined {
     const { engine, dns, wallClock } = this.#dependencies;
-    const { source, isWaiting, expectsOthers, hasSyncedLink, hasClusterData, reportsNew, isEmpty } =
-      engine.inspector.measureCatchUp();
+    const progress = engine.inspector.measureCatchUp();
+    const { source, isWaiting, expectsOthers, hasSyncedLink, hasClusterData, reportsNew, isEmpty } = progress;
     const needsSync = expectsOthers && !hasSyncedLink;
     if (needsSync && isEmpty && !this.#isNew) this.#markNew();
     // A replica that restarts after a failure needs this input again.
     if (this.#isNew && !reportsNew) engine.enqueue({ kind: 'startedNew' });
     if (source !== undefined) {
       this.lastBehindAt = wallClock();
-      return `${CATCHING_UP_TEXT} with ${source}`;
+      return { reason: `${CATCHING_UP_TEXT} with ${source}`, waitingFor: [source] };
     }
+    const unresolved = dns?.status.filter(({ addresses }) => addresses.length === 0) ?? [];
+    const waitingFor = [...progress.waitingFor, ...unresolved.map(({ name }) => name)];
     if (this.#isNew && expectsOthers && !hasClusterData) {
       this.lastBehindAt = wallClock();
-      return `${CATCHING_UP_TEXT}: it is new, and reaches ${hasSyncedLink ? ONLY_NEW_PEERS_TEXT : 'none of its peers'}`;
+      const reached = hasSyncedLink ? ONLY_NEW_PEERS_TEXT : 'none of its peers';
+      return describeWait(`${CATCHING_UP_TEXT}: it is new, and reaches ${reached}`, waitingFor);
     }
     // The remaining problems depend on other peers, so the wait for them is bounded.
     if (wallClock() - this.lastBehindAt >= MAX_UNREACHABLE_WAIT_MS) return undefined;
     const isResolving = dns?.status.some(({ resolvedAt }) => resolvedAt === null);
-    return isWaiting || needsSync || isResolving
-      ? `${CATCHING_UP_TEXT}: it is waiting for other peers`
-      : undefined;
+    if (!isWaiting && !needsSync && !isResolving) return undefined;
+    return describeWait(`${CATCHING_UP_TEXT}: it is waiting for other peers`, waitingFor);
   }
 
   #markNew(): void {

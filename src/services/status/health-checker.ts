@@ -1,7 +1,9 @@
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
 import type { Health } from '../../contract/types/health.js';
+import type { NotReady } from '../../contract/schemas/status.js';
+import { describeWait } from '../../contract/wait-errors.js';
 import type { Engine } from '../../runtime/engine.js';
-import { RumeurError } from '../../model/base/errors.js';
+import type { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import { CATCHING_UP_TEXT, type CatchUpState, MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.js';
@@ -39,15 +41,22 @@ export class HealthChecker {
   }
 
   check(): Readiness {
-    const { engine, catchUp, wallClock } = this.#dependencies;
+    return this.#check(this.#checkStartup()?.reason);
+  }
+
+  /** Returns the reason for which `/readyz` fails, if it does. */
+  findNotReady(): NotReady | undefined {
+    const startupProblem = this.#checkStartup();
+    const { store, sync } = this.#check(undefined);
+    const reason = store ?? sync;
+    return reason === undefined ? startupProblem : { reason, waitingFor: [] };
+  }
+
+  #check(startupProblem: string | undefined): Readiness {
+    const { engine, wallClock } = this.#dependencies;
     const { inspector, state, writeRefusal } = engine;
     const { failure } = inspector.resources();
     const isBroken = failure?.code === 'INTERNAL' && wallClock() - failure.since > MAX_RECOVERY_MS;
-    let startupProblem: string | undefined;
-    if (!this.#hasStarted || catchUp.isPending) {
-      startupProblem = this.#findStartupProblem(wallClock());
-      this.#hasStarted = startupProblem === undefined;
-    }
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
     const stopping = this.isStopping ? 'this peer is stopping' : undefined;
     const evicted = inspector.isEvicted ? 'the peer was evicted from its cluster' : undefined;
@@ -60,20 +69,33 @@ export class HealthChecker {
     };
   }
 
-  #findStartupProblem(now: number): string | undefined {
+  #checkStartup(): NotReady | undefined {
+    const { catchUp, wallClock } = this.#dependencies;
+    if (this.#hasStarted && !catchUp.isPending) return undefined;
+    const problem = this.#findStartupProblem(wallClock());
+    this.#hasStarted = problem === undefined;
+    return problem;
+  }
+
+  #findStartupProblem(now: number): NotReady | undefined {
     const { catchUp, consensus } = this.#dependencies;
     const problem = catchUp.update();
     if (problem !== undefined) return problem;
     const groups = [...consensus.buckets.values()];
     const group = groups.find(({ state }) => state.leaderName !== undefined && state.isCatchingUp);
-    if (group) {
+    if (group?.state.leaderName !== undefined) {
       this.#voterBehindAt = now;
-      return `${CATCHING_UP_TEXT} as a voter of '${toUserName(group.name)}'`;
+      const text = `${CATCHING_UP_TEXT} as a voter of '${toUserName(group.name)}'`;
+      return describeWait(text, [group.state.leaderName]);
     }
     // An election depends on other peers, so the wait for it is bounded.
     const waitingSince = Math.max(catchUp.lastBehindAt, this.#voterBehindAt);
     if (now - waitingSince >= MAX_UNREACHABLE_WAIT_MS) return undefined;
-    return groups.every(({ state }) => state.leaderName !== undefined) ? undefined : 'no leader is known yet';
+    const leaderless = groups.filter(({ state }) => state.leaderName === undefined);
+    if (leaderless.length === 0) return undefined;
+    const voters = leaderless.flatMap(({ state }) => state.leadership.voters);
+    const absent = voters.filter(({ state }) => state !== 'up').map(({ name }) => name);
+    return describeWait('no leader is known yet', [...new Set(absent)]);
   }
 }
 
@@ -82,8 +104,8 @@ const POLL_INTERVAL_MS = 20;
 interface Waiter {
   /** The deadline, as a `performance.now()` value. */
   readonly deadline: number;
-  /** Called without an argument when the peer is ready. */
-  readonly settle: (error?: RumeurError) => void;
+  readonly resolve: (notReady: NotReady | undefined) => void;
+  readonly reject: (error: RumeurError) => void;
 }
 
 /**
@@ -91,42 +113,34 @@ interface Waiter {
  * when no waiter is left.
  */
 export class ReadinessWaiter {
-  readonly #health: () => Readiness;
+  readonly #findNotReady: () => NotReady | undefined;
   readonly #closed: () => RumeurError | undefined;
   readonly #waiting = new Set<Waiter>();
 
   /** @param closed returns an error once the peer has closed */
-  constructor(health: () => Readiness, closed: () => RumeurError | undefined) {
-    this.#health = health;
+  constructor(findNotReady: () => NotReady | undefined, closed: () => RumeurError | undefined) {
+    this.#findNotReady = findNotReady;
     this.#closed = closed;
   }
 
-  /** @throws `TIMEOUT` with the reason why the peer is not ready, or the error from `closed` */
-  wait(ms: number): Promise<void> {
+  /** Returns why the peer is still not ready after `ms` milliseconds. @throws the error from `closed` */
+  wait(ms: number): Promise<NotReady | undefined> {
     return new Promise((resolve, reject) => {
-      const settle = (error?: RumeurError): void => (error ? reject(error) : resolve());
-      this.#waiting.add({ deadline: performance.now() + ms, settle });
+      this.#waiting.add({ deadline: performance.now() + ms, resolve, reject });
       if (this.#waiting.size === 1) this.#poll();
     });
   }
 
   #poll(): void {
     const closed = this.#closed();
-    const { store, sync } = this.#health();
-    const reason = store ?? sync;
+    const notReady = this.#findNotReady();
     for (const waiter of this.#waiting) {
       const isLate = performance.now() >= waiter.deadline;
-      if (closed) waiter.settle(closed);
-      else if (reason === undefined) waiter.settle();
-      else if (isLate) waiter.settle(notReadyError(reason));
+      if (closed) waiter.reject(closed);
+      else if (!notReady || isLate) waiter.resolve(notReady);
       else continue;
       this.#waiting.delete(waiter);
     }
     if (this.#waiting.size > 0) setTimeout(() => this.#poll(), POLL_INTERVAL_MS);
   }
 }
-
-const notReadyError = (reason: string): RumeurError =>
-  new RumeurError('TIMEOUT', `the peer did not become ready in time: ${reason}`, {
-    hint: 'use a longer timeout, or continue without waiting. The status shows the replication lag for each peer',
-  });

@@ -2,8 +2,9 @@ import type { Config } from '../../config/config.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import { formatWriteError, type Health, toWriteError } from '../../contract/types/health.js';
 import type { BucketDetails } from '../../contract/schemas/buckets.js';
-import type { BucketStatus, Status } from '../../contract/schemas/status.js';
+import type { BucketStatus, NotReady, Status } from '../../contract/schemas/status.js';
 import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
+import { createWaitError } from '../../contract/wait-errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
@@ -43,7 +44,7 @@ export interface StatusDependencies extends HealthDependencies {
 /** The fields of the status that describe the peer itself, and not its buckets or links. */
 export type OwnStatus = Omit<
   Status,
-  keyof ReplicationStatus | keyof PlacementReport | 'limitWarnings' | 'latency' | 'counters'
+  keyof ReplicationStatus | keyof PlacementReport | 'notReady' | 'limitWarnings' | 'latency' | 'counters'
 >;
 
 /** The counters of the value cache, of automatic pipelining and of topics. */
@@ -70,7 +71,7 @@ export class StatusService {
     this.#dependencies = dependencies;
     this.#checker = new HealthChecker(dependencies);
     this.#readiness = new ReadinessWaiter(
-      () => this.#checker.check(),
+      () => this.findNotReady(),
       () => engine.closedError,
     );
   }
@@ -106,7 +107,9 @@ export class StatusService {
       },
     };
     const uniqueName = bucket?.includes('@') ? placement.resolve(bucket).uniqueName : bucket;
-    return filterByBucket(status, uniqueName);
+    const selected = filterByBucket(status, uniqueName);
+    const notReady = this.findNotReady();
+    return notReady ? markNotReady(selected, notReady) : selected;
   }
 
   /** Returns the part of the status that the node summary and the metric samples are derived from. */
@@ -214,8 +217,27 @@ export class StatusService {
     this.#checker.isStopping = true;
   }
 
-  /** Resolves when `/readyz` would succeed. @throws RumeurError `TIMEOUT`, `CLOSED` */
-  whenReady(timeoutMs: number): Promise<void> {
+  /** Returns the reason for which `/readyz` fails, if it does. */
+  findNotReady(): NotReady | undefined {
+    return this.#checker.findNotReady();
+  }
+
+  /** Like `findNotReady`, but first waits up to `timeoutMs` until the peer is ready. @throws `CLOSED` */
+  checkReady(timeoutMs: number): Promise<NotReady | undefined> {
     return this.#readiness.wait(timeoutMs);
   }
+
+  /** Resolves when `/readyz` would succeed. @throws RumeurError `TIMEOUT`, `CLOSED` */
+  async whenReady(timeoutMs: number): Promise<void> {
+    const notReady = await this.checkReady(timeoutMs);
+    if (notReady) throw createWaitError('ready', timeoutMs, notReady);
+  }
+}
+
+/** A peer that is not ready is not in sync, even if it has all the writes of its neighbours. */
+function markNotReady(status: Status, notReady: NotReady): Status {
+  const buckets = Object.entries(status.buckets).map(
+    ([name, bucket]) => [name, { ...bucket, inSync: false }] as const,
+  );
+  return { ...status, buckets: Object.fromEntries(buckets), notReady, inSync: false };
 }

@@ -39,7 +39,7 @@ describe.each([
     const buckets = { limits: policy === 'leader' ? { policy, voters: [port] } : { policy } };
     const config = { port, storage: 'memory', buckets } as const;
     peer = await fixture.openWith(config, { clock: () => Date.now() + aheadMs });
-    await peer.whenSynced();
+    await peer.whenReady();
     db = implementation === 'remote' ? await connect(peer.url) : peer;
   });
   afterAll(async () => {

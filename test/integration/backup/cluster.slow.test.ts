@@ -85,7 +85,7 @@ test('a stalled catch-up ends at the limit of the command', async () => {
   const config = { cluster: TEST_CLUSTER, storage: 'memory' } as const;
   const peer = await fixture.openWith(config);
   const other = await fixture.openWith({ ...config, peers: [peer.url] });
-  await other.whenSynced();
+  await other.whenReady();
   const vectors = new Map([['default', new VersionVector([['withheld' as WriterId, [1, 1]]])]]);
   using query = jest.spyOn(ClusterQuery.prototype, 'queryVectors');
   query.mockImplementation(async function (this: ClusterQuery) {

@@ -21,7 +21,7 @@ export async function openSamplePeer(fixture: PeerFixture): Promise<Peer> {
       seats: { policy: 'leader', voters: [port] },
     },
   });
-  await peer.whenSynced();
+  await peer.whenReady();
   await peer.set('city', 'Lyon', { tags: ['france'], idempotencyKey: 'once' });
   await peer.set('session', 'é', { ttlMs: 3_600_000 });
   await peer.touch('session', { ttlMs: 7_200_000 });

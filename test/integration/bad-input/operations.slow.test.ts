@@ -36,7 +36,7 @@ const invalidMessages: string[] = [];
 beforeAll(async () => {
   peer = await fixture.openWith({ dataDir: fixture.folder, buckets: BUCKETS });
   await peer.recoverQuorum({ bucket: 'locks', acceptDataLoss: true });
-  await peer.whenSynced();
+  await peer.whenReady();
   [socket, description] = await Promise.all([connect(peer.url), ApiValidator.fetch(peer.url)]);
   socket.onAny((name: string, ...payload) => {
     const problem = description.validateMessage(name, payload);

@@ -19,7 +19,7 @@ beforeAll(async () => {
   const [port = 0] = await findFreePorts(1);
   buckets = { locks: { policy: 'leader', voters: [port] } };
   observer = await fixture.open('observer', { port, buckets });
-  await observer.whenSynced();
+  await observer.whenReady();
 });
 afterAll(() => fixture.close());
 

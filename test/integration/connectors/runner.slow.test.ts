@@ -379,7 +379,7 @@ test('a retry completes while many buckets start their copies', async () => {
 test('runners at three peers share one state bucket, and a remote runner takes over', async () => {
   await using second = await fixture.openWith({ ...CONFIG, peers: [peer.port] });
   await using third = await fixture.openWith({ ...CONFIG, peers: [peer.port] });
-  await Promise.all([second.whenSynced(), third.whenSynced()]);
+  await Promise.all([second.whenReady(), third.whenReady()]);
   const stopAll = [peer, second, third].map((db) => start({}, 'embedded', db));
   await third.set('a', 1);
   await untilTarget({ 'default/a': 1 });

@@ -32,7 +32,7 @@ test('a peer that cannot store hands its connector over, and takes it back when 
   await waitForRunner('a');
   const [inspectorOfA] = canStore.mock.contexts;
   const b = await peers.open('b', { connectors, peers: [a.url], temporary: true });
-  await b.whenSynced();
+  await b.whenReady();
   expect(await findRunner(a)).toBe('a');
   canStore.mockImplementation(function (this: unknown) {
     return this !== inspectorOfA;

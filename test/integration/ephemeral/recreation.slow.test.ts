@@ -97,7 +97,7 @@ test(
     await first.delete('deleted');
     await waitForCollection(first, 'deleted');
     const joined = await fixture.openPeer({ peers: [first.url] });
-    await joined.whenSynced();
+    await joined.whenReady();
     const socket = fixture.track(await connectSocket(joined.url));
     expect(await callForError(socket, 'set', 'deleted', 1, deleted)).toMatchObject({
       code: 'PRECONDITION_FAILED',

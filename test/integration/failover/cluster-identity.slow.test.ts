@@ -59,7 +59,7 @@ test.each(CLIENTS)('a client with %s accepts a temporary peer that has restarted
   const config = { port, storage: 'memory', temporary: true } as const;
   const web = await peers.open('web', { peers: [hub.url], ...config });
   await hub.set('k', 1);
-  await web.whenSynced();
+  await web.whenReady();
   await using db = await open(web.url);
   await web.close();
   await peers.open('web', { peers: [hub.url], ...config });

@@ -43,7 +43,7 @@ test('an unused client probes rarely, unless it has a stream, and until its next
 test('the first write of an unused client avoids a peer that has just frozen', async () => {
   await using frozenPeer = await fixture.openWith(CONFIG);
   await using healthyPeer = await fixture.openWith({ ...CONFIG, peers: [frozenPeer.url] });
-  await healthyPeer.whenSynced();
+  await healthyPeer.whenReady();
   const proxy = fixture.track(await Proxy.to(frozenPeer.port));
   const endpoints = [`http://127.0.0.1:${proxy.port}`, healthyPeer.url];
   await using db = await connect({ endpoints, discover: false, balance: 'round-robin' });

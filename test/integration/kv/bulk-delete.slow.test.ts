@@ -110,7 +110,7 @@ test.each(['clear', 'invalidate'] as const)(
       buckets: { default: { policy: 'leader', voters: [port] } },
     });
     try {
-      await leader.whenSynced();
+      await leader.whenReady();
       // Use control characters to make the keys large: each one takes six bytes when encoded.
       const rows = Array.from({ length: 800 }, (_, i) => [`${i}${'\u0001'.repeat(1_000)}`, 1] as const);
       await leader.setMany(rows.slice(0, 400));

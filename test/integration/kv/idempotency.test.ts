@@ -276,7 +276,7 @@ describe.each(['counter', 'leader'] as const)('the idempotency memory limit in a
       leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
       buckets: { default: policy === 'leader' ? { policy, voters: [port] } : { policy } },
     });
-    await peer.whenSynced();
+    await peer.whenReady();
     const createCaller = async (name: string): Promise<(key: string) => Promise<object>> => {
       const { token } = await peer.createToken(name, { grants: ['read,write default:*'] });
       return async (key) => {

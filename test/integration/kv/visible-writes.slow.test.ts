@@ -11,13 +11,13 @@ import { http } from '../../tools/voters.js';
 const buckets = { once: { policy: 'leader', voters: 1 }, hits: { policy: 'counter' } } as const;
 const fixture = new PeerFixture({ buckets, gossip: { discovery: false } });
 const hub = await fixture.open('hub');
-await hub.whenSynced();
+await hub.whenReady();
 const link = fixture.track(await Proxy.to(hub.port));
 link.delayMs = 30;
 // The two temporary peers have no link to each other.
 const near = await fixture.openWith({ name: 'near', storage: 'memory', temporary: true, peers: [hub.port] });
 const far = await fixture.openWith({ name: 'far', storage: 'memory', temporary: true, peers: [link.port] });
-await Promise.all([near.whenSynced(), far.whenSynced()]);
+await Promise.all([near.whenReady(), far.whenReady()]);
 const client = fixture.track(await connect(near.url));
 afterEach(() => link.heal());
 afterAll(() => fixture.close());

@@ -16,7 +16,7 @@ const open = (i: number): Promise<Peer> =>
 beforeAll(async () => {
   ports = await findFreePorts(3);
   peers = await Promise.all([0, 1, 2].map(open));
-  await Promise.all(peers.map((peer) => peer.whenSynced()));
+  await Promise.all(peers.map((peer) => peer.whenReady()));
   for (const peer of peers) {
     await eventually('a peer is linked to both others', async () => {
       const links = await peer.getPeers();

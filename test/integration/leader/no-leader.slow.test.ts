@@ -89,7 +89,7 @@ beforeAll(async () => {
   sharedConfig = { ...common, port: sharedPort, dataDir: join(fixture.folder, 'shared') };
   const shared = fixture.track(await openShared(sharedConfig));
   for (const db of [other, shared]) {
-    await db.whenSynced();
+    await db.whenReady();
     await db.set('ready', 1);
     await db.set('ready', 1, { bucket: 'placed' });
   }

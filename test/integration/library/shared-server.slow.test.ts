@@ -75,7 +75,7 @@ describe("a peer that shares an application's HTTP server", () => {
     client.disconnect();
 
     const third = await fixture.openWith({ peers: [peer.url] });
-    await third.whenSynced();
+    await third.whenReady();
     expect(await third.get('city')).toBe('Lyon');
   });
 

@@ -153,7 +153,7 @@ test('an interrupted decommission survives a restart, and the command completes 
 
 test('the last copy and the last voter are refused, and the peer stays in service', async () => {
   const only = await open(0, 1);
-  await only.whenSynced();
+  await only.whenReady();
   expect(await decommission(only)).toMatchObject({ code: 4, stderr: expect.stringContaining('last voter') });
   const plain = await open(1, 1, { buckets: {} });
   await open(2, 1, { buckets: {}, peers: [plain.url], storage: 'memory' });

@@ -61,7 +61,7 @@ describe.each<[string, Partial<ConfigInput>]>([
     expect(await client.get('own')).toBe(1);
     const views = [peer, client].flatMap((db) => [db.view(), db.view({ bucket: 'flags' })]);
     await Promise.all([
-      expect(peer.whenSynced({ timeoutMs: 100 })).rejects.toMatchObject({ code: 'TIMEOUT' }),
+      expect(peer.whenReady({ timeoutMs: 100 })).rejects.toMatchObject({ code: 'TIMEOUT' }),
       expect(peer.get('flag', { bucket: 'flags' })).rejects.toMatchObject(CATCHING_UP),
       expect(peer.createBucket('flags')).rejects.toMatchObject(CATCHING_UP),
     ]);
@@ -79,20 +79,20 @@ describe.each<[string, Partial<ConfigInput>]>([
 test('a peer whose seed is temporary waits for the data', async () => {
   const seed = await openSeed();
   const temporary = fixture.track(await fixture.openWith({ temporary: true, peers: [seed.url] }));
-  await temporary.whenSynced();
+  await temporary.whenReady();
   const proxy = fixture.track(await Proxy.to(temporary.port));
   proxy.delayMs = 100;
   const peer = await fixture.open('new', { peers: [proxy.port] });
-  await peer.whenSynced();
+  await peer.whenReady();
   expect(await peer.get('flag')).toBe(true);
 });
 
 test('an empty peer that was ready alone catches up after addPeer', async () => {
   const seed = await openSeed();
   const peer = await fixture.open('new');
-  await peer.whenSynced();
+  await peer.whenReady();
   await peer.addPeer(seed.url);
-  await peer.whenSynced();
+  await peer.whenReady();
   expect(await peer.get('flag')).toBe(true);
 });
 
@@ -150,6 +150,6 @@ test('a token that has not arrived yet is retried', async () => {
   const connecting = connect(peer.url, { token });
   await fixture.open('seed', { cluster, port: seed.port });
   fixture.track(await connecting);
-  await peer.whenSynced();
+  await peer.whenReady();
   await expect(connect(peer.url, { token: 'wrong' })).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
 });

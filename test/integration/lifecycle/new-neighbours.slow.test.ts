@@ -34,7 +34,7 @@ async function expectWaiting(peer: Peer): Promise<void> {
 }
 
 async function expectReady(peer: Peer): Promise<void> {
-  await expect(peer.whenSynced({ timeoutMs: 20_000 })).resolves.toBeUndefined();
+  await expect(peer.whenReady({ timeoutMs: 20_000 })).resolves.toBeUndefined();
 }
 
 test.each<[string, Seeds, Partial<ConfigInput>[]]>([
@@ -56,7 +56,7 @@ test.each<[string, Seeds, Partial<ConfigInput>[]]>([
   await old.set('flag', true);
   await old.close();
   const peers = await openPeers(ports, seeds, (index) => configs[index] ?? {});
-  const flags = peers.map((peer) => peer.whenSynced({ timeoutMs: 30_000 }).then(() => peer.get('flag')));
+  const flags = peers.map((peer) => peer.whenReady({ timeoutMs: 30_000 }).then(() => peer.get('flag')));
   await Promise.all(peers.map(expectWaiting));
   await fixture.open('old', { port });
   expect(await Promise.all(flags)).toEqual(peers.map(() => true));

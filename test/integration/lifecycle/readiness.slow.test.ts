@@ -29,7 +29,7 @@ test('a peer that is fetching writes stays unready beyond the bounded wait', asy
     const joiner = await open('joiner', { peers: [proxy.port], gossip: { discovery: false } });
     await eventually('the peer is fetching', async () => (await probe(joiner)).includes('up with source'));
     skippedMs = LONG_MS;
-    const synced = joiner.whenSynced();
+    const synced = joiner.whenReady();
     proxy.delayMs = 0;
     await synced;
     expect((await joiner.buckets())['default']?.keys).toBe(500);
@@ -46,7 +46,7 @@ test('an empty peer that reaches no peer stays unready, and a survivor with data
   expect(await probe(first)).toContain('it is new, and reaches none of its peers');
   expect((await fetch(`${first.url}/livez`)).status).toBe(200);
   const second = await start(1);
-  await Promise.all([first.whenSynced(), second.whenSynced()]);
+  await Promise.all([first.whenReady(), second.whenReady()]);
   await first.set('key', 1);
   await Promise.all([first.close(), second.close()]);
 
@@ -67,14 +67,14 @@ test('a rolling restart that waits for readiness never loses the majority', asyn
   const config = { peers: ports, buckets: { default: { policy: 'leader', forward: true } } } as const;
   const start = (i: number): Promise<Peer> => open(`p${i}`, { ...config, port: ports[i] as number });
   const running = await Promise.all([0, 1, 2].map(start));
-  await Promise.all(running.map((peer) => peer.whenSynced()));
+  await Promise.all(running.map((peer) => peer.whenReady()));
   for (const i of [0, 1, 2]) {
     await running[i]?.close();
     const other = running[(i + 1) % 3] as Peer;
     await eventually('two voters commit a write', () => other.set('round', i));
     const restarted = await start(i);
     running[i] = restarted;
-    await restarted.whenSynced();
+    await restarted.whenReady();
     expect(await restarted.get('round')).toBe(i);
   }
 }, 90_000);

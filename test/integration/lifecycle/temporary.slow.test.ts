@@ -45,7 +45,7 @@ test('a temporary peer that stops responding does not keep the cluster out of sy
   proxy = await Proxy.to(main.port);
   const config = { gossip: { discovery: false }, peers: [proxy.port], temporary: true };
   const sidecar = await peers.open('sidecar', { ...insecure, ...config });
-  await sidecar.whenSynced();
+  await sidecar.whenReady();
   proxy.hold('both');
   await main.set('key', 1);
   await eventually('the peer counts as gone', async () => (await main.getPeers()).length === 0);
@@ -62,7 +62,7 @@ test('close refuses new writes, fails the readiness probe, and waits for a membe
     temporary: true,
     storage: 'memory',
   });
-  await sidecar.whenSynced();
+  await sidecar.whenReady();
   proxy.partition();
   await sidecar.set('last', 'write');
   const closed = sidecar.close();
@@ -104,7 +104,7 @@ test('temporary peers add no security records, accept tokens, and can be evicted
   const config = { cluster, peers: [main.url], temporary: true };
   for (const storage of ['memory', 'disk'] as const) {
     const sidecar = await peers.open(storage, { ...config, storage });
-    await sidecar.whenSynced();
+    await sidecar.whenReady();
     const client = await connect(sidecar.url, { token });
     await client.set(storage, 1);
     await client.close();

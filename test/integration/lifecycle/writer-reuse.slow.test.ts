@@ -77,7 +77,7 @@ test('a borrower inherits the idempotency records of an id, but not its ephemera
   const second = await peers.open('second', podConfig);
   await second.bucket('hits').incr('key', 1, { idempotencyKey: 'once' });
   expect(getWriterId(await second.set('new', 1))).toBe(getWriterId(old));
-  await second.whenSynced();
+  await second.whenReady();
   expect(await second.bucket('hits').get('key')).toBe(1);
   expect(await second.has('online')).toBe(false);
   expect(JSON.stringify(await second.explain('new'))).toContain('"name":"second"');
@@ -101,7 +101,7 @@ test('a session token follows its writer id to a borrower, and outlives a restar
     await first.close();
     const second = await peers.open('second', podConfig);
     expect(getWriterId(await second.set('key', 2))).toBe(getWriterId(old));
-    await second.whenSynced();
+    await second.whenReady();
     proxy.partition();
     await eventually('the borrower is cut off', async () => (await main.getPeers()).length === 0);
     const token = await writeToAll(second, names);

@@ -23,7 +23,7 @@ async function startBehindThinLinks() {
   const peer = await fixture.openWith(config);
   await peer.set('photo', PHOTO);
   const other = await fixture.openWith({ ...config, peers: [peer.url] });
-  await other.whenSynced();
+  await other.whenReady();
   const proxies = await Promise.all([peer, other].map(({ port }) => Proxy.to(port, { noDelay: true })));
   for (const proxy of proxies) proxy.bytesPerSecond = BYTES_PER_SECOND;
   return {

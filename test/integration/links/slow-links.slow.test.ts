@@ -19,7 +19,7 @@ async function startPair() {
   const listener = await peers.open('listener', { gossip, labels });
   const proxy = track(await Proxy.to(listener.port, { noDelay: true }));
   const dialler = await peers.open('dialler', { gossip, labels, peers: [proxy.port] });
-  await dialler.whenSynced();
+  await dialler.whenReady();
   return { listener, dialler, proxy };
 }
 
@@ -49,7 +49,7 @@ test('an ephemeral key stays while the heartbeats of its host wait behind a larg
 test('an ephemeral key stays while its relayed heartbeats wait behind a large value', async () => {
   const { listener, dialler, proxy } = await startPair();
   const host = await peers.open('host', { gossip: { discovery: false }, peers: [listener.url] });
-  await host.whenSynced();
+  await host.whenReady();
   await host.set('online', true, { ephemeral: true });
   await eventually('the key has spread', () => dialler.has('online'));
   const change = dialler.watch().next();
@@ -148,7 +148,7 @@ test('a peer that has just synced receives the messages of its neighbour', async
   proxy.delayMs = 200;
   const dialler = await peers.open('dialler', { gossip, peers: [proxy.port], storage: 'memory' });
   const next = dialler.subscribe('news').next();
-  await dialler.whenSynced();
+  await dialler.whenReady();
   await listener.publish('news', 'first');
   await dialler.set('key', 1);
   await eventually('the link works', () => listener.has('key'));

@@ -88,7 +88,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
     await runAdvice(one, line);
   }
   await waitUntilHealthy(one);
-  await wiped.whenSynced();
+  await wiped.whenReady();
   expect((await one.voters()).failureTolerance).toBe(1);
   expect((await one.set('seat', 'Eve', { acks: 'all' })).ackedBy).toHaveLength(3);
 });
@@ -154,7 +154,7 @@ test.each(['off', 'required'] as const)(
     const one = await open(0, config);
     await one.recoverQuorum({ bucket: 'default', acceptDataLoss: true });
     const others = await Promise.all([open(1, config), open(2, config)]);
-    await Promise.all(others.map((peer) => peer.whenSynced()));
+    await Promise.all(others.map((peer) => peer.whenReady()));
     await eventually('all peers are voters again', () => one.setVoters([...NAMES]));
     // Poll, because the local peer reports a cluster member as replaced only after dialling that member's
     // address.

@@ -86,7 +86,7 @@ async function openForwardedBucket(policy: 'lww' | 'leader') {
   const holder = await peers.open('holder', config);
   await peers.open('holder2', { ...config, peers: [holder.url] });
   const other = await peers.open('other', { peers: [holder.url] });
-  await other.whenSynced();
+  await other.whenReady();
   await other.createBucket('pages', { policy, on: ['site=a'] });
   await waitForHolders(other, 'pages', ['holder', 'holder2']);
   return other.bucket<string>('pages');

@@ -69,7 +69,7 @@ async function openPair() {
   const near = await fixture.openWith(config);
   const proxy = fixture.track(await Proxy.to(Number(new URL(near.url).port)));
   const far = await fixture.openWith({ ...config, peers: [proxy.port] });
-  await far.whenSynced();
+  await far.whenReady();
   return { near, proxy, far };
 }
 

@@ -179,7 +179,7 @@ test('evicting a peer invalidates the tokens that it created during a partition,
   await evicting.addPeer(unaware.url);
   await ended;
   // Until then, an unknown token gets `CATCHING_UP`.
-  await unaware.whenSynced();
+  await unaware.whenReady();
   expect(await fetchStatus(unaware, '/whoami', token)).toBe(401);
   expect(await fetchStatus(unaware, '/whoami', early)).toBe(200);
 });

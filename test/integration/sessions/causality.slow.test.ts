@@ -21,7 +21,7 @@ beforeAll(async () => {
   const config = { storage: 'memory', buckets } as const;
   b = await fixture.openWith(config);
   a = await fixture.openWith({ ...config, peers: [b.port] });
-  await a.whenSynced();
+  await a.whenReady();
 }, 60_000);
 afterAll(() => fixture.close());
 

@@ -23,7 +23,7 @@ beforeAll(async () => {
   await waitForHolders(front, 'default', 2);
   await front.createBucket('forwarded', { on: ['tier=data'] });
   await waitForHolders(front, 'forwarded', ['holder']);
-  await Promise.all([front.whenSynced(), holder.whenSynced()]);
+  await Promise.all([front.whenReady(), holder.whenReady()]);
 });
 afterEach(() => {
   jest.restoreAllMocks();

@@ -54,7 +54,7 @@ test('a token outlives a rolling restart of in-memory peers', async () => {
   const old = await peers.open('old', inMemory);
   const token = await writeToAll(old, names);
   const replacement = await peers.open('replacement', { peers: [old.url], ...inMemory });
-  await replacement.whenSynced();
+  await replacement.whenReady();
   await old.close();
   expect(await readAll(replacement, token, names)).toEqual(ones);
 });
@@ -67,7 +67,7 @@ test('a lost write of a reused writer id blocks only the sessions that have seen
   await writer.close();
   const proxy = await Proxy.to(member.port);
   const borrower = await peers.open('borrower', { ...inMemory, peers: [proxy.port] });
-  await borrower.whenSynced();
+  await borrower.whenReady();
   await waitForWrites(borrower, names);
   const { version: second } = await borrower.set('second', 1);
   expect(parseDotWriterId(second)).toBe(parseDotWriterId(first));

@@ -125,7 +125,7 @@ describe('a row', () => {
 test('a cause ends ten minutes after its own write, although the value is renewed', async () => {
   const writer = await open();
   const peer = await open({ peers: [writer.port] });
-  await peer.whenSynced();
+  await peer.whenReady();
   const token = await record(writer, (db) => db.set('record', 1));
   await eventually('the entry is written', () => peer.session(token).set('index', 1));
   const countRows = async (): Promise<number> => {
@@ -151,7 +151,7 @@ test('a peer that has not caught up since its start serves no session', async ()
     const started = await open({ peers: [proxy.port], gossip: { dialBackoffMs: [10, 50] } });
     expect(await getOutcomeCode(started.session(token).get('k'))).toBe('SESSION_BEHIND');
     proxy.heal();
-    await started.whenSynced();
+    await started.whenReady();
     expect(await started.session(token).get('k')).toBe(1);
   } finally {
     await proxy.close();

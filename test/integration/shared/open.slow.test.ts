@@ -263,7 +263,7 @@ describe('without a port', () => {
     writeFileSync(path, JSON.stringify({ buckets, log: { level: 'silent' } }));
     for (const expected of [1, 2]) {
       await using db = await openShared(path);
-      await db.whenSynced();
+      await db.whenReady();
       const { value } = await db.locks.request('job', () => db.bucket('locks').incr('runs'));
       expect(value).toBe(expected);
     }
@@ -275,7 +275,7 @@ describe('without a port', () => {
   });
 });
 
-test('whenSynced waits for the data of the other hosts, also across a takeover', async () => {
+test('whenReady waits for the data of the other hosts, also across a takeover', async () => {
   const [port = 0] = await findFreePorts(1);
   const seed = await fixture.open('seed', { port });
   await seed.set('city', 'Lyon');
@@ -283,19 +283,19 @@ test('whenSynced waits for the data of the other hosts, also across a takeover',
   host.configure({ peers: [port] });
   const owner = await host.startWorker();
   const db = await host.open({ failFast: true });
-  await expect(db.whenSynced({ timeoutMs: 1000 })).rejects.toMatchObject(
-    errorWith('TIMEOUT', 'not caught up'),
+  await expect(db.whenReady({ timeoutMs: 1000 })).rejects.toMatchObject(
+    errorWith('TIMEOUT', 'still catching up'),
   );
-  await expect(db.whenSynced({ signal: AbortSignal.timeout(10) })).rejects.toMatchObject({
+  await expect(db.whenReady({ signal: AbortSignal.timeout(10) })).rejects.toMatchObject({
     name: 'TimeoutError',
   });
-  await expect(db.whenSynced({ timeout: 1 } as never)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
-  const city = db.whenSynced().then(() => db.get('city'));
+  await expect(db.whenReady({ timeout: 1 } as never)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+  const city = db.whenReady().then(() => db.get('city'));
   await stopWorker(owner, 'SIGKILL');
   await fixture.open('seed', { port });
   expect(await city).toBe('Lyon');
   await db.close();
-  await expect(db.whenSynced()).rejects.toMatchObject({ code: 'CLOSED' });
+  await expect(db.whenReady()).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
 test('after the crash of an owner, the first read sees what another host has written meanwhile', async () => {
@@ -304,7 +304,7 @@ test('after the crash of an owner, the first read sees what another host has wri
   host.configure({ peers: [port] });
   const owner = await host.startWorker();
   const db = await host.open();
-  await db.whenSynced();
+  await db.whenReady();
   owner.kill('SIGSTOP');
   await other.set('cart', 1);
   // A catch-up fetches the newest writes first, so these delay the cart.

@@ -33,7 +33,7 @@ async function start(layout: 'plain' | 'placed'): Promise<Record<'office' | 'eu'
   const office = await cluster.open('office', config);
   const eu = await cluster.open('eu', { ...config, peers: [office.url], labels: { region: 'eu' } });
   const us = await cluster.open('us', { ...config, peers: [office.url, eu.url], labels: { region: 'us' } });
-  await Promise.all([eu.whenSynced(), us.whenSynced()]);
+  await Promise.all([eu.whenReady(), us.whenReady()]);
   if (layout === 'placed') {
     for (const holder of [eu, us]) {
       await holder.createBucket(holder.name, { policy: 'leader', voters: 1, on: [`region=${holder.name}`] });

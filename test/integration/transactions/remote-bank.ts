@@ -12,7 +12,7 @@ export async function startBank(delayMs: number) {
   const proxy = await Proxy.to(leader.port, { noDelay: true });
   proxy.delayMs = delayMs;
   const coordinator = await fixture.openWith({ ...CONFIG, peers: [proxy.port] });
-  await coordinator.whenSynced({ timeoutMs: 30_000 });
+  await coordinator.whenReady({ timeoutMs: 30_000 });
   for (const bucket of BUCKETS) await coordinator.set('ready', true, { bucket, timeoutMs: 20_000 });
   return {
     leader,

@@ -29,7 +29,7 @@ beforeAll(async () => {
   office = await cluster.open('office', { leader });
   eu = await cluster.open('eu', { leader, peers: [office.url], labels: { region: 'eu' } });
   us = await cluster.open('us', { leader, peers: [office.url, eu.url], labels: { region: 'us' } });
-  await Promise.all([eu.whenSynced(), us.whenSynced()]);
+  await Promise.all([eu.whenReady(), us.whenReady()]);
   await createBucket('eu', eu);
   await createBucket('us', us);
   atOffice = await connect(office.url);

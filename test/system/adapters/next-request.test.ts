@@ -30,11 +30,11 @@ const fixture = new PeerFixture({
   buckets: { leader: { policy: 'leader', voters: 1 } },
 });
 const first = await fixture.open('first');
-await first.whenSynced();
+await first.whenReady();
 const link = fixture.track(await Proxy.to(first.port));
 link.delayMs = 50;
 const second = await fixture.open('second', { peers: [link.port] });
-await second.whenSynced();
+await second.whenReady();
 const agent = new Agent({ keepAlive: true });
 afterAll(async () => {
   agent.destroy();

@@ -32,7 +32,7 @@ beforeAll(async () => {
     security: { mode: 'permissive' },
   });
   await peer.recoverQuorum({ bucket: 'locks', acceptDataLoss: true });
-  await peer.whenSynced();
+  await peer.whenReady();
   description = await ApiValidator.fetch(peer.url);
   const response = await fetch(`${peer.url}/docs`);
   policy = response.headers.get('content-security-policy') ?? '';

@@ -26,7 +26,7 @@ describe('the health check', () => {
 
   test('prefers RUMEUR_PORT to rumeur.json, and rumeur.json to PORT', async () => {
     const peer = await fixture.open('one');
-    await peer.whenSynced();
+    await peer.whenReady();
     await check({ PORT: peer.port });
     fixture.write('rumeur.json', JSON.stringify({ port: peer.port }));
     await check({ PORT: CLOSED_PORT });

@@ -177,7 +177,7 @@ describe.each(['nginx', 'haproxy'] as const)(
         // The proxy must have noticed the first stop, because it may then avoid that peer for too long.
         if (name === 'haproxy') await proxy.waitForOutput('peer1 is DOWN');
         const restarted = await peers.open(peer.name, config);
-        await restarted.whenSynced({ timeoutMs: 30_000 });
+        await restarted.whenReady({ timeoutMs: 30_000 });
         if (name === 'haproxy') await proxy.waitForOutput('peer1 is UP');
       }
     }, 120_000);

@@ -121,7 +121,7 @@ async function countStatuses(path: string, headers?: Record<string, string>): Pr
 }
 
 async function waitUntilReady(): Promise<void> {
-  await Promise.all(apps.map(() => call('db/whenSynced')));
+  await Promise.all(apps.map(() => call('db/whenReady')));
   for (const bucket of ['auth', 'throttler']) {
     await eventually('each process reaches the leader', async () => {
       const reads = apps.map(() => call('db/get', 'none', { bucket, consistency: 'linearizable' }));

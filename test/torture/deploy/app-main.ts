@@ -43,11 +43,11 @@ async function openDatabase(): Promise<Library.Database> {
   const { Peer, openShared } = await importLibrary<typeof Library>(checkout);
   if (database.kind === 'embedded') {
     const peer = await Peer.open(database.configFile);
-    await peer.whenSynced({ timeoutMs: READY_TIMEOUT_MS });
+    await peer.whenReady({ timeoutMs: READY_TIMEOUT_MS });
     return peer;
   }
   const shared = await openShared(database.configFile);
-  await shared.whenSynced({ timeoutMs: READY_TIMEOUT_MS });
+  await shared.whenReady({ timeoutMs: READY_TIMEOUT_MS });
   return shared;
 }
 

@@ -80,7 +80,7 @@ process.on('message', ({ snapshotFile }: { snapshotFile?: string }) => {
 });
 
 const peer = await Peer.open(config);
-await peer.whenSynced({ timeoutMs: 120_000 });
+await peer.whenReady({ timeoutMs: 120_000 });
 await peer.publish('deploys', peer.name);
 console.log(`ready ${peer.name} http://127.0.0.1:${peer.port} ${peer.id}`);
 while (!stopping.signal.aborted) {

@@ -4,7 +4,7 @@ import { createEmitter } from '../../../../examples/drivers/mqemitter.mjs';
 import { RateLimiterRumeur } from '../../../../examples/drivers/rate-limiter-flexible.mjs';
 
 const peer = await Peer.open(JSON.parse(process.argv[2]));
-await peer.whenSynced();
+await peer.whenReady();
 
 const emitter = createEmitter(peer);
 const received = [];

@@ -55,7 +55,7 @@ test('a temporary peer changes the buckets', async () => {
   const cluster = { secretFile: peers.write('secret', 'a-long-random-secret-for-this-cluster') };
   const hq = await peers.open('hq', { gossip, cluster });
   const pod = await peers.open('pod', { gossip, cluster, temporary: true, peers: [hq.url] });
-  await pod.whenSynced();
+  await pod.whenReady();
   await eventually('the pod knows a member', () => pod.createBucket(bucket));
   await waitForHolders(hq, bucket, ['hq']);
 }, 60_000);

@@ -107,7 +107,7 @@ test('a scan that cannot reach a shard fails by name, and the other shards still
   await expect(snapshot.keys({ bucket: 'events' }).toArray()).rejects.toMatchObject({
     code: 'INVALID_STATE',
   });
-  await a.whenSynced();
+  await a.whenReady();
   await c.close();
   await expect(a.bucket('events').keys().toArray()).rejects.toMatchObject({
     code: 'BUCKET_UNAVAILABLE',

@@ -26,7 +26,7 @@ async function openShops(): Promise<[office: Peer, lyon: Peer, nice: Peer]> {
   const office = await cluster.open('office');
   const openShop = async (shop: string): Promise<Peer> => {
     const peer = await cluster.open(shop, { peers: [office.url], labels: { shop } });
-    await peer.whenSynced();
+    await peer.whenReady();
     await peer.createBucket(shop, { on: [`shop=${shop}`] });
     await peer.bucket(shop).setMany(
       KEYS.map((key) => {

@@ -92,7 +92,7 @@ exports.defineCases = ({ test, timers, Peer, connect, RateLimiter }) => {
 
     async 'two peers replicate'(peer, keep) {
       const other = keep(await Peer.open({ ...CONFIG, peers: [peer.url] }));
-      await other.whenSynced();
+      await other.whenReady();
       await checkExpiry(peer);
       await peer.set('last', 1);
       for await (const change of other.changes({ since: 'start' })) {
