@@ -1,3 +1,4 @@
+import { getCopyRule } from '../../src/config/copy-rule.js';
 import { newId } from '../../src/runtime/new-id.js';
 import { compactStore } from '../../src/storage/offline-maintenance.js';
 import type { CommandModule } from '../command.js';
@@ -16,8 +17,8 @@ export const command: CommandModule = {
 
   async run({ cliSession }) {
     const dataDir = await requireDataDir(cliSession, 'there is nothing to compact');
-    const { ifCopied } = await cliSession.config();
-    const { before, after } = await compactStore(dataDir, newId, ifCopied);
+    const copyRule = getCopyRule(await cliSession.config());
+    const { before, after } = await compactStore(dataDir, newId, copyRule);
     const text = `OK ${formatSize(before.fileBytes)} before, ${formatSize(after.fileBytes)} now\n`;
     await printResult(cliSession, { before, after }, text);
     return undefined;

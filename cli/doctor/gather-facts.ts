@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { dirname } from 'node:path';
+import { getCopyRule } from '../../src/config/copy-rule.js';
 import type { Config } from '../../src/config/config.js';
 import { type DnsPeers, isDnsEntry, parseDnsEntry } from '../../src/config/dns-peers.js';
 import { EnvironmentOverrides } from '../../src/config/environment.js';
@@ -153,14 +154,10 @@ function listSeedUrls({ host, port, peers, advertise }: Config, dns: readonly Dn
   return [...urls].filter((url) => !isOwn(url));
 }
 
-async function tryOpeningStore({
-  dataDir,
-  cluster,
-  buckets,
-  ifCopied,
-}: Config): Promise<RumeurError | undefined> {
+async function tryOpeningStore(config: Config): Promise<RumeurError | undefined> {
+  const { dataDir, cluster, buckets } = config;
   try {
-    await checkDataDir(dataDir, ifCopied);
+    await checkDataDir(dataDir, getCopyRule(config));
     await checkStoreOpens(dataDir, { cluster: cluster.name, buckets });
     return undefined;
   } catch (error) {

@@ -92,7 +92,7 @@ export class View<T> implements LiveView<T> {
     this.#decode = decode;
     this.ready = new Promise((resolve, reject) => {
       this.subscribe(() => {
-        if (this.#status === 'live') resolve();
+        if (this.#status === 'live' || this.#status === 'stale') resolve();
         if (this.#stopped.signal.aborted) reject(this.#error ?? createClosedError());
       });
     });
@@ -151,23 +151,25 @@ export class View<T> implements LiveView<T> {
     await followFeed(follower, this.#stopped.signal);
   }
 
-  async #apply({ changes, liveCursor }: ChangePage<Item>, maxBytes: number): Promise<void> {
+  async #apply({ changes, liveCursor, isStale }: ChangePage<Item>, maxBytes: number): Promise<void> {
     // These three fields describe the feed, and are not part of a `KeyValue`.
     // eslint-disable-next-line @typescript-eslint/no-unused-vars
     for (const { bucket, cursor, partialCursor, ...row } of changes) {
       const next = row.value === undefined ? undefined : await this.#toEntry(row);
       this.#entries.stage(row.key, next);
     }
+    const isComplete = liveCursor !== undefined || isStale;
     // While the feed catches up, new keys may arrive before the deletes that make room for them.
-    const allowedBytes = liveCursor === undefined ? 2 * maxBytes : maxBytes;
+    const allowedBytes = isComplete ? maxBytes : 2 * maxBytes;
     if (this.#entries.bytes > allowedBytes) {
       throw new RumeurError('LIMIT_REACHED', `the entries of the view exceed ${maxBytes} bytes`, {
         hint: 'use a longer prefix, or raise "maxBytes"',
       });
     }
-    if (liveCursor === undefined || this.#stopped.signal.aborted) return;
+    if (!isComplete || this.#stopped.signal.aborted) return;
     const hasChanged = this.#entries.commit();
-    if (hasChanged || this.#status !== 'live') this.#publish('live');
+    const status = isStale ? 'stale' : 'live';
+    if (hasChanged || this.#status !== status) this.#publish(status);
   }
 
   async #toEntry(row: KeyValue<string>): Promise<SizedEntry<T>> {

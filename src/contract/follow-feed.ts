@@ -23,6 +23,7 @@ const TEMPORARY_CODES: readonly ErrorCode[] = [
 /** The fields of a `FeedItem` that mark a position. */
 interface Position {
   readonly upToDate?: true;
+  readonly stale?: true;
   readonly cursor?: string;
   readonly partialCursor?: string;
 }
@@ -32,6 +33,8 @@ export interface ChangePage<Item> {
   readonly changes: readonly Exclude<Item, { readonly upToDate: true }>[];
   /** The position after the changes. It is absent while the feed is catching up, and at a `partialCursor`. */
   readonly liveCursor: string | undefined;
+  /** Whether the changes complete the state of a restarted peer that has not caught up. Only a view gets that. */
+  readonly isStale: boolean;
 }
 
 export interface FeedFollower<Item> {
@@ -85,10 +88,11 @@ async function* readPages<Item extends Position>(
   };
   const changes: ChangePage<Item>['changes'][number][] = [];
   for await (const item of follower.open({ signal, onStatus })) {
-    if (item.upToDate) hasCaughtUp = true;
+    const isStale = item.stale === true;
+    if (item.upToDate) hasCaughtUp = !isStale;
     else changes.push(item as (typeof changes)[number]);
     if (item.cursor === undefined && item.partialCursor === undefined) continue;
-    yield { changes: changes.splice(0), liveCursor: hasCaughtUp ? item.cursor : undefined };
+    yield { changes: changes.splice(0), liveCursor: hasCaughtUp ? item.cursor : undefined, isStale };
   }
 }
 

@@ -9,6 +9,7 @@ import {
   type RowChange,
   type FeedBatch,
   toBatchEnd,
+  toUpToDateItem,
   type TopicMessage,
 } from '../contract/types/watch-and-topic-events.js';
 import { createLocalRouter } from '../services/placement/local-router.js';
@@ -270,13 +271,14 @@ async function* flattenFeed(
   { purpose }: Options,
 ): AsyncGenerator<StreamItem, undefined> {
   for await (const batch of feed) {
-    const { rows, cursor, isUpToDate, isInterrupted } = batch;
+    const { rows, isInterrupted } = batch;
     for (const [i, row] of rows.entries()) {
       const isLastRow = i === rows.length - 1;
       if (isLastRow) yield { ...toItem(row), ...toBatchEnd(batch, purpose) };
       else yield toItem(row);
     }
     if (isInterrupted && purpose) yield { status: 'disconnected' };
-    if (isUpToDate) yield { upToDate: true, cursor };
+    const marker = toUpToDateItem(batch, purpose);
+    if (marker) yield marker;
   }
 }

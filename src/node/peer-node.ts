@@ -110,7 +110,7 @@ export class PeerNode {
     config: Config,
     { logger, opener, initialStore, http, ownAddress, security, dns, decommissionStage }: NodeResources,
     clock: () => number,
-    { faultInjector, wrapTransport }: NodeEnvironment,
+    { faultInjector, wrapTransport, restoreFrom }: NodeEnvironment,
   ) {
     this.config = config;
     this.logger = logger;
@@ -141,6 +141,7 @@ export class PeerNode {
       security,
       dns,
       decommissionStage,
+      isRestoring: restoreFrom !== undefined,
       faultInjector,
       getDispatcher: () => this.dispatcher,
       moveClients: () => this.#socketIo.moveClients(),

@@ -1,3 +1,4 @@
+import { getCopyRule } from '../config/copy-rule.js';
 import type { Config } from '../config/config.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { openMemory, openStore, writeGitignore } from '../storage/open-store.js';
@@ -39,7 +40,7 @@ export class ConfiguredStoreOpener implements StoreOpener {
   }
 
   async open(hasRunningCopy = false): Promise<ReadableStore> {
-    const { storage, dataDir, cluster, buckets, limits, ifCopied } = this.#config;
+    const { storage, dataDir, cluster, buckets, limits } = this.#config;
     if (storage === 'memory') {
       await settleHeap(processHeap, limits.heapPercent);
       return openMemory(newId, this.#memory);
@@ -49,7 +50,7 @@ export class ConfiguredStoreOpener implements StoreOpener {
       directory: dataDir,
       newId,
       manifest: { cluster: cluster.name, buckets },
-      ifCopied,
+      ...getCopyRule(this.#config),
       hasRunningCopy: takesNewIdentity,
       isUnreliable: this.#isUnreliable,
       onCorruption: (error) => this.#onLog(buildCorruptionEvent(dataDir, error)),

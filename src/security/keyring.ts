@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { getCopyRule } from '../config/copy-rule.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { TrustStore } from '../model/security/trust-store.js';
 import type { TrustStatement } from '../model/security/trust-statement-schemas.js';
@@ -56,7 +57,7 @@ export class Keyring {
    * @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED`
    */
   static async open(config: Config, hooks: SecurityHooks): Promise<Keyring> {
-    await checkDataDir(config.dataDir, config.ifCopied);
+    await checkDataDir(config.dataDir, getCopyRule(config));
     const files = getKeyFilePaths(config.dataDir);
     try {
       const key = await readOrCreate(files.key, generateKey);

@@ -2,20 +2,22 @@
 import { assert, RumeurError } from '../model/base/errors.js';
 import { isId, type WriterId, type PeerId } from '../model/base/ids.js';
 import type { ReplayResult } from './log/replay.js';
-import { COPY_HINT, type CopyAnswer } from '../model/copy-answers.js';
+import { COPY_HINT, type CopyRule } from '../model/copy-answers.js';
 
 /**
- * A peer that has never met another peer needs no answer: no cluster depends on its votes or its writes.
+ * A peer that has never met another peer needs no answer: no cluster depends on its votes or its writes. But if
+ * its config names peers, it is about to join their cluster, with leader buckets that have elected it alone.
  * @throws RumeurError `CONFIG_INVALID` if the store is a copy, and the operator has not said what it is
  */
 export function rejectUnexplainedCopy(
   { isCopy, ids, state }: Pick<ReplayResult, 'isCopy' | 'ids' | 'state'>,
-  answer: CopyAnswer | undefined,
+  { ifCopied, namesPeers = false }: CopyRule,
   directory: string,
 ): void {
-  if (!isCopy || answer !== undefined) return;
+  if (!isCopy || ifCopied !== undefined) return;
   const knownIds = [...state.members.keys(), ...state.addresses.flatMap(({ id }) => id ?? [])];
-  if (knownIds.every((id) => id === ids?.peer)) return;
+  const hasMetOthers = knownIds.some((id) => id !== ids?.peer);
+  if (!hasMetOthers && !namesPeers) return;
   throw new RumeurError('CONFIG_INVALID', `${directory} is a copy of a peer's data directory`, {
     hint: COPY_HINT,
     details: { reason: 'copied' },

@@ -17,7 +17,7 @@ import { segmentFileName } from './log/segment-frame-source.js';
 import { openStore } from './open-store.js';
 import { runCooperatively } from './run-cooperatively.js';
 import type { StoreSizes } from './store-types.js';
-import type { CopyAnswer } from '../model/copy-answers.js';
+import type { CopyRule } from '../model/copy-answers.js';
 
 /* Maintenance of the data directory of a stopped peer. */
 
@@ -35,10 +35,10 @@ export interface CompactionResult {
 export async function compactStore(
   directory: string,
   newId: () => string,
-  ifCopied?: CopyAnswer,
+  copyRule: CopyRule = {},
 ): Promise<CompactionResult> {
   await checkIsStore(directory);
-  const store = await openStore({ directory, newId, ifCopied });
+  const store = await openStore({ directory, newId, ...copyRule });
   const before = store.sizes();
   const writable = await store.begin();
   try {

@@ -24,18 +24,16 @@ import { loadStoredState } from './load-stored-state.js';
 import { checkManifest, recordManifest, type Manifest } from './manifest.js';
 import { rejectPartialRestore } from './restore-marker.js';
 import { chooseIds, rejectUnexplainedCopy } from './choose-ids.js';
-import type { CopyAnswer } from '../model/copy-answers.js';
+import type { CopyRule } from '../model/copy-answers.js';
 import { replaceInodeMarker } from './inode-marker.js';
 
-export interface StoreOptions {
+export interface StoreOptions extends CopyRule {
   /** The data directory. It is created if missing, and locked while the store is open. */
   readonly directory: string;
   /** Returns a random 21-character nanoid, for the peer id and the writer id. */
   readonly newId: () => string;
   /** The cluster name and bucket policies from the config. If given, they must match the stored values. */
   readonly manifest?: Manifest;
-  /** What the directory is, if it turns out to be a copy. */
-  readonly ifCopied?: CopyAnswer | undefined;
   /** Whether another process is running on a copy of this store. If so, this store gets a new peer id. */
   readonly hasRunningCopy?: boolean;
   /**
@@ -65,7 +63,7 @@ export interface StoreOptions {
 export async function openStore(options: StoreOptions): Promise<ReadableStore> {
   const directory = resolve(options.directory);
   try {
-    await checkDataDir(directory, options.ifCopied);
+    await checkDataDir(directory, options);
     await makeDirectory(directory);
     const lock = await lockDirectory(directory);
     const fs = new DiskFileSystem(directory);
@@ -107,11 +105,11 @@ export async function openMemory(
  * @throws RumeurError `CONFIG_INVALID` if the directory has a store of another format, or a copy
  *   without `ifCopied`
  */
-export async function checkDataDir(directory: string, ifCopied: CopyAnswer | undefined): Promise<void> {
+export async function checkDataDir(directory: string, rule: CopyRule): Promise<void> {
   const fs = new DiskFileSystem(resolve(directory));
   try {
     const found = await runCooperatively(new Replay(fs).inspect());
-    rejectUnexplainedCopy(found, ifCopied, directory);
+    rejectUnexplainedCopy(found, rule, directory);
   } catch (error) {
     // The directory may not exist yet. `openStore` reports one that is unreadable.
     if (error instanceof RumeurError && error.code === 'CONFIG_INVALID') throw error;

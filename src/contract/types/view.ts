@@ -15,7 +15,8 @@ export interface ViewOptions extends BucketOption {
 /**
  * - `loading`: the first entries have not arrived yet.
  * - `live`: the view follows the changes.
- * - `stale`: the view is disconnected, reloading or behind. It keeps its entries, and recovers by itself.
+ * - `stale`: the view is disconnected, reloading or behind, or its peer has restarted and not caught up yet. It
+ *   keeps its entries, and recovers by itself.
  * - `failed`: the view has stopped, because of an error that no retry can cure.
  * - `closed`: the view or its database was closed.
  */
@@ -36,8 +37,9 @@ export interface ViewSnapshot<T = Json> {
  */
 export interface LiveView<T = Json> {
   /**
-   * Resolves when the view first has all entries, however long an outage delays that. Rejects if the view fails
-   * before, or with `CLOSED` if it is closed before. You need not await it.
+   * Resolves when the view first has all entries, however long an outage delays that. At a restarted peer, these
+   * are the stored entries, which may be `stale`. Rejects if the view fails before, or with `CLOSED` if it is closed
+   * before. You need not await it.
    */
   readonly ready: Promise<void>;
   /** Returns the value of a key in the current snapshot. The key includes the prefix. */

@@ -43,6 +43,11 @@ export interface FeedBatch {
    * follows the recovery.
    */
   readonly isInterrupted?: boolean;
+  /**
+   * Set if this batch brings the reader to the state of a restarted peer that has not caught up yet. Only a view
+   * shows that state.
+   */
+  readonly isStale?: boolean;
 }
 
 /** The last part of a cursor that may point into an atomic batch. */
@@ -59,6 +64,15 @@ export const toCursorField = (cursor: string): CursorField =>
 /** Like `toCursorField`. A view shows its entries at each `cursor`, so it gets none inside a backlog. */
 export function toBatchEnd({ cursor, hasMore }: FeedBatch, purpose?: 'cache' | 'view'): CursorField {
   return hasMore && purpose === 'view' ? { partialCursor: cursor } : toCursorField(cursor);
+}
+
+/** Returns the item that follows a batch after which the reader has a complete state, if there is one. */
+export function toUpToDateItem(
+  { cursor, isUpToDate, isStale }: FeedBatch,
+  purpose?: 'cache' | 'view',
+): { upToDate: true; cursor: string; stale?: true } | undefined {
+  if (isUpToDate) return { upToDate: true, cursor };
+  return isStale && purpose === 'view' ? { upToDate: true, cursor, stale: true } : undefined;
 }
 
 /** A message for the current subscribers of a topic. */

@@ -3,6 +3,7 @@
  * "Generations" in docs/internals/replication.md explains the design.
  */
 import { hash } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import {
   type BackupHeader,
@@ -22,6 +23,8 @@ import type { StoredState } from '../../replica/state/store-interface.js';
 import { processHeap } from '../../runtime/js-heap.js';
 import { createLoadCheck } from '../../runtime/memory-monitor.js';
 import type { StoreOpener } from '../../runtime/store-opener.js';
+import { getNewPeerMarkerPath } from '../../services/status/catch-up-state.js';
+import { toDiskError } from '../../storage/disk-errors.js';
 import { discardPartialRestore, setRestoreMarker } from '../../storage/restore-marker.js';
 import type { ReadableStore, Store } from '../../storage/store-types.js';
 import type { SecurityModule } from '../security-module.js';
@@ -81,11 +84,23 @@ export async function openRebuiltStore(location: string, context: RebuildContext
     store.commit({ ...EMPTY_BATCH, removedMembers: store.initial.members.map(({ peer }) => peer) });
     await fill(store);
     await store.flushed();
-    if (directory !== undefined) await setRestoreMarker(directory, 'absent');
+    if (directory !== undefined) {
+      await markNew(directory);
+      await setRestoreMarker(directory, 'absent');
+    }
   } finally {
     await store.close();
   }
   return opener.open();
+}
+
+/** The seeds may run another generation, so the peer is not ready until they have accepted it. */
+async function markNew(directory: string): Promise<void> {
+  try {
+    await writeFile(getNewPeerMarkerPath(directory), '');
+  } catch (error) {
+    throw toDiskError(error, directory);
+  }
 }
 
 class Rebuild {

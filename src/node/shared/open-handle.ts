@@ -6,6 +6,7 @@
  * clients therefore lives on `globalThis`, and a client may come from another copy.
  */
 import process from 'node:process';
+import { getCopyRule } from '../../config/copy-rule.js';
 import { CallGuard } from '../../client/call-guard.js';
 import { Lifetime } from '../../client/lifetime.js';
 import { checkOptions } from '../../client/connect-options.js';
@@ -46,7 +47,7 @@ export async function openHandle(
 ): Promise<SharedDatabase> {
   const { onWarning, ...settings } = parseOptions(options);
   const config = await loadSharedConfig(input);
-  await checkDataDir(config.dataDir, config.ifCopied);
+  await checkDataDir(config.dataDir, getCopyRule(config));
   const directoryId = await new SharedDirectory(config.dataDir).ensure();
   // These options are properties of the client.
   const key = `${directoryId} ${JSON.stringify(settings)}`;

@@ -11,7 +11,10 @@ import { findMissingDots } from '../../replica/sync/remote-vectors.js';
 import { listUserBuckets } from './bucket-status.js';
 import { listPeers } from './peer-list.js';
 
-/** How far a starting peer has caught up. Temporary neighbours count only if all permanent peers are new. */
+/**
+ * How far a starting peer has caught up. A permanent peer counts its temporary neighbours only if all other
+ * permanent peers are new.
+ */
 export interface CatchUpProgress {
   /** The name of a responsive neighbour whose writes this peer is still fetching. */
   readonly source: string | undefined;
@@ -25,6 +28,8 @@ export interface CatchUpProgress {
   readonly hasSyncedLink: boolean;
   /** Whether one of those neighbours is not new, or the whole cluster is. */
   readonly hasClusterData: boolean;
+  /** Whether it has neighbours, but only temporary ones that do not count. */
+  readonly hasOnlyTemporaryLinks: boolean;
   /** Whether the replica reports to its neighbours that this peer is new. */
   readonly reportsNew: boolean;
   /** Whether this peer has no writes and knows no other member. */
@@ -55,11 +60,12 @@ export class CatchUpTracker {
   measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
     const { core, liveness } = replica;
     const known = listPeers(core, allLinks, replica);
-    const dialsOthers = core.options.temporary === true || core.addresses.expectsOthers;
     const isNewNeighbour = (id: string | null): boolean =>
       allLinks.some(({ hello, newHops }) => hello?.peer === id && newHops !== undefined);
-    const countsTemporary =
-      dialsOthers && known.every(({ id, temporary }) => temporary === true || isNewNeighbour(id));
+    const lacksOldPermanentPeer =
+      core.addresses.expectsOthers &&
+      known.every(({ id, temporary }) => temporary === true || isNewNeighbour(id));
+    const countsTemporary = core.options.temporary === true || lacksOldPermanentPeer;
     const others = known.filter(({ temporary }) => countsTemporary || !temporary);
     const links = allLinks.filter(({ hello }) => countsTemporary || !hello?.temporary);
     const buckets = [...core.buckets.values()];
@@ -88,6 +94,7 @@ export class CatchUpTracker {
       expectsOthers,
       hasSyncedLink: synced.length > 0,
       hasClusterData: synced.some((link) => !mayBeNew(link) || isClusterNew(core)),
+      hasOnlyTemporaryLinks: links.length === 0 && allLinks.length > 0,
       reportsNew: core.newHops !== undefined,
       isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
     };

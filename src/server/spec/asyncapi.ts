@@ -34,7 +34,15 @@ const SERVER_EVENTS = {
   change: z
     .union([
       change.extend(position),
-      z.strictObject({ id: z.string(), upToDate: z.literal(true), cursor: z.string() }),
+      z.strictObject({
+        id: z.string(),
+        upToDate: z.literal(true),
+        cursor: z.string(),
+        stale: z
+          .literal(true)
+          .exactOptional()
+          .describe('with the `purpose` of a view: the peer has not caught up'),
+      }),
       z.strictObject({ ...position, key: z.string() }).describe('with the `purpose` of a cache'),
       z.strictObject({ id: z.string(), status: z.literal('disconnected') }).describe('with a `purpose`'),
     ])

@@ -20,8 +20,9 @@ export const CATCHING_UP_TEXT = 'the peer is still catching up';
 const ONLY_NEW_PEERS_TEXT =
   'only new peers. Start all of their seeds and its own, or remove the absent ones with removePeer';
 const POLL_MS = 20;
-/** This file exists until the first catch-up of a peer that started empty and has seeds. */
-const NEW_PEER_MARKER = 'new-peer';
+
+/** This file exists until the first catch-up of a peer that has seeds, and started empty or from a backup. */
+export const getNewPeerMarkerPath = (dataDir: string): string => join(dataDir, 'new-peer');
 
 interface CatchUpDependencies {
   readonly engine: Engine;
@@ -30,6 +31,8 @@ interface CatchUpDependencies {
   readonly dns: { readonly status: DnsStatus[] } | undefined;
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;
+  /** Whether the peer was started with `restoreFrom`. */
+  readonly isRestoring: boolean;
   /** Called when the peer starts to wait for its catch-up. */
   readonly onWait: () => void;
 }
@@ -47,18 +50,24 @@ export class CatchUpState implements EngineListener {
 
   /** Construct it before the peer accepts a write. */
   constructor(dependencies: CatchUpDependencies) {
-    const { engine, config, wallClock } = dependencies;
+    const { engine, config, wallClock, isRestoring } = dependencies;
     this.#dependencies = dependencies;
     this.lastBehindAt = wallClock();
-    this.#markerPath = config.storage === 'memory' ? undefined : join(config.dataDir, NEW_PEER_MARKER);
-    this.#isNew = this.#markerPath !== undefined && existsSync(this.#markerPath);
+    this.#markerPath = config.storage === 'memory' ? undefined : getNewPeerMarkerPath(config.dataDir);
+    // A store in memory has no marker, and has had no earlier run.
+    this.#isNew = this.#markerPath === undefined ? isRestoring : existsSync(this.#markerPath);
     // A peer without seeds is checked later, because its first call may be `addPeer` or `join`.
-    if (engine.inspector.measureCatchUp().expectsOthers) this.update();
+    if (this.#isNew || engine.inspector.measureCatchUp().expectsOthers) this.update();
   }
 
   /** Whether this peer is waiting for its catch-up. It is cheap enough for the path of a request. */
   get isPending(): boolean {
     return this.#timer !== undefined;
+  }
+
+  /** Whether this peer is waiting for its catch-up, but has a useful copy from an earlier run. */
+  get isStale(): boolean {
+    return this.isPending && !this.#isNew;
   }
 
   /**
@@ -120,7 +129,8 @@ export class CatchUpState implements EngineListener {
     const waitingFor = [...progress.waitingFor, ...unresolved.map(({ name }) => name)];
     if (this.#isNew && expectsOthers && !hasClusterData) {
       this.lastBehindAt = wallClock();
-      const reached = hasSyncedLink ? ONLY_NEW_PEERS_TEXT : 'none of its peers';
+      const withoutLink = progress.hasOnlyTemporaryLinks ? 'only temporary peers' : 'none of its peers';
+      const reached = hasSyncedLink ? ONLY_NEW_PEERS_TEXT : withoutLink;
       return describeWait(`${CATCHING_UP_TEXT}: it is new, and reaches ${reached}`, waitingFor);
     }
     // The remaining problems depend on other peers, so the wait for them is bounded.

@@ -5,6 +5,7 @@ import {
   type RowChange,
   type FeedBatch,
   toBatchEnd,
+  toUpToDateItem,
   type TopicMessage,
 } from '../../contract/types/watch-and-topic-events.js';
 import { formatChange } from '../../contract/value-codec.js';
@@ -168,7 +169,7 @@ export class ConnectionWatches {
     const { backlog } = this.#listener;
     const waitForDrain = () => unlessAborted(stopped, () => backlog.whenDrained()).catch(() => undefined);
     for await (const batch of feed) {
-      const { rows, cursor, isUpToDate, isInterrupted } = batch;
+      const { rows, isInterrupted } = batch;
       if (!this.#stops.has(id)) return;
       rows.forEach((row, i) => {
         const isLastRow = i === rows.length - 1;
@@ -177,7 +178,8 @@ export class ConnectionWatches {
         else this.#send(id, row, raw, cursorField);
       });
       if (isInterrupted && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
-      if (isUpToDate) this.#listener.emit('change', { id, upToDate: true, cursor });
+      const marker = toUpToDateItem(batch, purpose);
+      if (marker) this.#listener.emit('change', { id, ...marker });
       // Wait only once, so that the client's other streams cannot starve a cache or a view.
       if (purpose && backlog.bytes > MAX_LIVE_BACKLOG_BYTES) await waitForDrain();
       // Backpressure: stop reading from the store until the client has caught up.

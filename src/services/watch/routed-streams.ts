@@ -236,7 +236,7 @@ async function* pullFeed(
     const feed = shards ? pullShards(shards) : pull(bucket);
     for await (const batch of feed) {
       since = batch.cursor;
-      if (batch.rows.length > 0 || batch.isUpToDate || batch.isInterrupted) yield batch;
+      if (batch.rows.length > 0 || batch.isUpToDate || batch.isInterrupted || batch.isStale) yield batch;
     }
   } catch (thrown) {
     if (ending.signal.aborted) return;

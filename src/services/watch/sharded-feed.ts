@@ -106,6 +106,7 @@ export async function* mergeFeeds(
   const reader = new ShardReader(feeds);
   const isView = purpose === 'view';
   const behind = new Set(feeds.keys());
+  const stale = new Set<number>();
   const paused: number[] = [];
   for (const shard of feeds.keys()) void reader.pull(shard);
   let heartbeatAt = 0;
@@ -117,8 +118,15 @@ export async function* mergeFeeds(
     for (const { shard, batch } of taken) {
       cursors[shard] = batch.cursor;
       const isWaiting = !batch.isUpToDate && batch.rows.length === 0;
-      if (batch.isUpToDate) behind.delete(shard);
-      if (isWaiting || isPartialCursor(batch.cursor) || (isView && batch.hasMore)) {
+      if (batch.isUpToDate) {
+        behind.delete(shard);
+        stale.delete(shard);
+      }
+      if (isView && batch.isStale) {
+        behind.delete(shard);
+        stale.add(shard);
+        heartbeatAt = 0;
+      } else if (isWaiting || isPartialCursor(batch.cursor) || (isView && batch.hasMore)) {
         behind.add(shard);
         // The reader needs a cursor as soon as the shard has caught up, or has completed its atomic batch.
         heartbeatAt = 0;
@@ -131,12 +139,20 @@ export async function* mergeFeeds(
       for (const shard of paused.splice(0)) void reader.pull(shard);
     }
     const rows = taken.flatMap(({ batch }) => batch.rows);
-    const isHeartbeatDue = !hasMore && performance.now() >= heartbeatAt;
+    const isStale = !hasMore && stale.size > 0;
+    const isHeartbeatDue = !hasMore && !isStale && performance.now() >= heartbeatAt;
     const isUpToDate = isHeartbeatDue && taken.some(({ batch }) => batch.isUpToDate);
     if (isUpToDate) heartbeatAt = performance.now() + HEARTBEAT_MS;
     const isInterrupted = !isUpToDate && taken.some(({ batch }) => batch.isInterrupted);
-    if (!isUpToDate && !isInterrupted && rows.length === 0) continue;
+    if (!isUpToDate && !isInterrupted && !isStale && rows.length === 0) continue;
     const cursor = joinCursors(bucket, cursors);
-    yield { rows, cursor, isUpToDate, hasMore, ...(isInterrupted && { isInterrupted }) };
+    yield {
+      rows,
+      cursor,
+      isUpToDate,
+      hasMore: hasMore || isStale,
+      ...(isInterrupted && { isInterrupted }),
+      ...(isStale && { isStale }),
+    };
   }
 }

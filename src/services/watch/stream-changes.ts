@@ -40,6 +40,8 @@ export interface FeedSource {
   hasFailed?(): boolean;
   /** Whether the starting peer may lack writes that the reader expects. The feed is then not up to date. */
   isCatchingUp?(): boolean;
+  /** Whether the starting peer has a copy from an earlier run, which a view may show during the catch-up. */
+  isStale?(): boolean;
   /** Returns a buffer that already has all changes after the reader's cursor, if there is one. */
   takeBuffer?(): ChangeBuffer | undefined;
 }
@@ -81,6 +83,7 @@ async function* streamPages(
   let isBehind = true;
   // An interruption is reported once, and needs the cursor of an earlier batch.
   let mayInterrupt = false;
+  let hasSentStale = false;
   let sentCursor = '';
   let sentAt = performance.now();
   let aheadSince: number | undefined;
@@ -109,18 +112,20 @@ async function* streamPages(
     // A reader that has only part of an atomic batch, or of the data, is not up to date, but it still gets heartbeats.
     const isUpToDate = needsMarker && !isPartial;
     const isHeartbeat = needsCursor && page !== undefined && isIdle(page);
+    const isStale: boolean = isCatchingUp && isStaleStateDue(source, reader, page, hasSentStale);
     if (!page) {
       // The bucket is temporarily unreadable.
       if (mayInterrupt) yield buildInterruption(sentCursor);
       mayInterrupt = false;
       isBehind = true;
       await waitForChange(source, POLL_MS, signal);
-    } else if (page.rows.length > 0 || isUpToDate || isHeartbeat) {
+    } else if (page.rows.length > 0 || isUpToDate || isHeartbeat || isStale) {
       buffer.isCursorStale = false;
       await whenSendable(source, reader);
       if (isUpToDate || sentCursor === '') mayInterrupt = true;
       sentCursor = reader.cursor;
-      yield { rows: page.rows, cursor: sentCursor, isUpToDate, hasMore: hasMore || isCatchingUp };
+      yield { rows: page.rows, cursor: sentCursor, isUpToDate, isStale, hasMore: hasMore || isCatchingUp };
+      hasSentStale = isStale;
       if (isUpToDate) isBehind = false;
       sentAt = performance.now();
     } else if (isIdle(page)) {
@@ -133,6 +138,7 @@ async function* streamPages(
       yield buildInterruption(sentCursor);
       mayInterrupt = false;
       isBehind = true;
+      hasSentStale = false;
     }
     const windowMs = hasMore ? 0 : BATCH_WINDOW_MS[reader.kind];
     const remainingMs = windowMs - (performance.now() - now);
@@ -171,6 +177,17 @@ function isMarkerDue(page: FeedPage, isBehind: boolean, needsCursor: boolean): b
   if (isIdle(page)) return isBehind || needsCursor;
   // Under continuous writes no read is empty, but the reader must still learn that its copy is complete.
   return isBehind && page.isLast;
+}
+
+/** Whether this page completes a state of a restarted peer that the feed has not reported yet. */
+function isStaleStateDue(
+  source: FeedSource,
+  reader: FeedReader,
+  page: FeedPage | undefined,
+  hasSentStale: boolean,
+): boolean {
+  if (!page?.isLast || reader.isPartial || !source.isStale?.()) return false;
+  return page.rows.length > 0 || !hasSentStale;
 }
 
 /**

@@ -228,6 +228,7 @@ export class WatchService implements EngineListener {
       whenFlushed: () => this.#engine.whenFlushed(),
       // A feed from now, or a watch, says nothing about earlier writes.
       isCatchingUp: () => since !== 'now' && reader.kind !== 'watch' && this.#catchUp.isPending,
+      isStale: () => this.#catchUp.isStale,
       hasFailed: () => this.#engine.failure !== undefined,
     };
     return streamChanges(source, reader, signal);

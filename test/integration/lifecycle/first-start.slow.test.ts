@@ -131,6 +131,35 @@ test('a peer that has caught up once is ready without its seed, although nothing
   expect(await probe(await openAndSkipWait('new', { peers: [seed.url] }))).toBe(200);
 });
 
+test('a restarted peer shows its stored entries as stale until it has caught up', async () => {
+  const seed = await openSeed();
+  const first = await fixture.open('site', { peers: [seed.url] });
+  await first.whenReady();
+  await eventually('the marker is gone', () => !existsSync(join(fixture.folder, 'site', 'new-peer')));
+  await eventually('the site holds the shards', async () => {
+    const { buckets, inSync } = await first.status();
+    return inSync && buckets['flags']?.keys === 1;
+  });
+  await first.close();
+  for (const bucket of ['default', 'flags']) await seed.set('flag', false, { bucket });
+  await seed.close();
+  // The clock stands still, so the bounded wait for the seed does not end.
+  const now = Date.now();
+  const peer = await fixture.open('site', { peers: [seed.url] }, { clock: () => now });
+  const client = fixture.track(await connect(peer.url));
+  const views = [peer, client].flatMap((db) => [db.view(), db.view({ bucket: 'flags' })]);
+  await eventually('the views are stale', () => views.every((view) => view.getSnapshot().status === 'stale'));
+  await Promise.all(views.map((view) => view.ready));
+  for (const view of views) expect(view.get('flag')).toBe(true);
+  for (const bucket of ['default', 'flags']) await peer.set('own', 1, { bucket });
+  await eventually('the views have the write', () => views.every((view) => view.get('own') === 1));
+  for (const view of views) expect(view.getSnapshot().status).toBe('stale');
+
+  await fixture.open('seed', { port: seed.port });
+  await eventually('the views are live', () => views.every((view) => view.getSnapshot().status === 'live'));
+  for (const view of views) expect(view.get('flag')).toBe(false);
+});
+
 test('a formerly lone peer with data does not depend on its first seed', async () => {
   const lone = await fixture.open('lone');
   await lone.set('k', 1);

@@ -87,9 +87,35 @@ test.each<[string, Seeds, Partial<ConfigInput>]>([
   ],
   ['a ring', [[2], [3], [4], [1]], NO_DISCOVERY],
   ['a chain', [[2], [3], []], NO_DISCOVERY],
-])('a new cluster becomes ready as %s', async (_name, seeds, config) => {
+])('a new cluster becomes ready and in sync as %s', async (_name, seeds, config) => {
   const peers = await openPeers(await findFreePorts(seeds.length + 1), seeds, () => config);
   await Promise.all(peers.map(expectReady));
+  await Promise.all(peers.map((peer) => peer.whenSynced({ timeoutMs: 20_000 })));
+});
+
+test('a temporary peer becomes ready from another one, although a third is gone', async () => {
+  const ports = await findFreePorts(4);
+  const [first, second, third] = await openPeers(ports, listEachOther(3), () => TEMPORARY);
+  if (!first || !second || !third) throw new Error('a peer is missing');
+  await Promise.all([first, second, third].map(expectReady));
+  await Promise.all([first.close(), third.close()]);
+  await expectReady(
+    await fixture.open('restarted', { ...TEMPORARY, port: first.port, peers: ports.slice(1) }),
+  );
+});
+
+test('a temporary peer becomes ready from another one while their permanent peer is down', async () => {
+  const permanent = await fixture.open('permanent');
+  await permanent.set('flag', true);
+  const first = await fixture.open('first', { ...TEMPORARY, peers: [permanent.url] });
+  await expectReady(first);
+  await permanent.close();
+  const second = await fixture.open('second', { ...TEMPORARY, peers: [permanent.url, first.url] });
+  await expectReady(second);
+  expect(await second.get('flag')).toBe(true);
+  // The temporary peers need it for their handover.
+  await fixture.open('permanent', { port: permanent.port });
+  for (const peer of [first, second]) await peer.close();
 });
 
 test('removePeer ends the wait for a seed that never starts', async () => {

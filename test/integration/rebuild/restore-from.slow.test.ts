@@ -53,6 +53,27 @@ async function readCursor(peer: Peer, bucket: string, since = 'start'): Promise<
   throw new Error('the feed has ended');
 }
 
+test.each(['disk', 'memory'] as const)(
+  'a peer on %s that has loaded a backup is ready only once its seed has accepted it',
+  async (storage) => {
+    const old = await openOld();
+    const file = await backUp(old);
+    let offsetMs = 0;
+    const config = { storage, peers: [old.url] };
+    const start = () => open('rebuilt', config, file, () => Date.now() + offsetMs);
+    await (await start()).close();
+    const rebuilt = await start();
+    await eventually('the seed refuses it', async () => (await rebuilt.status()).refusedPeers);
+    // The bounded wait for other peers is over.
+    offsetMs = 11_000;
+    expect((await rebuilt.status()).notReady?.waitingFor).toHaveLength(1);
+    await old.close();
+    const empty = await open('empty', { port: old.port, peers: [rebuilt.url] });
+    await Promise.all([rebuilt.whenReady(), empty.whenReady()]);
+    expect(await empty.get('city')).toBe('Lyon');
+  },
+);
+
 test('restores exact entries, and neither ephemeral keys nor expired values', async () => {
   const old = await openOld();
   const other = await open('other');
@@ -148,6 +169,9 @@ test('a named generation refuses the peers, tokens and cursors of an earlier reb
   const second = await openNamed('second', { peers: [survivor.url] }, file, 'two');
   await eventually('the survivor is refused', async () => (await second.status()).refusedPeers);
   expect(await second.get('city')).toBe('Lyon');
+  // A peer whose only seed refuses it is not ready, so its sessions and feeds would wait.
+  await second.removePeer(survivor.url);
+  await second.whenReady();
   await expect(second.session(survivor.sessionToken()).get('city')).rejects.toMatchObject({
     code: 'SESSION_INVALID',
   });

@@ -157,3 +157,19 @@ test('a peer that has never met another needs no answer, and keeps its vote', as
   expect(copy.id).toBe(original.id);
   expect(await copy.locks.request('job', () => 2)).toBe(2);
 });
+
+test.each<[string, Partial<ConfigInput>]>([
+  ['peers', { peers: ['127.0.0.1:1'] }],
+  ['voters', { buckets: { locks: { policy: 'leader', voters: ['127.0.0.1:1'] } } }],
+])('the copy of a lone peer is refused if the config names %s', async (_name, config) => {
+  await (await fixture.open('laptop')).close();
+  const dataDir = getPath('laptop');
+  replaceWithCopy(dataDir);
+  const settings = { ...SECURE, port: 0, dataDir, ...config };
+  await expect(fixture.open('laptop', config)).rejects.toMatchObject(REFUSAL);
+  await expect(openShared(settings)).rejects.toMatchObject(REFUSAL);
+  // A compaction would make the directory an original.
+  const { stderr } = await cli([fixture.write('laptop.json', JSON.stringify(settings)), 'compact']);
+  expect(stderr).toContain('--if-copied moved');
+  expect(stderr).toContain('inode numbers');
+});
