@@ -37,8 +37,11 @@ export function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[
   const id = resolvePeerId(core, target);
   if (id === undefined) checkNotShared(core, target);
   const links = [...core.links.values()].filter(({ hello }) => hello && hello.peer === id);
+  const refused = core.refusedPeers.find((peer) => peer.id === id);
   const known = [...addresses.active()].filter(({ record, claimedBy }) => {
     if (record.url === target) return true;
+    // The peer list shows a seed of another generation under the id that it has sent.
+    if (record.id === undefined && record.url === refused?.url) return true;
     // The peer list shows an address without an id under the peer that has claimed it.
     return id !== undefined && (record.id ?? claimedBy?.peer) === id;
   });
