@@ -49,6 +49,13 @@ export interface Invoker {
   readonly limits: ValueLimits;
   /** Replaces `decodeValue` for the result of a `get`. An embedded peer uses its value cache for that. */
   readonly decode?: (text: string) => unknown;
+  /** Present for an embedded peer, whose application can read a view before any feed has noticed a stall. */
+  readonly stalls?: {
+    /** Whether the peer has stalled, and has not caught up yet. */
+    readonly isRecovering: boolean;
+    /** @returns a function that removes the listener */
+    onCaughtUp(listener: () => void): () => void;
+  };
   /** Present if the client has a cache. */
   readonly cacheStats?: (() => CacheStats[]) | undefined;
   /**

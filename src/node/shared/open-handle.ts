@@ -6,6 +6,7 @@
  * clients therefore lives on `globalThis`, and a client may come from another copy.
  */
 import process from 'node:process';
+import { getCopyRule } from '../../config/copy-rule.js';
 import { CallGuard } from '../../client/call-guard.js';
 import { Lifetime } from '../../client/lifetime.js';
 import { checkOptions } from '../../client/connect-options.js';
@@ -21,7 +22,7 @@ import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from 
 import { SharedDirectory } from './shared-directory.js';
 import { checkOptionNames } from '../../contract/key-value-validation.js';
 import { parseCacheRules } from '../../client/cache/cache-rules.js';
-import { waitUntilSynced } from './wait-until-synced.js';
+import { createPeerWaits } from '../create-peer-waits.js';
 import { checkDataDir } from '../../storage/open-store.js';
 
 /** Two versions of the package share a peer as two processes do. */
@@ -46,7 +47,7 @@ export async function openHandle(
 ): Promise<SharedDatabase> {
   const { onWarning, ...settings } = parseOptions(options);
   const config = await loadSharedConfig(input);
-  await checkDataDir(config.dataDir, config.ifCopied);
+  await checkDataDir(config.dataDir, getCopyRule(config));
   const directoryId = await new SharedDirectory(config.dataDir).ensure();
   // These options are properties of the client.
   const key = `${directoryId} ${JSON.stringify(settings)}`;
@@ -67,8 +68,13 @@ export async function openHandle(
     const { invoker, session } = await entry.client;
     const lifetime = new Lifetime(entry.lifetime, session);
     const handleInvoker = createHandleInvoker(invoker, release);
-    const db = createDatabase(new CallGuard(handleInvoker, lifetime));
-    return { ...db, whenSynced: (waitOptions) => waitUntilSynced(db, waitOptions) };
+    const guard = new CallGuard(handleInvoker, lifetime);
+    const db = createDatabase(guard);
+    const waits = createPeerWaits(
+      guard,
+      async (_timeoutMs, signal) => (await db.status({ signal })).notReady,
+    );
+    return { ...db, ...waits };
   } catch (error) {
     await release();
     return rethrowAsOwn(error);

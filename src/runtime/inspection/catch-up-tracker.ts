@@ -1,3 +1,4 @@
+import type { PeerInfo } from '../../contract/schemas/status.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { within } from '../../model/base/intervals.js';
@@ -10,18 +11,25 @@ import { findMissingDots } from '../../replica/sync/remote-vectors.js';
 import { listUserBuckets } from './bucket-status.js';
 import { listPeers } from './peer-list.js';
 
-/** How far a starting peer has caught up. Temporary neighbours count only if all permanent peers are new. */
+/**
+ * How far a starting peer has caught up. A permanent peer counts its temporary neighbours only if all other
+ * permanent peers are new.
+ */
 export interface CatchUpProgress {
   /** The name of a responsive neighbour whose writes this peer is still fetching. */
   readonly source: string | undefined;
   /** Whether a first dial or ping is unfinished, or an unresponsive neighbour may have further writes. */
   readonly isWaiting: boolean;
+  /** The peers that it waits for: the address of each one without a link, and the name of each other one. */
+  readonly waitingFor: readonly string[];
   /** Whether a seed, a stored address or a member record leads to another peer. */
   readonly expectsOthers: boolean;
   /** Whether this peer has fetched the writes of at least one neighbour. */
   readonly hasSyncedLink: boolean;
   /** Whether one of those neighbours is not new, or the whole cluster is. */
   readonly hasClusterData: boolean;
+  /** Whether it has neighbours, but only temporary ones that do not count. */
+  readonly hasOnlyTemporaryLinks: boolean;
   /** Whether the replica reports to its neighbours that this peer is new. */
   readonly reportsNew: boolean;
   /** Whether this peer has no writes and knows no other member. */
@@ -30,6 +38,16 @@ export interface CatchUpProgress {
 
 interface LinkTargets extends Pick<Link, 'caughtUpAt'> {
   readonly byBucket: Map<BucketName, VersionVector>;
+}
+
+/** If all peers are connected, any of them may be the one that is late or new. */
+function listAwaited(peers: readonly PeerInfo[]): string[] {
+  const absent = peers.filter(({ state }) => state !== 'connected');
+  const awaited = absent.length > 0 ? absent : peers;
+  const labels = awaited.flatMap(
+    ({ direction, url, name }) => (direction === null ? url : null) ?? name ?? [],
+  );
+  return labels.sort();
 }
 
 /**
@@ -42,11 +60,12 @@ export class CatchUpTracker {
   measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
     const { core, liveness } = replica;
     const known = listPeers(core, allLinks, replica);
-    const dialsOthers = core.options.temporary === true || core.addresses.expectsOthers;
     const isNewNeighbour = (id: string | null): boolean =>
       allLinks.some(({ hello, newHops }) => hello?.peer === id && newHops !== undefined);
-    const countsTemporary =
-      dialsOthers && known.every(({ id, temporary }) => temporary === true || isNewNeighbour(id));
+    const lacksOldPermanentPeer =
+      core.addresses.expectsOthers &&
+      known.every(({ id, temporary }) => temporary === true || isNewNeighbour(id));
+    const countsTemporary = core.options.temporary === true || lacksOldPermanentPeer;
     const others = known.filter(({ temporary }) => countsTemporary || !temporary);
     const links = allLinks.filter(({ hello }) => countsTemporary || !hello?.temporary);
     const buckets = [...core.buckets.values()];
@@ -71,9 +90,11 @@ export class CatchUpTracker {
     return {
       source: source?.hello?.name,
       isWaiting: ahead.length > 0 || awaitsDial || awaitsPong,
+      waitingFor: listAwaited(others),
       expectsOthers,
       hasSyncedLink: synced.length > 0,
       hasClusterData: synced.some((link) => !mayBeNew(link) || isClusterNew(core)),
+      hasOnlyTemporaryLinks: links.length === 0 && allLinks.length > 0,
       reportsNew: core.newHops !== undefined,
       isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
     };

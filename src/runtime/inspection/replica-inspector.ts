@@ -254,6 +254,15 @@ export class ReplicaInspector {
     return findLink(this.#replica.core, id);
   }
 
+  /** Whether a neighbour with a short round trip has sent nothing for as long as a ping may take. */
+  isQuietNearby(id: PeerId, maxRttMs: number): boolean {
+    const { core } = this.#replica;
+    const link = findLink(core, id);
+    if (!link || link.rtt.recentMinMs > maxRttMs) return false;
+    const quietMs = core.pauses.toAwakeTime(performance.now()) - link.heardAt;
+    return quietMs > link.rtt.timeoutMs(Infinity);
+  }
+
   /** Returns when a slow message last made progress on a link, or `-Infinity` if the link has closed. */
   getReceivingAt(id: LinkId): number {
     return this.#replica.core.links.get(id)?.receivingAt ?? -Infinity;

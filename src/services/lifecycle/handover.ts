@@ -1,10 +1,11 @@
 import { RumeurError } from '../../model/base/errors.js';
+import type { NamedPeer } from '../../protocol/messages.js';
 import type { Engine } from '../../runtime/engine.js';
 import { waitAtMost } from '../../contract/abort.js';
 
 /** How long a leaving peer waits for a neighbour to receive its writes, in milliseconds. */
 const MAX_NEIGHBOUR_WAIT_MS = 500;
-/** One neighbour is enough, so a frozen one delays the stop only this long. */
+/** A nearby neighbour responds within this time, unless it is frozen. */
 const RESPONSE_WAIT_MS = 100;
 
 interface DiskConfirmation {
@@ -36,19 +37,31 @@ async function waitForNeighbour(engine: Engine): Promise<void> {
   const deadline = performance.now() + MAX_NEIGHBOUR_WAIT_MS;
   while (inspector.linkCount > 0 && performance.now() < deadline) {
     // A link delivers messages in order, so a response also confirms the writes that were sent earlier.
-    const fetched = askNeighbours(engine, RESPONSE_WAIT_MS);
-    await waitAtMost(fetched, deadline - performance.now());
+    await waitAtMost(askNeighbours(engine), deadline - performance.now());
     if (inspector.hasPassedOnWrites()) return;
     if (inspector.resources().readOnly) return;
   }
 }
 
-/** Resolves when the neighbours that are not suspects have responded, or after `withinMs`. It never rejects. */
-export async function askNeighbours(engine: Engine, withinMs: number): Promise<void> {
+/**
+ * Waits for a response from each neighbour that is not a suspect. It never rejects.
+ * @returns the neighbours that have not responded
+ */
+export async function askNeighbours(
+  engine: Engine,
+  withinMs = RESPONSE_WAIT_MS,
+): Promise<readonly NamedPeer[]> {
   try {
-    await engine.request({ kind: 'fetchVectors', scope: 'neighbours', skipsSuspects: true, withinMs });
+    const { silent } = await engine.request({
+      kind: 'fetchVectors',
+      scope: 'neighbours',
+      skipsSuspects: true,
+      withinMs,
+    });
+    return silent;
   } catch {
     // The replica has failed, so it has no links.
+    return [];
   }
 }
 

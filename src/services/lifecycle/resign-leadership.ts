@@ -7,6 +7,8 @@ import { askNeighbours } from './handover.js';
 /** Allows two round trips on the slowest supported link. A frozen neighbour must not delay the stop further. */
 const MAX_RESIGN_WAIT_MS = 2_500;
 const POLL_MS = 5;
+/** A neighbour with such a round trip has had ample time for its first response. */
+const NEARBY_RTT_MS = 25;
 
 /**
  * Steps down in every bucket that this peer leads, so that no forwarded write is left with an unknown outcome.
@@ -20,6 +22,11 @@ export async function resignLeadership(engine: Engine, consensus: ConsensusServi
   engine.enqueue({ kind: 'resign' });
   await pollUntil(leadsNoBucket, { intervalMs: POLL_MS, timeoutMs: MAX_RESIGN_WAIT_MS });
   // A neighbour stops forwarding when it learns of the step-down, so its response follows its last command.
-  const remainingMs = Math.max(0, deadline - performance.now());
-  await waitAtMost(askNeighbours(engine, remainingMs), remainingMs);
+  await waitAtMost(waitForResponses(engine), Math.max(0, deadline - performance.now()));
+}
+
+async function waitForResponses(engine: Engine): Promise<void> {
+  const silent = await askNeighbours(engine);
+  const areAllFrozen = silent.every(({ peer }) => engine.inspector.isQuietNearby(peer, NEARBY_RTT_MS));
+  if (!areAllFrozen) await askNeighbours(engine, MAX_RESIGN_WAIT_MS);
 }

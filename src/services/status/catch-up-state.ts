@@ -8,7 +8,8 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Config } from '../../config/config.js';
-import type { DnsStatus } from '../../contract/schemas/status.js';
+import type { DnsStatus, NotReady } from '../../contract/schemas/status.js';
+import { describeWait } from '../../contract/wait-errors.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { STARTING, StartingCalls } from './starting-calls.js';
@@ -19,8 +20,9 @@ export const CATCHING_UP_TEXT = 'the peer is still catching up';
 const ONLY_NEW_PEERS_TEXT =
   'only new peers. Start all of their seeds and its own, or remove the absent ones with removePeer';
 const POLL_MS = 20;
-/** This file exists until the first catch-up of a peer that started empty and has seeds. */
-const NEW_PEER_MARKER = 'new-peer';
+
+/** This file exists until the first catch-up of a peer that has seeds, and started empty or from a backup. */
+export const getNewPeerMarkerPath = (dataDir: string): string => join(dataDir, 'new-peer');
 
 interface CatchUpDependencies {
   readonly engine: Engine;
@@ -29,6 +31,10 @@ interface CatchUpDependencies {
   readonly dns: { readonly status: DnsStatus[] } | undefined;
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;
+  /** Whether the peer was started with `restoreFrom`. */
+  readonly isRestoring: boolean;
+  /** Called when the peer starts to wait for its catch-up. */
+  readonly onWait: () => void;
 }
 
 export class CatchUpState implements EngineListener {
@@ -44,18 +50,24 @@ export class CatchUpState implements EngineListener {
 
   /** Construct it before the peer accepts a write. */
   constructor(dependencies: CatchUpDependencies) {
-    const { engine, config, wallClock } = dependencies;
+    const { engine, config, wallClock, isRestoring } = dependencies;
     this.#dependencies = dependencies;
     this.lastBehindAt = wallClock();
-    this.#markerPath = config.storage === 'memory' ? undefined : join(config.dataDir, NEW_PEER_MARKER);
-    this.#isNew = this.#markerPath !== undefined && existsSync(this.#markerPath);
+    this.#markerPath = config.storage === 'memory' ? undefined : getNewPeerMarkerPath(config.dataDir);
+    // A store in memory has no marker, and has had no earlier run.
+    this.#isNew = this.#markerPath === undefined ? isRestoring : existsSync(this.#markerPath);
     // A peer without seeds is checked later, because its first call may be `addPeer` or `join`.
-    if (engine.inspector.measureCatchUp().expectsOthers) this.update();
+    if (this.#isNew || engine.inspector.measureCatchUp().expectsOthers) this.update();
   }
 
   /** Whether this peer is waiting for its catch-up. It is cheap enough for the path of a request. */
   get isPending(): boolean {
     return this.#timer !== undefined;
+  }
+
+  /** Whether this peer is waiting for its catch-up, but has a useful copy from an earlier run. */
+  get isStale(): boolean {
+    return this.isPending && !this.#isNew;
   }
 
   /**
@@ -71,16 +83,17 @@ export class CatchUpState implements EngineListener {
   }
 
   /** Measures the progress, and returns why this peer has not caught up. */
-  update(): string | undefined {
+  update(): NotReady | undefined {
     if (this.#isDone) return undefined;
     const problem = this.#findProblem();
     if (problem === undefined) {
       this.#finish();
       return undefined;
     }
-    if (this.#dependencies.engine.closedError) return problem;
+    if (this.#dependencies.engine.closedError || this.isPending) return problem;
     // Poll, so that a finished catch-up is recorded before its link closes.
-    this.#timer ??= setInterval(() => this.update(), POLL_MS).unref();
+    this.#timer = setInterval(() => this.update(), POLL_MS).unref();
+    this.#dependencies.onWait();
     return problem;
   }
 
@@ -100,28 +113,31 @@ export class CatchUpState implements EngineListener {
     clearInterval(this.#timer);
   }
 
-  #findProblem(): string | undefined {
+  #findProblem(): NotReady | undefined {
     const { engine, dns, wallClock } = this.#dependencies;
-    const { source, isWaiting, expectsOthers, hasSyncedLink, hasClusterData, reportsNew, isEmpty } =
-      engine.inspector.measureCatchUp();
+    const progress = engine.inspector.measureCatchUp();
+    const { source, isWaiting, expectsOthers, hasSyncedLink, hasClusterData, reportsNew, isEmpty } = progress;
     const needsSync = expectsOthers && !hasSyncedLink;
     if (needsSync && isEmpty && !this.#isNew) this.#markNew();
     // A replica that restarts after a failure needs this input again.
     if (this.#isNew && !reportsNew) engine.enqueue({ kind: 'startedNew' });
     if (source !== undefined) {
       this.lastBehindAt = wallClock();
-      return `${CATCHING_UP_TEXT} with ${source}`;
+      return { reason: `${CATCHING_UP_TEXT} with ${source}`, waitingFor: [source] };
     }
+    const unresolved = dns?.status.filter(({ addresses }) => addresses.length === 0) ?? [];
+    const waitingFor = [...progress.waitingFor, ...unresolved.map(({ name }) => name)];
     if (this.#isNew && expectsOthers && !hasClusterData) {
       this.lastBehindAt = wallClock();
-      return `${CATCHING_UP_TEXT}: it is new, and reaches ${hasSyncedLink ? ONLY_NEW_PEERS_TEXT : 'none of its peers'}`;
+      const withoutLink = progress.hasOnlyTemporaryLinks ? 'only temporary peers' : 'none of its peers';
+      const reached = hasSyncedLink ? ONLY_NEW_PEERS_TEXT : withoutLink;
+      return describeWait(`${CATCHING_UP_TEXT}: it is new, and reaches ${reached}`, waitingFor);
     }
     // The remaining problems depend on other peers, so the wait for them is bounded.
     if (wallClock() - this.lastBehindAt >= MAX_UNREACHABLE_WAIT_MS) return undefined;
     const isResolving = dns?.status.some(({ resolvedAt }) => resolvedAt === null);
-    return isWaiting || needsSync || isResolving
-      ? `${CATCHING_UP_TEXT}: it is waiting for other peers`
-      : undefined;
+    if (!isWaiting && !needsSync && !isResolving) return undefined;
+    return describeWait(`${CATCHING_UP_TEXT}: it is waiting for other peers`, waitingFor);
   }
 
   #markNew(): void {

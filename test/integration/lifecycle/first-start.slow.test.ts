@@ -61,7 +61,7 @@ describe.each<[string, Partial<ConfigInput>]>([
     expect(await client.get('own')).toBe(1);
     const views = [peer, client].flatMap((db) => [db.view(), db.view({ bucket: 'flags' })]);
     await Promise.all([
-      expect(peer.whenSynced({ timeoutMs: 100 })).rejects.toMatchObject({ code: 'TIMEOUT' }),
+      expect(peer.whenReady({ timeoutMs: 100 })).rejects.toMatchObject({ code: 'TIMEOUT' }),
       expect(peer.get('flag', { bucket: 'flags' })).rejects.toMatchObject(CATCHING_UP),
       expect(peer.createBucket('flags')).rejects.toMatchObject(CATCHING_UP),
     ]);
@@ -79,20 +79,20 @@ describe.each<[string, Partial<ConfigInput>]>([
 test('a peer whose seed is temporary waits for the data', async () => {
   const seed = await openSeed();
   const temporary = fixture.track(await fixture.openWith({ temporary: true, peers: [seed.url] }));
-  await temporary.whenSynced();
+  await temporary.whenReady();
   const proxy = fixture.track(await Proxy.to(temporary.port));
   proxy.delayMs = 100;
   const peer = await fixture.open('new', { peers: [proxy.port] });
-  await peer.whenSynced();
+  await peer.whenReady();
   expect(await peer.get('flag')).toBe(true);
 });
 
 test('an empty peer that was ready alone catches up after addPeer', async () => {
   const seed = await openSeed();
   const peer = await fixture.open('new');
-  await peer.whenSynced();
+  await peer.whenReady();
   await peer.addPeer(seed.url);
-  await peer.whenSynced();
+  await peer.whenReady();
   expect(await peer.get('flag')).toBe(true);
 });
 
@@ -131,6 +131,35 @@ test('a peer that has caught up once is ready without its seed, although nothing
   expect(await probe(await openAndSkipWait('new', { peers: [seed.url] }))).toBe(200);
 });
 
+test('a restarted peer shows its stored entries as stale until it has caught up', async () => {
+  const seed = await openSeed();
+  const first = await fixture.open('site', { peers: [seed.url] });
+  await first.whenReady();
+  await eventually('the marker is gone', () => !existsSync(join(fixture.folder, 'site', 'new-peer')));
+  await eventually('the site holds the shards', async () => {
+    const { buckets, inSync } = await first.status();
+    return inSync && buckets['flags']?.keys === 1;
+  });
+  await first.close();
+  for (const bucket of ['default', 'flags']) await seed.set('flag', false, { bucket });
+  await seed.close();
+  // The clock stands still, so the bounded wait for the seed does not end.
+  const now = Date.now();
+  const peer = await fixture.open('site', { peers: [seed.url] }, { clock: () => now });
+  const client = fixture.track(await connect(peer.url));
+  const views = [peer, client].flatMap((db) => [db.view(), db.view({ bucket: 'flags' })]);
+  await eventually('the views are stale', () => views.every((view) => view.getSnapshot().status === 'stale'));
+  await Promise.all(views.map((view) => view.ready));
+  for (const view of views) expect(view.get('flag')).toBe(true);
+  for (const bucket of ['default', 'flags']) await peer.set('own', 1, { bucket });
+  await eventually('the views have the write', () => views.every((view) => view.get('own') === 1));
+  for (const view of views) expect(view.getSnapshot().status).toBe('stale');
+
+  await fixture.open('seed', { port: seed.port });
+  await eventually('the views are live', () => views.every((view) => view.getSnapshot().status === 'live'));
+  for (const view of views) expect(view.get('flag')).toBe(false);
+});
+
 test('a formerly lone peer with data does not depend on its first seed', async () => {
   const lone = await fixture.open('lone');
   await lone.set('k', 1);
@@ -150,6 +179,6 @@ test('a token that has not arrived yet is retried', async () => {
   const connecting = connect(peer.url, { token });
   await fixture.open('seed', { cluster, port: seed.port });
   fixture.track(await connecting);
-  await peer.whenSynced();
+  await peer.whenReady();
   await expect(connect(peer.url, { token: 'wrong' })).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
 });

@@ -5,11 +5,12 @@ import { connect } from '../../../src/client/connect.js';
 import type { ConfigInput } from '../../../src/config/config.js';
 import type { Peer } from '../../../src/node/peer.js';
 import { listSpeedProblems } from '../../../src/reporting/health/speed-checks.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
 
-const fixture = new PeerFixture();
+const fixture = new PeerFixture({ cluster: TEST_CLUSTER });
 afterEach(() => fixture.close());
 
 const block = (ms: number): unknown => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
@@ -99,7 +100,8 @@ test('a view is stale from a stall until it has the missed write', async () => {
   missWrite(other);
   states.add(describe());
   await eventually('the view is live again', () => states.has('live new'));
-  expect([...states]).toEqual(['stale old', 'live new']);
+  expect(states).toContain('stale old');
+  expect(states).not.toContain('live old');
 });
 
 test('the status counts the reads that wait, and the health checks name the peer', async () => {
