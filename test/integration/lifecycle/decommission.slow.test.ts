@@ -9,7 +9,7 @@ import { cli, type CliResult } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { http, waitForLeader } from '../../tools/voters.js';
 import { withTestCluster } from '../../tools/cluster-name.js';
 
@@ -143,7 +143,8 @@ test('an interrupted decommission survives a restart, and the command completes 
   await first.close();
   const restarted = await open(0, 1);
   await expect(restarted.set('key', 2)).rejects.toMatchObject({ code: 'READ_ONLY' });
-  await waitUntilLinked(restarted, second);
+  // A peer that is being decommissioned is not ready, and therefore not in sync.
+  await eventually('the peers are linked', () => isLinked(restarted, second));
   expect(await decommission(restarted)).toMatchObject({ code: 0 });
   await waitUntilForgotten(first, [second]);
   expect(await listVoters(second)).toBe('p1');
