@@ -26,7 +26,7 @@ function openView(...feeds: Step[][]) {
     await new Promise(() => undefined);
   }
   const lifetime = new Lifetime(undefined, undefined, jest.fn());
-  const view = new View({ stream, lifetime } as unknown as CallGuard, (_key, text) => text, {
+  const view = new View({ stream, lifetime, invoker: {} } as unknown as CallGuard, (_key, text) => text, {
     maxBytes: MAX_BYTES,
   });
   const shown: string[] = [];

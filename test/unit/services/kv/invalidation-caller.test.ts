@@ -11,7 +11,7 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
     },
   };
   const auth = { identity: { name: null }, callerId };
-  const context = { services: { kv: service }, auth } as unknown as Caller;
+  const context = { services: { kv: service, lagGuard: { isActive: false } }, auth } as unknown as Caller;
   await findOperation('invalidate').execute(context, [], {
     tag: 'user:7',
   });
