@@ -21,22 +21,21 @@ export const command: CommandModule = {
       ['--ready', 'wait only until the peer has caught up once since its start, as /readyz reports'],
     ],
     details: `Waits until the peer is ready and all live peers have the writes from before the command, then prints
-      "in sync". After --timeout (10 s by
-      default), reports what it waited for and exits with code 5. Also waits for the target peer to start. Does not wait
-      for peers that are down, but prints their number on stderr. A peer that reaches none of its peers is not in
-      sync. With discovery off, covers only linked peers.`,
+      "in sync". After --timeout (10 s by default), reports what it waited for and exits with code 5. Also waits
+      for the target peer to start. Does not wait for peers that are down, but prints their number on stderr. A
+      peer that reaches none of its peers is not in sync. With discovery off, covers only linked peers.`,
     examples: ['config1 wait --synced', 'config1 wait --ready --timeout 60000'],
   },
 
   async run({ cliSession, options }) {
-    const isReadyEnough = options['ready'] === true;
-    if (isReadyEnough && options['synced'] === true) {
+    const waitsOnlyForReady = options['ready'] === true;
+    if (waitsOnlyForReady && options['synced'] === true) {
       throw usageError('wait', 'pass either --ready or --synced, but not both');
     }
     const deadline = performance.now() + cliSession.options.timeoutMs;
     const client = await connectBefore(cliSession, deadline);
     const leftMs = Math.max(1, Math.ceil(deadline - performance.now()));
-    if (isReadyEnough) await waitUntilReady(cliSession, client, leftMs);
+    if (waitsOnlyForReady) await waitUntilReady(cliSession, client, leftMs);
     else await waitUntilSynced(cliSession, client, leftMs);
     return undefined;
   },

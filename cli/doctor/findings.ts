@@ -62,7 +62,7 @@ export const CODES = {
   TRANSACTION_STUCK: ['voters', 'error'],
   DATA_DIFFERS: ['replication', 'error'],
   PEER_BEHIND: ['replication', 'warning'],
-  PEER_LAGGING: ['replication', 'warning'],
+  PEER_STALLED: ['replication', 'warning'],
   HOLDER_OUT_OF_SYNC: ['replication', 'warning'],
   MEMBER_REPLACED: ['replication', 'warning'],
   LIMIT_NEAR: ['limits', 'warning'],

@@ -27,7 +27,10 @@ export function createWaitError(
   timeoutMs: number,
   obstacle: Obstacle,
 ): RumeurError {
-  const { reason, waitingFor, hint = NOT_READY_HINT } = obstacle;
+  const { reason, waitingFor } = obstacle;
+  const defaultHint =
+    waitingFor.length > 0 ? NOT_READY_HINT : 'run `rumeur <config> doctor` to find the cause';
+  const hint = obstacle.hint ?? defaultHint;
   const details = { waitingFor };
   return new RumeurError('TIMEOUT', `not ${goal} within ${timeoutMs} ms: ${reason}`, { hint, details });
 }

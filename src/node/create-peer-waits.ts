@@ -16,6 +16,7 @@ const MAX_CHECK_MS = 600_000;
 const REPLY_MS = 1_000;
 /** The errors that a takeover can cure. */
 const OUTAGE_CODES: ReadonlySet<string> = new Set(['PEER_UNREACHABLE', 'TIMEOUT']);
+const GOALS = { whenReady: 'ready', whenSynced: 'in sync' } as const;
 const OUTAGE_HINT = 'check that the process that runs the peer is alive and not blocked';
 const NO_RESPONSE: Obstacle = { reason: 'the peer has not responded', waitingFor: [], hint: OUTAGE_HINT };
 
@@ -42,8 +43,7 @@ export function createPeerWaits(guard: CallGuard, checkReady: Check<NotReady>): 
       try {
         for (const check of checks) {
           const obstacle = await repeatCheck(check, deadline, ended.signal);
-          if (obstacle)
-            throw createWaitError(name === 'whenReady' ? 'ready' : 'in sync', timeoutMs, obstacle);
+          if (obstacle) throw createWaitError(GOALS[name], timeoutMs, obstacle);
         }
       } finally {
         end();
@@ -65,9 +65,9 @@ async function repeatCheck(
     const leftMs = Math.max(1, Math.ceil(deadline - performance.now()));
     const timeoutMs = Math.min(leftMs, MAX_CHECK_MS);
     const result = unlessAborted(signal, () => check(timeoutMs, signal)).catch(describeOutage);
-    const reply = result.then((found) => ({ found }));
-    const { found } = (await waitAtMost(reply, timeoutMs + REPLY_MS)) ?? { found: NO_RESPONSE };
-    if (found === undefined) return undefined;
+    const outcome = result.then((obstacle) => obstacle ?? ('passed' as const));
+    const found = (await waitAtMost(outcome, timeoutMs + REPLY_MS)) ?? NO_RESPONSE;
+    if (found === 'passed') return undefined;
     await sleep(Math.min(PAUSE_MS, Math.max(0, deadline - performance.now())));
     if (performance.now() >= deadline) return found;
   }

@@ -266,8 +266,8 @@ export class PeerNode {
       );
       const refusal = node.#engine.writeRefusal;
       if (refusal) logger.warn({ event: 'decommissioned', hint: refusal.hint }, refusal.message);
-      // The processes of a shared peer are waiting, and most never need the API. With its module loaded, the
-      // first request builds it in a tenth of the default election timeout.
+      // The processes of a shared peer are waiting, and most never need the API. Its first request builds it,
+      // which is fast because `preload` has loaded the module.
       const isShared = environment.trustedServer !== undefined;
       if (mayLead(config) && !isShared) await node.#prepareHttp();
       if (config.backup) await node.#scheduleBackups(config.backup);
@@ -337,6 +337,7 @@ export class PeerNode {
     await releaseWriterIds(this.#engine, departs);
     const { supervisor } = this.#engine;
     await supervisor.leave();
+    // A frozen neighbour may not close its link, so only `close` awaits this.
     void supervisor.stop();
     await this.#http.close();
     this.#engine.close();

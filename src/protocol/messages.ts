@@ -335,7 +335,7 @@ export const MESSAGE_TABLE = {
     30,
     withOptional(record({ ...transientHeader, level: ackLevel, writes: requestedWrites, timeoutMs: uint }), {
       zone: text,
-      outOfSync: listOf(peer, MAX_MEMBERS),
+      skipped: listOf(peer, MAX_MEMBERS),
     }),
   ],
   ackResponse: [

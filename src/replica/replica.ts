@@ -42,7 +42,7 @@ import { WriterTableNegotiation } from './past-writers/writer-table-negotiation.
 import type { ReplicaInput, Now, Effects } from './core/inputs-and-effects.js';
 import { DeliveryStats } from './stats/delivery-stats.js';
 import { Turn } from './core/turn.js';
-import { Coverage } from './coverage/coverage.js';
+import { ReplicationWaits } from './waits/replication-waits.js';
 import { Relay } from './messaging/relay.js';
 import { ScatterGather } from './messaging/scatter-gather.js';
 import { HostHeartbeats } from './messaging/host-heartbeats.js';
@@ -90,7 +90,7 @@ export class Replica {
   readonly deliveryStats = new DeliveryStats();
   /** The Raft group of each leader bucket. */
   readonly raftGroups: ReadonlyMap<BucketName, RaftGroup>;
-  readonly coverage: Coverage;
+  readonly waits: ReplicationWaits;
   readonly #overlay: Overlay;
   readonly #membership: Membership;
   readonly #components: ComponentHost;
@@ -117,7 +117,7 @@ export class Replica {
     const broadcast = createStrategy(() => isFullMesh(core));
     const transient = new TransientBroadcast(core);
     const isSuspect = (peer: PeerId): boolean => this.liveness.isSuspect(peer);
-    this.coverage = new Coverage(core, transient, isSuspect);
+    this.waits = new ReplicationWaits(core, transient, isSuspect);
     const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
       isSuspect,
       areMembersKnown: (now) => this.#membership.isSettled(now),
@@ -148,7 +148,7 @@ export class Replica {
       transient,
       new PubSub(core, transient),
       new HostHeartbeats(core, transient),
-      this.coverage,
+      this.waits,
       new ScatterGather(core),
       new Relay(core),
       new MemoryPressure(core),

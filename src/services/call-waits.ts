@@ -13,10 +13,11 @@ export const MAX_HOLDER_WAIT_MS = 3_000;
 /** A library client can ask this many peers for a leader within a call's own `timeoutMs`. */
 const LEADER_WAITS_PER_TIMEOUT = 4;
 
-/** How long a read waits for a peer that has lagged, as for a restart, if its caller has no shorter deadline. */
-const MAX_LAG_WAIT_MS = 10_000;
-/** A library client allows at least four times its `sessionWaitMs`, which leaves time for the reply. */
+/** How long a read waits for a peer that has lagged, if its caller has no shorter deadline. */
+export const MAX_LAG_WAIT_MS = 10_000;
+/** The wait takes three quarters of a deadline. That of a library client is at least four times its `sessionWaitMs`. */
 const LAG_WAITS_PER_SESSION_WAIT = 3;
+const LAG_WAIT_SHARE = 3 / 4;
 
 export interface WaitingCaller {
   /** Present only for a library client, also at a holder: how long one attempt waits for its session. */
@@ -49,9 +50,9 @@ export function getLeaderWaitMs(
   return Math.min(caller.leaderWaitMs, timeoutMs / waits);
 }
 
-/** The read then runs without its catch-up, so the wait must end before the caller gives up. */
+/** Returns how long a read may wait after a lag. It then runs anyway, so the wait must end before its deadline. */
 export function getLagWaitMs(caller: WaitingCaller, { timeoutMs = Infinity }: Options): number {
   const { sessionWaitMs, leaderWaitMs = MAX_LAG_WAIT_MS } = caller;
   const callerMs = sessionWaitMs === undefined ? leaderWaitMs : LAG_WAITS_PER_SESSION_WAIT * sessionWaitMs;
-  return Math.min(MAX_LAG_WAIT_MS, callerMs, timeoutMs / 2);
+  return Math.min(MAX_LAG_WAIT_MS, callerMs, LAG_WAIT_SHARE * timeoutMs);
 }

@@ -105,7 +105,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
     { bootstrapConfig: null, awaitsSeed: true },
   ],
   ping: [{ newHops: 0 }],
-  ackRequest: [{ level: 'applied', zone: 'eu', outOfSync: [PEER] }],
+  ackRequest: [{ level: 'applied', zone: 'eu', skipped: [PEER] }],
   vectorReport: [{ copies: null, buckets: [] }],
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ patches }],

@@ -2,7 +2,7 @@ import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import { runHealthChecks } from '../../src/reporting/health/health-checks.js';
 
 /** Codes that a busy test machine can cause at any time. */
-export const DEPENDS_ON_LOAD = ['DISK_SLOW', 'EVENT_LOOP_BLOCKED', 'LINK_SLOW', 'PEER_LAGGING'];
+export const DEPENDS_ON_LOAD = ['DISK_SLOW', 'EVENT_LOOP_BLOCKED', 'LINK_SLOW', 'PEER_STALLED'];
 
 /** Runs the health checks without the measurements that cause the codes in `DEPENDS_ON_LOAD`. */
 export function checkHealthIgnoringLoad(clusterStatus: ClusterStatus): ReturnType<typeof runHealthChecks> {

@@ -368,7 +368,12 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
   'reference/config': { fields: renderConfig },
   'reference/library': {
     peer: () =>
-      renderModules('node/peer.ts', 'node/shared/open-shared.ts', 'contract/types/open-shared-options.ts'),
+      renderModules(
+        'node/peer.ts',
+        'contract/types/peer-waits.ts',
+        'node/shared/open-shared.ts',
+        'contract/types/open-shared-options.ts',
+      ),
     client: () => renderModules('client/connect.ts'),
     database: () => renderModules('contract/database.ts'),
     options: () =>

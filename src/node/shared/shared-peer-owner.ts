@@ -24,7 +24,7 @@ const SERVING_STATUS = 200;
 const BUSY_STATUS = 503;
 /** The limit keeps a silent peer or a long transfer from using up the deadlines of the waiting calls. */
 const CATCH_UP_WAIT = { intervalMs: 10, timeoutMs: 2_000 };
-/** How much longer than its first neighbour another host may take to respond, before it counts as frozen. */
+/** After one host has responded, the owner waits this long for the others. */
 const MAX_SILENT_HOST_WAIT_MS = 250;
 
 export class SharedPeerOwner {

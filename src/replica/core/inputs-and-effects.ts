@@ -45,8 +45,8 @@ export interface PeerCopy {
   readonly policy: string;
   readonly copy: CopyState;
   /**
-   * The writes of the copy, apart from some that this peer has made or received since it asked. It is `undefined`
-   * for a bucket that a neighbour does not replicate with this peer. The caller must not modify it.
+   * If the copy's vector has equalled that of this peer, this is the local vector at the time of the request. It is
+   * `undefined` for a bucket that a neighbour does not replicate with this peer. The caller must not modify it.
    */
   readonly vector: VersionVector | undefined;
 }
@@ -264,7 +264,7 @@ export type RequestOutcome =
       readonly peers: readonly PeerVectors[];
       /** The live peers that have not answered in time. */
       readonly silent: readonly NamedPeer[];
-      /** False also if a neighbour has skipped the comparison, or has linked after the question. */
+      /** Whether every live peer has answered. A skipped comparison or a new link makes it false. */
       readonly isComplete: boolean;
     }
   | { readonly kind: 'covered'; readonly isCovered: boolean }

@@ -511,7 +511,7 @@ const CHECKS = {
   EVENT_LOOP_BLOCKED: checkSpeed('EVENT_LOOP_BLOCKED'),
   DISK_SLOW: checkSpeed('DISK_SLOW'),
   LINK_SLOW: checkSpeed('LINK_SLOW'),
-  PEER_LAGGING: checkSpeed('PEER_LAGGING'),
+  PEER_STALLED: checkSpeed('PEER_STALLED'),
   HOLDER_OUT_OF_SYNC: checkSpeed('HOLDER_OUT_OF_SYNC'),
   PEER_BEHIND: checkLag,
   BUCKET_PLACEMENT: checkBucketWarnings({ isBlocking: false }),

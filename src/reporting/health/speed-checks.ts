@@ -8,7 +8,7 @@ import { listRespondingPeers, type RespondingPeer } from './peer-conditions.js';
 export interface SpeedProblem {
   readonly code:
     | 'EVENT_LOOP_BLOCKED'
-    | 'PEER_LAGGING'
+    | 'PEER_STALLED'
     | 'DISK_SLOW'
     | 'LINK_SLOW'
     | 'HOLDER_OUT_OF_SYNC'
@@ -27,7 +27,7 @@ export function listSpeedProblems(clusterStatus: ClusterStatus): SpeedProblem[] 
   const peers = listRespondingPeers(clusterStatus);
   return [
     ...peers.flatMap(checkEventLoop),
-    ...peers.flatMap(checkLag),
+    ...peers.flatMap(checkStall),
     ...peers.flatMap(({ name, status }) => checkFlushTime(name, getFlushMs(status))),
     ...checkRoundTrips(peers),
     ...checkLateHolders(peers),
@@ -48,14 +48,14 @@ function checkEventLoop({ name, status: { eventLoop } }: RespondingPeer): SpeedP
   ];
 }
 
-function checkLag({ name, status: { isLagging, eventLoop } }: RespondingPeer): SpeedProblem[] {
+function checkStall({ name, status: { isLagging, eventLoop } }: RespondingPeer): SpeedProblem[] {
   // A blocked event loop is the more precise finding.
   if (!isLagging || eventLoop?.isBlocked) return [];
   return [
     {
-      code: 'PEER_LAGGING',
+      code: 'PEER_STALLED',
       peer: name,
-      sentence: `${name} lags behind its neighbours`,
+      sentence: `${name} has stalled`,
       detail: 'Its process was paused, blocked or overloaded, so its reads have waited for it to catch up.',
       hint: 'check its CPU quota and its load, and look for synchronous work with `node --cpu-prof`',
     },

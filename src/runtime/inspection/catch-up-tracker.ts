@@ -44,10 +44,12 @@ interface LinkTargets extends Pick<Link, 'caughtUpAt'> {
 function listAwaited(peers: readonly PeerInfo[]): string[] {
   const absent = peers.filter(({ state }) => state !== 'connected');
   const awaited = absent.length > 0 ? absent : peers;
-  const labels = awaited.flatMap(
-    ({ direction, url, name }) => (direction === null ? url : null) ?? name ?? [],
-  );
-  return labels.sort();
+  return awaited.flatMap((peer) => getLabel(peer) ?? []).sort();
+}
+
+function getLabel({ direction, url, name }: PeerInfo): string | null {
+  const isLinked = direction !== null;
+  return isLinked ? name : (url ?? name);
 }
 
 /**
@@ -62,10 +64,10 @@ export class CatchUpTracker {
     const known = listPeers(core, allLinks, replica);
     const isNewNeighbour = (id: string | null): boolean =>
       allLinks.some(({ hello, newHops }) => hello?.peer === id && newHops !== undefined);
-    const lacksOldPermanentPeer =
+    const areAllPermanentPeersNew =
       core.addresses.expectsOthers &&
       known.every(({ id, temporary }) => temporary === true || isNewNeighbour(id));
-    const countsTemporary = core.options.temporary === true || lacksOldPermanentPeer;
+    const countsTemporary = core.options.temporary === true || areAllPermanentPeersNew;
     const others = known.filter(({ temporary }) => countsTemporary || !temporary);
     const links = allLinks.filter(({ hello }) => countsTemporary || !hello?.temporary);
     const buckets = [...core.buckets.values()];

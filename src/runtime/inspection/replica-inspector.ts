@@ -167,12 +167,12 @@ export class ReplicaInspector {
 
   /** See `Visibility.listLateHolders`. */
   listLateHolders(): string[] {
-    return this.#replica.coverage.visibility.listLateHolders(performance.now());
+    return this.#replica.waits.visibility.listLateHolders(performance.now());
   }
 
   /** Whether the visible writes of another peer currently do not wait for this peer. */
   get isSkippedByWriters(): boolean {
-    return this.#replica.coverage.responder.isSkipped(performance.now());
+    return this.#replica.waits.responder.isSkipped(performance.now());
   }
 
   get flushMs(): number | undefined {
@@ -247,11 +247,6 @@ export class ReplicaInspector {
     const { core } = this.#replica;
     if (findLink(core, id) || !this.isSuspected(id)) return false;
     return [...core.addresses.active()].some(({ record, failures }) => record.id === id && failures > 0);
-  }
-
-  /** Returns a neighbour's `hello`, and when data last moved on its link, as `performance.now()` values. */
-  findLinkActivity(id: PeerId): Readonly<Pick<Link, 'hello' | 'receivingAt' | 'busyAt'>> | undefined {
-    return findLink(this.#replica.core, id);
   }
 
   /** Whether a neighbour with a short round trip has sent nothing for as long as a ping may take. */

@@ -7,10 +7,11 @@ import type { BackupHeader } from '../../backup/format/header.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.js';
 import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
+import type { NamedPeer } from '../../protocol/messages.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { PeerVectors } from '../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../runtime/engine.js';
-import { listMissingWrites, listPeersAhead } from '../coverage/missing-writes.js';
+import { listMissingWrites, listPeersAhead } from '../cluster/missing-writes.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import { getRemainingWaitMs } from './leader-deadline.js';
 
@@ -109,12 +110,15 @@ async function fetchWrites(
     ...limits,
   });
   // The definitions come first, because they decide which buckets this peer serves.
-  const withDefinitions = await waitForWrites(dependencies, peers, ({ name }) => name === CATALOG_BUCKET);
-  const served = new Set(
-    engine.buckets().flatMap(({ name }) => (isSelected(name) && isServed(engine, name) ? name : [])),
+  const peersWithDefinitions = await waitForWrites(
+    dependencies,
+    peers,
+    ({ name }) => name === CATALOG_BUCKET,
   );
+  const held = engine.buckets().map(({ name }) => name);
+  const served = new Set(held.filter((name) => isSelected(name) && isServed(engine, name)));
   // A read barrier brings a leader bucket up to date.
-  const withWrites = await waitForWrites(
+  const peersWithWrites = await waitForWrites(
     dependencies,
     peers,
     ({ name, policy }) => served.has(name) && !policy.usesConsensus,
@@ -124,13 +128,22 @@ async function fetchWrites(
     const names = [...peer.copies.keys()].filter((name) => !isSystemBucket(name) && isSelected(name));
     return names.filter((name) => isPlain(engine, name) && !isReplicated(engine, peer, name));
   });
-  const names = new Map<string, string>();
-  for (const { id, name, url } of engine.inspector.knownPeers())
-    names.set(id ?? url ?? '', name ?? url ?? id ?? '');
-  for (const { peer, name } of [...silent, ...peers]) names.set(peer, name);
-  for (const { peer } of withDefinitions.filter((complete) => withWrites.includes(complete)))
-    names.delete(peer);
-  return { unreachable: [...names.values()].sort(), unconfirmed, served };
+  const included = peersWithWrites.filter((peer) => peersWithDefinitions.includes(peer));
+  return { unreachable: listUnreachable(engine, [...silent, ...peers], included), unconfirmed, served };
+}
+
+/** Names the known and the live peers whose writes the backup may lack. */
+function listUnreachable(
+  engine: Engine,
+  live: readonly NamedPeer[],
+  included: readonly NamedPeer[],
+): string[] {
+  const liveIds = new Set<string | null>(live.map(({ peer }) => peer));
+  const includedIds = new Set(included.map(({ peer }) => peer));
+  const absent = engine.inspector.knownPeers().filter(({ id }) => !liveIds.has(id));
+  const absentNames = absent.flatMap(({ name, url, id }) => name ?? url ?? id ?? []);
+  const liveNames = live.filter(({ peer }) => !includedIds.has(peer)).map(({ name }) => name);
+  return [...absentNames, ...liveNames].sort();
 }
 
 /**

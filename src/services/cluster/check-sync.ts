@@ -8,13 +8,13 @@ import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/i
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { PeerVectors } from '../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../runtime/engine.js';
-import { findVector, listMissingWrites, listPeersAhead } from '../coverage/missing-writes.js';
+import { findVector, listMissingWrites, listPeersAhead } from './missing-writes.js';
 import { getRemainingMs, type SyncWait } from './sync-wait.js';
 
-/** Without a wait, a check repeats until both this many rounds and this many milliseconds have passed. */
+/** Without `timeoutMs`, a check repeats until both this many rounds and this many milliseconds have passed. */
 const MIN_ROUNDS = 4;
 const TRANSIT_MS = 2_000;
-/** Without a wait, a peer has this long to respond. */
+/** Without `timeoutMs`, a peer has this long to respond. */
 const RESPONSE_TIMEOUT_MS = 5_000;
 /** A round of a long wait ends after this time, so that it does not outlive its caller for long. */
 const MAX_ROUND_MS = 60_000;
@@ -23,7 +23,7 @@ const WRITES_WAIT_MS = 500;
 /** Each round pauses this much longer than the one before it. */
 const PAUSE_STEP_MS = 10;
 const MAX_PAUSE_MS = 200;
-/** A peer counts as silent only if its round had this much more time than the previous round took. */
+/** A round may take this much longer than the one before it, although no peer is silent. */
 const SILENCE_MS = 1_000;
 
 /** With `incoming`, only this peer must have the writes of the others. */
@@ -42,7 +42,9 @@ export async function checkSync(engine: Engine, direction: Direction, wait?: Syn
     const withinMs = wait ? Math.min(getRemainingMs(wait), MAX_ROUND_MS) : RESPONSE_TIMEOUT_MS;
     const startedAt = performance.now();
     const latest = await comparison.runRound(withinMs);
-    if (latest.timedOut && withinMs < expectedRoundMs) return check;
+    const wasCutShort = withinMs < expectedRoundMs;
+    // The deadline has ended this round early, so its silence proves nothing. Report the previous round.
+    if (latest.timedOut && wasCutShort) return check;
     check = latest;
     expectedRoundMs = performance.now() - startedAt + SILENCE_MS;
     if (check.inSync) return check;

@@ -27,6 +27,6 @@ export async function resignLeadership(engine: Engine, consensus: ConsensusServi
 
 async function waitForResponses(engine: Engine): Promise<void> {
   const silent = await askNeighbours(engine);
-  const areAllFrozen = silent.every(({ peer }) => engine.inspector.isQuietNearby(peer, NEARBY_RTT_MS));
-  if (!areAllFrozen) await askNeighbours(engine, MAX_RESIGN_WAIT_MS);
+  const mayStillRespond = silent.some(({ peer }) => !engine.inspector.isQuietNearby(peer, NEARBY_RTT_MS));
+  if (mayStillRespond) await askNeighbours(engine, MAX_RESIGN_WAIT_MS);
 }

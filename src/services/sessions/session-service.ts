@@ -185,7 +185,7 @@ export class SessionService implements EngineListener {
     return this.#waiters.run(wait, () => this.#execute(call));
   }
 
-  /** The wait is short, because it goes on in the replica if the caller leaves. */
+  /** The replica cannot cancel a wait, so each wait is short, and the caller repeats it. */
   async #awaitRows(session: Session, { name }: BucketState): Promise<boolean> {
     const rows = this.#listRecentRows(session).filter(({ bucket }) => bucket === name);
     const target = [[name, new VersionVector(rows.map(({ writerId, seqs }) => [writerId, seqs]))]] as const;

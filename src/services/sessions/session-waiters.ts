@@ -5,7 +5,7 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 
 export const MAX_SESSION_WAITS = 2_048;
-/** How often a timer checks the waits. It detects timeouts, the end of a session's rows, and the end of the start. */
+/** How often a timer checks the waits. It detects timeouts, expired rows of a token, and the end of the first catch-up. */
 const CHECK_INTERVAL_MS = 50;
 
 export interface WaitRequest {

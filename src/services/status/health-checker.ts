@@ -41,18 +41,20 @@ export class HealthChecker {
   }
 
   check(): Readiness {
-    return this.#check(this.#checkStartup()?.reason);
+    const startupProblem = this.#updateStartup();
+    const running = this.#checkRunningPeer();
+    return { ...running, sync: running.sync ?? startupProblem?.reason };
   }
 
   /** Returns the reason for which `/readyz` fails, if it does. */
   findNotReady(): NotReady | undefined {
-    const startupProblem = this.#checkStartup();
-    const { store, sync } = this.#check(undefined);
+    const startupProblem = this.#updateStartup();
+    const { store, sync } = this.#checkRunningPeer();
     const reason = store ?? sync;
     return reason === undefined ? startupProblem : { reason, waitingFor: [] };
   }
 
-  #check(startupProblem: string | undefined): Readiness {
+  #checkRunningPeer(): Readiness {
     const { engine, wallClock } = this.#dependencies;
     const { inspector, state, writeRefusal } = engine;
     const { failure } = inspector.resources();
@@ -65,11 +67,11 @@ export class HealthChecker {
     return {
       replica: isBroken ? 'the peer failed to recover from an internal error' : undefined,
       store: state.error?.message ?? recovering,
-      sync: writeRefusal?.message ?? stopping ?? evicted ?? stale ?? startupProblem,
+      sync: writeRefusal?.message ?? stopping ?? evicted ?? stale,
     };
   }
 
-  #checkStartup(): NotReady | undefined {
+  #updateStartup(): NotReady | undefined {
     const { catchUp, wallClock } = this.#dependencies;
     if (this.#hasStarted && !catchUp.isPending) return undefined;
     const problem = this.#findStartupProblem(wallClock());

@@ -33,7 +33,7 @@ import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { findLargest } from '../../model/base/table-registry.js';
 import { FairShare } from '../../model/base/fair-share.js';
-import type { LagGuard } from '../coverage/lag-guard.js';
+import type { LagGuard } from '../lag/lag-guard.js';
 import type { CatchUpState } from '../status/catch-up-state.js';
 
 /** Each pulled feed keeps one forwarded call waiting. This limit leaves half of those calls to others. */
@@ -103,7 +103,7 @@ export class WatchService implements EngineListener {
       now: () => performance.now(),
     });
     ttl.addListener((bucket, entry, expiresAt, cell) => this.#emitExpiry(bucket, entry, expiresAt, cell));
-    lagGuard.onReconnect = () => this.#wakeFeeds();
+    lagGuard.onAwaitingLinks(() => this.#wakeFeeds());
     ephemeral.addListener((bucket, key) => this.#emitCurrentState(bucket, key));
   }
 

@@ -4,7 +4,7 @@ import type { ConfigInput, Peer } from '../../../src/index.js';
 import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { Survey } from '../../../src/services/cluster/survey.js';
-import { VectorRound } from '../../../src/replica/coverage/vector-round.js';
+import { VectorRound } from '../../../src/replica/waits/vector-round.js';
 import type { VectorReport } from '../../../src/protocol/messages.js';
 import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';

@@ -111,7 +111,7 @@ test('the status counts the reads that wait, and the health checks name the peer
   await Promise.all([db.get('cart'), db.get('other')]);
   expect((await db.status()).counters['laggedReads']).toBe(before + 2);
   const problems = listSpeedProblems(await db.clusterStatus());
-  expect(problems).toContainEqual(expect.objectContaining({ code: 'PEER_LAGGING', peer: 'app' }));
+  expect(problems).toContainEqual(expect.objectContaining({ code: 'PEER_STALLED', peer: 'app' }));
 });
 
 test('once the writer awaits the peer again, reads no longer wait', async () => {

@@ -145,7 +145,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'if (!row) { yield [record, record.vectors[0][1].minus(record.vectors[0][1])]; continue; }',
   ]),
   mutant('holders only: a quorum counts every member', /quorum/, 2, [
-    'replica/coverage/quorum',
+    'replica/waits/quorum',
     'findQuorumPeers(placement, bucket)',
     'new Set(members.listActive().map(({ peer }) => peer))',
   ]),

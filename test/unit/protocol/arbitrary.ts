@@ -291,7 +291,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     timeoutMs: count,
     level: ackLevel,
     zone: fc.constant('eu'),
-    outOfSync: fc.array(peer, { maxLength: 3 }),
+    skipped: fc.array(peer, { maxLength: 3 }),
   }),
   vectorQuery: messageOf('vectorQuery', {
     ...transientHeader,

@@ -154,7 +154,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'visible: a holder that was late once is never awaited again',
     patch: [
-      'replica/coverage/visibility',
+      'replica/waits/visibility',
       'this.#outOfSync.delete(peer);\n    this.#forgetHolders();',
       'if (!this.#core.members.get(peer)) this.#outOfSync.delete(peer);\n    this.#forgetHolders();',
     ],
@@ -164,7 +164,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'acks: majority and all leave out disconnected members',
     patch: [
-      'replica/coverage/quorum',
+      'replica/waits/quorum',
       'if (members.get(peer) && !isMember(core, peer))',
       'const isGone = !core.isPartialView && peer !== self.peer && ![...links.values()].some(({ hello }) => hello?.peer === peer);\n    if (members.get(peer) && (isGone || !isMember(core, peer)))',
     ],

@@ -64,7 +64,9 @@ export class AckResponder {
 
   /** Whether the visible writes of another peer currently skip this peer as out of sync. */
   isSkipped(now: number): boolean {
-    return [...this.#requesters.values()].some(({ skipsThisPeer, expiresAt }) => skipsThisPeer && now < expiresAt);
+    return [...this.#requesters.values()].some(
+      ({ skipsThisPeer, expiresAt }) => skipsThisPeer && now < expiresAt,
+    );
   }
 
   /**
@@ -72,12 +74,14 @@ export class AckResponder {
    * @param link absent for a request of this peer
    */
   onRequest(turn: Turn, request: AckRequest, link?: Link): void {
-    const { sender, level, zone, writes, timeoutMs, outOfSync = [] } = request;
+    const { sender, level, zone, writes, timeoutMs, skipped = [] } = request;
     if (!this.#mayRespond(request)) return;
     const previous = this.#requesters.get(toKey(request));
     if (previous) this.#remove(previous);
     // A write of the previous request is still missing, so a relay may have failed. This link has a working path.
-    const lacksWrite = previous?.rows.some(({ requested }) => !has(this.#getCovered(requested), requested.from));
+    const lacksWrite = previous?.rows.some(
+      ({ requested }) => !has(this.#getCovered(requested), requested.from),
+    );
     if (lacksWrite && link && level === 'applied') turn.emit({ kind: 'behind', link });
     const held = writes.filter(({ bucket }) => this.#mayAcknowledge(bucket, request));
     if (this.#rowCount + 1 + held.length > MAX_REQUESTED_ROWS) return;
@@ -88,7 +92,7 @@ export class AckResponder {
       ...(zone !== undefined && { zone }),
       rows: held.map((requested) => ({ requested, reported: undefined })),
       expiresAt: turn.now + Math.min(timeoutMs, MAX_REQUEST_TTL_MS),
-      skipsThisPeer: outOfSync.includes(this.#core.self.peer),
+      skipsThisPeer: skipped.includes(this.#core.self.peer),
       mustListHolders: level === 'applied',
       throttledUntil: turn.now,
     });
@@ -127,7 +131,8 @@ export class AckResponder {
   }
 
   onLinksChanged(): void {
-    for (const requester of this.#requesters.values()) requester.mustListHolders = requester.level === 'applied';
+    for (const requester of this.#requesters.values())
+      requester.mustListHolders = requester.level === 'applied';
   }
 
   /** Responds to each requester for which this peer has news, at once or after a flush. */
@@ -178,9 +183,18 @@ export class AckResponder {
     requester.mustListHolders = false;
     const sharesLinks = core.isPartialView && sender !== core.self.session;
     if (sharesLinks) requester.throttledUntil = now + core.members.listActive().length / ACKS_PER_MS;
-    const response = { type: 'ackResponse', to: sender, peer: core.self.peer, level, buckets: [...vectors] } as const;
+    const response = {
+      type: 'ackResponse',
+      to: sender,
+      peer: core.self.peer,
+      level,
+      buckets: [...vectors],
+    } as const;
     if (!mustListHolders) return response;
-    const holders = Array.from(vectors.keys(), (name) => [name, listLinkedHolders(core, name, zone)] as const);
+    const holders = Array.from(
+      vectors.keys(),
+      (name) => [name, listLinkedHolders(core, name, zone)] as const,
+    );
     return { ...response, holders };
   }
 

@@ -168,7 +168,7 @@ export class Visibility {
     const zone = getOwnZone(this.#core);
     this.#acks.sendRequest(turn, probes, {
       ...(zone !== undefined && { zone }),
-      ...(probes.length > 0 && { outOfSync: [...this.#outOfSync.keys()] }),
+      ...(probes.length > 0 && { skipped: [...this.#outOfSync.keys()] }),
     });
     for (const [bucket, lists] of this.#lists) {
       if (this.#acks.isActive(bucket)) lists.keepOnly(this.#getHolders(bucket));

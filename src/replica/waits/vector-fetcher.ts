@@ -1,0 +1,184 @@
+import { equalBytes } from '../../model/base/bytes.js';
+import { CATALOG_BUCKET, isSystemBucket, type PeerId } from '../../model/base/ids.js';
+import { countBucketIntervals } from '../../model/vector/version-vector.js';
+import { MAX_SENT_INTERVALS } from '../../protocol/limits.js';
+import { type Link, tryAdmitControl } from '../../protocol/link-state.js';
+import type { NamedPeer, VectorQuery, VectorReport } from '../../protocol/messages.js';
+import type { ReplicaInput, VectorScope } from '../core/inputs-and-effects.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
+import { checkRemoteVector } from '../sync/remote-vectors.js';
+import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import { type AwaitedPeer, VectorRound } from './vector-round.js';
+import { CHECK_INTERVAL_MS, getDeadline } from './wait-limits.js';
+
+type Request = Extract<ReplicaInput, { kind: 'fetchVectors' }>;
+
+/**
+ * The minimum time between two rounds, within which callers share one. For the whole cluster, it is multiplied by
+ * the number of members, because each one responds.
+ */
+const MIN_INTERVAL_MS = 20;
+/** About the encoded size of a row of a vector, and of a list item in a report. */
+const ITEM_BYTES = 40;
+
+/** The requests that wait for the next round of one scope. */
+interface Queue {
+  readonly scope: VectorScope;
+  readonly requests: Request[];
+  readyAt: number;
+}
+
+interface RunningRound {
+  readonly round: VectorRound;
+  /** In awake time. */
+  readonly startedAt: number;
+  readonly requests: Set<Request>;
+}
+
+const toNamedPeer = ({ peer, name }: NamedPeer): NamedPeer => ({ peer, name });
+
+/** Fetches the version vectors of other peers, and answers their queries. No answer is older than its request. */
+export class VectorFetcher {
+  /** When a round must start, or the limits must be checked. */
+  nextAt = Infinity;
+  readonly #core: ReplicaCore;
+  readonly #transient: TransientBroadcast;
+  readonly #isSuspect: (peer: PeerId) => boolean;
+  readonly #queues: Readonly<Record<VectorScope, Queue>> = {
+    neighbours: { scope: 'neighbours', requests: [], readyAt: -Infinity },
+    cluster: { scope: 'cluster', requests: [], readyAt: -Infinity },
+  };
+  readonly #running = new Set<RunningRound>();
+
+  constructor(core: ReplicaCore, transient: TransientBroadcast, isSuspect: (peer: PeerId) => boolean) {
+    this.#core = core;
+    this.#transient = transient;
+    this.#isSuspect = isSuspect;
+  }
+
+  add(turn: Turn, request: Request): void {
+    this.#queues[request.scope].requests.push(request);
+    this.nextAt = turn.now;
+  }
+
+  end(turn: Turn): void {
+    if (this.nextAt === Infinity) return;
+    this.nextAt = Infinity;
+    for (const queue of Object.values(this.#queues)) this.#startRound(turn, queue);
+    for (const running of this.#running) this.#advance(turn, running);
+    if (this.#running.size > 0) this.nextAt = Math.min(this.nextAt, turn.now + CHECK_INTERVAL_MS);
+  }
+
+  #startRound(turn: Turn, queue: Queue): void {
+    const { scope, requests, readyAt } = queue;
+    if (requests.length === 0) return;
+    if (turn.now < readyAt) {
+      this.nextAt = Math.min(this.nextAt, readyAt);
+      return;
+    }
+    const core = this.#core;
+    const intervals = scope === 'cluster' ? 1 + core.members.listActive().length : 1;
+    queue.readyAt = turn.now + intervals * MIN_INTERVAL_MS;
+    this.#running.add({
+      round: new VectorRound(turn, core, this.#transient, scope),
+      startedAt: core.pauses.toAwakeTime(turn.now),
+      requests: new Set(requests.splice(0)),
+    });
+  }
+
+  /** Replies to each request that has no peer left to wait for. */
+  #advance(turn: Turn, running: RunningRound): void {
+    const { round, requests } = running;
+    const awaited = round.listAwaited().filter(({ link }) => !this.#isGone(link));
+    const awake = this.#core.pauses.toAwakeTime(turn.now);
+    for (const request of requests) {
+      if (awaited.some((peer) => awake < this.#getDeadline(running, request, peer))) continue;
+      requests.delete(request);
+      this.#reply(turn, request, round, awaited);
+    }
+    if (requests.size === 0) this.#running.delete(running);
+    else round.query(turn);
+  }
+
+  /** A temporary peer counts as gone as soon as it stops responding. */
+  #isGone(link: Link | undefined): boolean {
+    return link?.hello?.temporary === true && this.#isSuspect(link.hello.peer);
+  }
+
+  #getDeadline({ round, startedAt }: RunningRound, request: Request, { peer, link }: AwaitedPeer): number {
+    if (request.skipsSuspects && this.#isSuspect(peer)) return -Infinity;
+    if (link && !round.answers.has(peer)) return getDeadline(request, startedAt, link.heardAt);
+    // A report may wait behind other data on any link.
+    const { links, pauses } = this.#core;
+    const receivingAt = Math.max(...Array.from(links.values(), (other) => other.receivingAt));
+    return getDeadline(request, startedAt, Math.max(round.reportedAt, pauses.toAwakeTime(receivingAt)));
+  }
+
+  #reply(turn: Turn, { request }: Request, { answers }: VectorRound, awaited: readonly AwaitedPeer[]): void {
+    const silent = awaited.filter(({ peer }) => !answers.has(peer));
+    // The failure detector then reaches its verdict sooner, so later rounds can skip a frozen neighbour.
+    for (const { link } of silent) {
+      if (link && !link.ping) turn.emit({ kind: 'rttWanted', link });
+    }
+    const hasAnswered = (link: Link): boolean =>
+      this.#isGone(link) || answers.has(link.hello?.peer as PeerId);
+    turn.reply(request, {
+      kind: 'vectors',
+      peers: [...answers.values()],
+      silent: silent.map(toNamedPeer),
+      isComplete: awaited.length === 0 && activeLinks(this.#core).every(hasAnswered),
+    });
+  }
+
+  onQuery(turn: Turn, link: Link, query: VectorQuery): void {
+    if (!this.#transient.accept(turn, link, query)) return;
+    this.#transient.forward(turn, query, link);
+    const report = this.#buildReport(query);
+    if (report) this.#sendReport(turn, report);
+  }
+
+  /** Returns `undefined` if the vectors do not fit in a message. This peer then counts as silent. */
+  #buildReport({ sender, n, hashes, except }: VectorQuery): VectorReport | undefined {
+    const core = this.#core;
+    const { peer } = core.self;
+    const hellos = activeLinks(core).flatMap(({ hello }) => hello ?? []);
+    const neighbours = hellos.filter((hello) => !this.#isSuspect(hello.peer)).map(toNamedPeer);
+    const header = { type: 'vectorReport', to: sender, query: n, peer, name: core.options.name } as const;
+    if (except.includes(peer)) return { ...header, neighbours, copies: null, buckets: [] };
+    const held = [...core.buckets.values()].filter(
+      ({ name }) => name === CATALOG_BUCKET || !isSystemBucket(name),
+    );
+    const remoteHashes = new Map(hashes);
+    const differing = held.filter(({ name, vector }) => {
+      const remoteHash = remoteHashes.get(name);
+      return !remoteHash || !equalBytes(remoteHash, vector.hash());
+    });
+    if (countBucketIntervals(differing) > MAX_SENT_INTERVALS) return undefined;
+    return {
+      ...header,
+      neighbours,
+      copies: held.map(({ name, policy, copy }) => ({ bucket: name, policy: policy.name, copy })),
+      buckets: differing.map(({ name, vector }) => [name, vector]),
+    };
+  }
+
+  onReport(turn: Turn, report: VectorReport): void {
+    if (report.to !== this.#core.self.session) {
+      this.#sendReport(turn, report);
+      return;
+    }
+    for (const [, vector] of report.buckets) checkRemoteVector(vector);
+    for (const { round } of this.#running) round.onReport(turn, report);
+  }
+
+  /** A full link may drop the report. The query is then repeated. */
+  #sendReport(turn: Turn, report: VectorReport): void {
+    const route = this.#transient.getRoute(report.to);
+    if (!route || route.closing) return;
+    const { neighbours, copies, buckets } = report;
+    const rows = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), 0);
+    const items = 1 + neighbours.length + (copies?.length ?? 0) + rows;
+    if (tryAdmitControl(route, items * ITEM_BYTES)) turn.send(route, report);
+  }
+}

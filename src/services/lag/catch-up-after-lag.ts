@@ -1,0 +1,60 @@
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import type { PeerVectors } from '../../replica/core/inputs-and-effects.js';
+import type { Engine } from '../../runtime/engine.js';
+import { MAX_LAG_WAIT_MS } from '../call-waits.js';
+import { listMissingWrites } from '../cluster/missing-writes.js';
+
+/** How long a neighbour may be silent, as for a visible write. */
+const MAX_SILENCE_MS = 1_000;
+const LIMITS = { idleMs: MAX_SILENCE_MS, withinMs: MAX_LAG_WAIT_MS };
+/** The waits of this module count polls, so that a further pause of this process does not use them up. */
+const POLL_MS = 20;
+
+/**
+ * Resolves when this peer has the writes that its neighbours have now, or when it cannot get them.
+ * @param onAwaitingLinks called while the peer waits for links, which a long stall has closed
+ * @throws the error in `Engine.failure`
+ */
+export async function catchUpAfterLag(engine: Engine, onAwaitingLinks: () => void): Promise<void> {
+  const isLinking = (): boolean => engine.inspector.measureCatchUp().isWaiting;
+  let waitedMs = 0;
+  let maxWaitMs = MAX_LAG_WAIT_MS;
+  while (waitedMs < maxWaitMs) {
+    const wasLinking = isLinking();
+    const fetched = await engine.request({
+      kind: 'fetchVectors',
+      scope: 'neighbours',
+      skipsSuspects: true,
+      ...LIMITS,
+    });
+    const isCovered = await awaitWrites(engine, fetched.peers);
+    const hasRunOut = fetched.silent.length > 0 || !isCovered;
+    if (hasRunOut) return drainInbox(engine);
+    const areLinksSettled = fetched.isComplete && !wasLinking && !isLinking();
+    if (areLinksSettled) return;
+    // A neighbour that has answered has nearly all writes, so the others get only one more second.
+    if (fetched.peers.length > 0) maxWaitMs = Math.min(maxWaitMs, waitedMs + MAX_SILENCE_MS);
+    onAwaitingLinks();
+    await sleep(POLL_MS);
+    waitedMs += POLL_MS;
+  }
+}
+
+/** Returns whether the writes of these peers have arrived. */
+async function awaitWrites(engine: Engine, peers: readonly PeerVectors[]): Promise<boolean> {
+  // A new copy serves no reads, and may need minutes.
+  const serving = engine.inspector.listBuckets().filter(({ copy }) => copy === 'serving');
+  const target = listMissingWrites(serving, peers);
+  if (target.length === 0) return true;
+  const { isCovered } = await engine.request({ kind: 'awaitCovered', target, ...LIMITS });
+  return isCovered;
+}
+
+/** Waits until the peer has handled what it has received. */
+async function drainInbox(engine: Engine): Promise<void> {
+  // The first turn may end an iteration of the event loop that has already polled the sockets.
+  await nextTurn();
+  await nextTurn();
+  for (let waitedMs = 0; engine.hasBacklog && waitedMs < MAX_SILENCE_MS; waitedMs += POLL_MS)
+    await sleep(POLL_MS);
+}

@@ -1,0 +1,187 @@
+/**
+ * Keeps a peer that has lagged from answering reads with outdated values. See "After a lag" in
+ * docs/internals/gossip.md.
+ *
+ * Visible writes skip a holder that needs more than a second. After a lag, a plain read therefore waits for a
+ * catch-up that starts after its arrival. Links deliver in order, so the vectors of the neighbours then include
+ * every write that was confirmed before the read. The wait is bounded, and never fails a call.
+ */
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import { findTraits, listKeys, namesKeys } from '../../contract/operations/operation-table.js';
+import type { Options } from '../../contract/shared-options.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
+import { getLagWaitMs, MAX_LAG_WAIT_MS, type WaitingCaller } from '../call-waits.js';
+import { catchUpAfterLag } from './catch-up-after-lag.js';
+import { type LaggedCall, LaggedCalls, NO_CATCH_UP, TICK_MS } from './lagged-calls.js';
+
+/** Beyond this number of waiting calls, those of the newest caller run without their catch-up. */
+const MAX_LAGGED_CALLS = 50_000;
+/** A lag matters for this long. By then, the peer has had time to reconnect, and to catch up by itself. */
+const MAX_LAG_AGE_MS = MAX_LAG_WAIT_MS;
+
+interface GuardedCall {
+  readonly name: string;
+  readonly caller: WaitingCaller & { disconnectSignal?(): AbortSignal };
+  /** Not parsed. */
+  readonly args: readonly unknown[];
+  readonly options: Options;
+}
+
+export interface LagGuardDependencies {
+  readonly engine: Engine;
+  readonly catchUp: { readonly isPending: boolean };
+  readonly tables: TableRegistry;
+}
+
+export class LagGuard implements EngineListener {
+  /** The number of reads that have waited. */
+  laggedReads = 0;
+  readonly #engine: Engine;
+  readonly #startup: LagGuardDependencies['catchUp'];
+  /** By connection. The calls of the embedded peer have none. */
+  readonly #held = new Map<AbortSignal | undefined, LaggedCalls>();
+  readonly #caughtUpListeners = new Set<() => void>();
+  readonly #linkWaitListeners: (() => void)[] = [];
+  #heldCount = 0;
+  #timer: NodeJS.Timeout | undefined;
+  /** The catch-up that started last, and the last one that a call needs. */
+  #round = 0;
+  #neededRound = 0;
+  #isRunning = false;
+  /** The start of the last catch-up during which no writer skipped this peer. It ends each earlier lag. */
+  #lastFullCatchUpAt = -Infinity;
+  /** The start of the last catch-up that has ended. */
+  #lastCatchUpAt = -Infinity;
+  #stalledReadAt = -Infinity;
+
+  constructor({ engine, catchUp, tables }: LagGuardDependencies) {
+    this.#engine = engine;
+    this.#startup = catchUp;
+    tables.register('lagged_calls', MAX_LAGGED_CALLS, () => this.#heldCount);
+  }
+
+  /** Whether calls must pass through `run`. It is cheap enough for the path of a request. */
+  get isActive(): boolean {
+    return this.#held.size > 0 || this.#needsCatchUpFor(this.#engine.lag.laggedAt);
+  }
+
+  /** Whether this peer has stalled, and has not caught up yet. */
+  get isRecovering(): boolean {
+    const { stalledAt } = this.#engine.lag;
+    return stalledAt > this.#lastCatchUpAt && this.#needsCatchUpFor(stalledAt);
+  }
+
+  /** Whether reads have recently waited because of a stall. */
+  get hasDelayedReads(): boolean {
+    return performance.now() - this.#stalledReadAt < MAX_LAG_AGE_MS;
+  }
+
+  /** Calls `listener` after each catch-up, until the returned function is called. */
+  onCaughtUp(listener: () => void): () => void {
+    this.#caughtUpListeners.add(listener);
+    return () => void this.#caughtUpListeners.delete(listener);
+  }
+
+  /** Calls `listener` repeatedly while a catch-up waits for new links. */
+  onAwaitingLinks(listener: () => void): void {
+    this.#linkWaitListeners.push(listener);
+  }
+
+  #needsCatchUpFor(laggedAt: number): boolean {
+    if (laggedAt <= this.#lastFullCatchUpAt || performance.now() - laggedAt > MAX_LAG_AGE_MS) return false;
+    // A starting peer answers plain reads at once, and a peer that cannot store cannot catch up.
+    return !this.#startup.isPending && this.#engine.inspector.canStore;
+  }
+
+  /** Runs `action` once the call may start, synchronously if possible. */
+  run<T>({ name, caller, args, options }: GuardedCall, action: () => MaybePromise<T>): MaybePromise<T> {
+    const traits = findTraits(name);
+    if (!traits) return action();
+    const { subject, isWrite } = traits;
+    if (!namesKeys(traits) && subject !== 'range' && subject !== 'prefix') return action();
+    // A stale read gives up the guarantee, and a linearizable read has its own barrier.
+    const isPlainRead = !isWrite && options.consistency === undefined;
+    const needsCatchUp = isPlainRead && this.#needsCatchUpFor(this.#engine.lag.laggedAt);
+    const keys = namesKeys(traits) ? listKeys(args) : undefined;
+    const connection = caller.disconnectSignal?.();
+    if (!needsCatchUp && !this.#held.get(connection)?.blocks(keys)) return action();
+    if (needsCatchUp) this.#countLaggedRead();
+    const round = needsCatchUp ? this.#requestRound() : NO_CATCH_UP;
+    return this.#hold(connection, { keys, isWrite, round, maxWaitMs: getLagWaitMs(caller, options) }, action);
+  }
+
+  /** Waits as a plain read of the embedded peer does. */
+  whenCaughtUp(): MaybePromise<void> {
+    if (!this.#needsCatchUpFor(this.#engine.lag.laggedAt)) return;
+    this.#countLaggedRead();
+    const read = { keys: undefined, isWrite: false, round: this.#requestRound(), maxWaitMs: MAX_LAG_WAIT_MS };
+    return this.#hold(undefined, read, () => undefined);
+  }
+
+  #countLaggedRead(): void {
+    const now = performance.now();
+    this.laggedReads++;
+    if (now - this.#engine.lag.stalledAt < MAX_LAG_AGE_MS) this.#stalledReadAt = now;
+  }
+
+  #hold<T>(connection: AbortSignal | undefined, call: LaggedCall, action: () => MaybePromise<T>): Promise<T> {
+    const held = getOrCreate(this.#held, connection, () => new LaggedCalls());
+    this.#heldCount++;
+    const result = held.hold(call, () => {
+      this.#heldCount--;
+      return action();
+    });
+    this.#timer ??= setInterval(() => this.#updateHeld((calls) => calls.tick()), TICK_MS);
+    if (this.#heldCount > MAX_LAGGED_CALLS) held.release(Infinity);
+    return result;
+  }
+
+  #updateHeld(update: (calls: LaggedCalls) => void): void {
+    for (const [connection, calls] of this.#held) {
+      update(calls);
+      if (calls.size === 0) this.#held.delete(connection);
+    }
+    if (this.#held.size > 0) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  /** The feeds of this peer wait for the catch-up too, and they make no calls. */
+  onStall(): void {
+    if (this.isRecovering) this.#requestRound();
+  }
+
+  /** Returns the next catch-up, because a running one may have asked the neighbours too early. */
+  #requestRound(): number {
+    this.#neededRound = this.#round + 1;
+    if (!this.#isRunning) void this.#runRounds();
+    return this.#neededRound;
+  }
+
+  async #runRounds(): Promise<void> {
+    this.#isRunning = true;
+    // The calls that arrive together share the first catch-up.
+    await Promise.resolve();
+    while (this.#round < this.#neededRound) {
+      this.#round++;
+      await this.#catchUp();
+      this.#updateHeld((calls) => calls.release(this.#round));
+      for (const listener of this.#caughtUpListeners) listener();
+    }
+    this.#isRunning = false;
+  }
+
+  async #catchUp(): Promise<void> {
+    const { inspector } = this.#engine;
+    const startedAt = performance.now();
+    const wasSkipped = inspector.isSkippedByWriters;
+    const onAwaitingLinks = (): void => this.#linkWaitListeners.forEach((listener) => listener());
+    // After a failure of the store or the replica, the reads report that failure themselves.
+    await catchUpAfterLag(this.#engine, onAwaitingLinks).catch(() => undefined);
+    this.#lastCatchUpAt = startedAt;
+    // While a writer skips this peer, it confirms writes that are still in transit.
+    if (!wasSkipped && !inspector.isSkippedByWriters) this.#lastFullCatchUpAt = startedAt;
+  }
+}
