@@ -15,15 +15,23 @@ const STALL_MS = 600;
 export interface LagTimes {
   readonly laggedAt: number;
   readonly stalledAt: number;
+  /** The last stall that was long enough for the neighbours to close their links. */
+  readonly timedOutAt: number;
 }
 
-export const NO_LAG: LagTimes = { laggedAt: -Infinity, stalledAt: -Infinity };
+export const NO_LAG: LagTimes = { laggedAt: -Infinity, stalledAt: -Infinity, timedOutAt: -Infinity };
 
 export class LagDetector {
+  readonly #linkTimeoutMs: number;
   #times = NO_LAG;
   #dueAt = Infinity;
   /** Since when the inbox has had received messages without a break. */
   #backlogSince = Infinity;
+
+  /** @param linkTimeoutMs the shortest silence after which a neighbour may close its link */
+  constructor(linkTimeoutMs: number) {
+    this.#linkTimeoutMs = linkTimeoutMs;
+  }
 
   /** When the loop must run next, even if it has no work. */
   get dueAt(): number {
@@ -34,7 +42,14 @@ export class LagDetector {
   read(now: number): LagTimes {
     const delayMs = now - Math.min(this.#dueAt, this.#backlogSince);
     if (delayMs <= LAG_MS) return this.#times;
-    return { laggedAt: now, stalledAt: delayMs > STALL_MS ? now : this.#times.stalledAt };
+    const { stalledAt, timedOutAt } = this.#times;
+    const hasStalled = delayMs > STALL_MS;
+    const hasTimedOut = hasStalled && delayMs + RUN_INTERVAL_MS > this.#linkTimeoutMs;
+    return {
+      laggedAt: now,
+      stalledAt: hasStalled ? now : stalledAt,
+      timedOutAt: hasTimedOut ? now : timedOutAt,
+    };
   }
 
   onReceived(): void {

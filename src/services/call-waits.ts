@@ -17,7 +17,7 @@ const LEADER_WAITS_PER_TIMEOUT = 4;
 export const MAX_LAG_WAIT_MS = 10_000;
 /** The wait takes three quarters of a deadline. That of a library client is at least four times its `sessionWaitMs`. */
 const LAG_WAITS_PER_SESSION_WAIT = 3;
-const LAG_WAIT_SHARE = 3 / 4;
+export const LAG_WAIT_SHARE = 3 / 4;
 
 export interface WaitingCaller {
   /** Present only for a library client, also at a holder: how long one attempt waits for its session. */

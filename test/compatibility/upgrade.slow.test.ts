@@ -170,6 +170,7 @@ test('a build with no common protocol or log format is refused by name, and chan
   const report = await waitForCodes(
     current,
     'PARTITION',
+    'PEER_NOT_READY',
     'PEER_REFUSED',
     'PROTOCOL_MISMATCH',
     'VERSIONS_DIFFER',

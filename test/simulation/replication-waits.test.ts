@@ -106,6 +106,17 @@ describe('fetching vectors', () => {
     expect(send(asker, request)().ms).toBeLessThan(QUICK_MS);
   });
 
+  test('a frozen temporary neighbour is gone after five seconds', () => {
+    const [asker] = addPeers(1);
+    const [frozen] = addPeers(1, { temporary: true });
+    frozen.stop(10_000);
+    const { gone, silent, isComplete, ms } = send(asker, fetchNeighbours)();
+    expect(gone.map(({ name }) => name)).toEqual([getName(frozen)]);
+    expect(silent).toEqual([]);
+    expect(isComplete).toBe(true);
+    expect(ms).toBeLessThan(5_000 + QUICK_MS);
+  });
+
   test('a frozen peer beyond the neighbours is silent', () => {
     const [asker, , frozen] = addPeers(3, { discovery: false });
     frozen.stop(10_000);

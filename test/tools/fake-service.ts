@@ -62,6 +62,7 @@ export class FakeService {
       ...services,
       placement,
       catchUp: { calls: { isActive: false }, addSeed: (add: () => unknown) => add() },
+      lagGuard: { isActive: false },
       readConnectors: () => [],
       tokens: () => this.tokens(),
     } as unknown as Services;

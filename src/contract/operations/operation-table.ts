@@ -55,7 +55,7 @@ export interface OperationTraits {
   readonly effect?: KeyEffect;
   /** The reply has no time limit, because it depends on the amount of data or on other peers. */
   readonly isLong?: true;
-  /** The call waits for another client. It causes no load meanwhile, and delays neither a drain nor `close`. */
+  /** The call waits for another client or peer. It causes no load meanwhile, and delays neither a drain nor `close`. */
   readonly isBlocking?: true;
 }
 
@@ -130,7 +130,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   clusterStatus: read('admin'),
   clients: read('admin'),
   nodeSummary: read('admin'),
-  checkSync: { ...read('admin'), isLong: true },
+  checkSync: { ...read('admin'), isLong: true, isBlocking: true },
   verify: { ...read('admin'), isLong: true },
   explain: read('admin'),
   trace: read('admin'),

@@ -264,6 +264,8 @@ export type RequestOutcome =
       readonly peers: readonly PeerVectors[];
       /** The live peers that have not answered in time. */
       readonly silent: readonly NamedPeer[];
+      /** The temporary neighbours that have stopped responding. They no longer count as live. */
+      readonly gone: readonly NamedPeer[];
       /** Whether every live peer has answered. A skipped comparison or a new link makes it false. */
       readonly isComplete: boolean;
     }

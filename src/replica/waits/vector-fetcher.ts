@@ -22,6 +22,9 @@ const MIN_INTERVAL_MS = 20;
 /** About the encoded size of a row of a vector, and of a list item in a report. */
 const ITEM_BYTES = 40;
 
+/** A temporary neighbour counts as gone if it is a suspect, or has not responded for this long. */
+const MAX_TEMPORARY_SILENCE_MS = 5_000;
+
 /** The requests that wait for the next round of one scope. */
 interface Queue {
   readonly scope: VectorScope;
@@ -90,20 +93,22 @@ export class VectorFetcher {
   /** Replies to each request that has no peer left to wait for. */
   #advance(turn: Turn, running: RunningRound): void {
     const { round, requests } = running;
-    const awaited = round.listAwaited().filter(({ link }) => !this.#isGone(link));
     const awake = this.#core.pauses.toAwakeTime(turn.now);
+    const unanswered = round.listAwaited();
+    const gone = unanswered.filter(({ link }) => link && this.#isGone(link, awake - running.startedAt));
+    const awaited = unanswered.filter((peer) => !gone.includes(peer));
     for (const request of requests) {
       if (awaited.some((peer) => awake < this.#getDeadline(running, request, peer))) continue;
       requests.delete(request);
-      this.#reply(turn, request, round, awaited);
+      this.#reply(turn, request, round, { awaited, gone });
     }
     if (requests.size === 0) this.#running.delete(running);
     else round.query(turn);
   }
 
-  /** A temporary peer counts as gone as soon as it stops responding. */
-  #isGone(link: Link | undefined): boolean {
-    return link?.hello?.temporary === true && this.#isSuspect(link.hello.peer);
+  #isGone({ hello }: Link, waitedMs: number): boolean {
+    if (!hello?.temporary) return false;
+    return waitedMs >= MAX_TEMPORARY_SILENCE_MS || this.#isSuspect(hello.peer);
   }
 
   #getDeadline({ round, startedAt }: RunningRound, request: Request, { peer, link }: AwaitedPeer): number {
@@ -115,19 +120,25 @@ export class VectorFetcher {
     return getDeadline(request, startedAt, Math.max(round.reportedAt, pauses.toAwakeTime(receivingAt)));
   }
 
-  #reply(turn: Turn, { request }: Request, { answers }: VectorRound, awaited: readonly AwaitedPeer[]): void {
+  #reply(
+    turn: Turn,
+    { request }: Request,
+    { answers }: VectorRound,
+    { awaited, gone }: Record<'awaited' | 'gone', readonly AwaitedPeer[]>,
+  ): void {
     const silent = awaited.filter(({ peer }) => !answers.has(peer));
     // The failure detector then reaches its verdict sooner, so later rounds can skip a frozen neighbour.
     for (const { link } of silent) {
       if (link && !link.ping) turn.emit({ kind: 'rttWanted', link });
     }
-    const hasAnswered = (link: Link): boolean =>
-      this.#isGone(link) || answers.has(link.hello?.peer as PeerId);
+    const settled = new Set([...answers.keys(), ...gone.map(({ peer }) => peer)]);
+    const hasAllNeighbours = activeLinks(this.#core).every(({ hello }) => hello && settled.has(hello.peer));
     turn.reply(request, {
       kind: 'vectors',
       peers: [...answers.values()],
       silent: silent.map(toNamedPeer),
-      isComplete: awaited.length === 0 && activeLinks(this.#core).every(hasAnswered),
+      gone: gone.filter(({ peer }) => !answers.has(peer)).map(toNamedPeer),
+      isComplete: awaited.length === 0 && hasAllNeighbours,
     });
   }
 

@@ -4,6 +4,7 @@
  * vectors cover them. A leader bucket needs only a read barrier.
  */
 import type { BackupHeader } from '../../backup/format/header.js';
+import type { PeerInfo } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.js';
 import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
@@ -103,7 +104,7 @@ async function fetchWrites(
 ): Promise<CatchUpResult> {
   const { engine } = dependencies;
   const limits = { idleMs: getMaxStallMs(dependencies), withinMs: MAX_FETCH_MS };
-  const { peers, silent } = await engine.request({
+  const { peers, silent, gone } = await engine.request({
     kind: 'fetchVectors',
     scope: 'cluster',
     skipsSuspects: true,
@@ -129,7 +130,11 @@ async function fetchWrites(
     return names.filter((name) => isPlain(engine, name) && !isReplicated(engine, peer, name));
   });
   const included = peersWithWrites.filter((peer) => peersWithDefinitions.includes(peer));
-  return { unreachable: listUnreachable(engine, [...silent, ...peers], included), unconfirmed, served };
+  return {
+    unreachable: listUnreachable(engine, [...silent, ...gone, ...peers], included),
+    unconfirmed,
+    served,
+  };
 }
 
 /** Names the known and the live peers whose writes the backup may lack. */
@@ -140,7 +145,13 @@ function listUnreachable(
 ): string[] {
   const liveIds = new Set<string | null>(live.map(({ peer }) => peer));
   const includedIds = new Set(included.map(({ peer }) => peer));
-  const absent = engine.inspector.knownPeers().filter(({ id }) => !liveIds.has(id));
+  const known = engine.inspector.knownPeers();
+  const liveUrls = new Set(known.flatMap(({ id, url }) => (liveIds.has(id) ? (url ?? []) : [])));
+  const { replacedMembers = [] } = engine.inspector.replacedMembers();
+  // A peer that has restarted with an empty disk has left its former id behind.
+  const isReplaced = ({ id, url }: PeerInfo): boolean =>
+    replacedMembers.some((member) => member.id === id) || (url !== null && liveUrls.has(url));
+  const absent = known.filter((peer) => !liveIds.has(peer.id) && !isReplaced(peer));
   const absentNames = absent.flatMap(({ name, url, id }) => name ?? url ?? id ?? []);
   const liveNames = live.filter(({ peer }) => !includedIds.has(peer)).map(({ name }) => name);
   return [...absentNames, ...liveNames].sort();

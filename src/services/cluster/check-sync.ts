@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { SyncCheck } from '../../contract/schemas/status.js';
 import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { PeerVectors } from '../../replica/core/inputs-and-effects.js';
+import type { PeerVectors, VectorScope } from '../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../runtime/engine.js';
 import { findVector, listMissingWrites, listPeersAhead } from './missing-writes.js';
 import { getRemainingMs, type SyncWait } from './sync-wait.js';
@@ -26,12 +26,15 @@ const MAX_PAUSE_MS = 200;
 /** A round may take this much longer than the one before it, although no peer is silent. */
 const SILENCE_MS = 1_000;
 
-/** With `incoming`, only this peer must have the writes of the others. */
-type Direction = 'incoming' | 'both';
+interface SyncPolicy {
+  /** With `incoming`, only this peer must have the writes of the others. */
+  readonly direction: 'incoming' | 'both';
+  readonly scope: VectorScope;
+}
 
 /** With `wait`, it repeats until the peers are in sync. Without, it allows only for writes in transit. */
-export async function checkSync(engine: Engine, direction: Direction, wait?: SyncWait): Promise<SyncCheck> {
-  const comparison = new Comparison(engine, direction);
+export async function checkSync(engine: Engine, policy: SyncPolicy, wait?: SyncWait): Promise<SyncCheck> {
+  const comparison = new Comparison(engine, policy);
   const transitEndsAt = performance.now() + TRANSIT_MS;
   const mayRepeat = (round: number): boolean =>
     wait ? getRemainingMs(wait) > 0 : round < MIN_ROUNDS || performance.now() < transitEndsAt;
@@ -55,15 +58,15 @@ export async function checkSync(engine: Engine, direction: Direction, wait?: Syn
 
 class Comparison {
   readonly #engine: Engine;
-  readonly #direction: Direction;
+  readonly #policy: SyncPolicy;
   /** The vectors of this peer at the call. */
   readonly #ownVectors: ReadonlyMap<BucketName, VersionVector>;
   /** The first answer of each live peer. */
   #firstAnswers = new Map<PeerId, PeerVectors>();
 
-  constructor(engine: Engine, direction: Direction) {
+  constructor(engine: Engine, policy: SyncPolicy) {
     this.#engine = engine;
-    this.#direction = direction;
+    this.#policy = policy;
     const buckets = engine.inspector.listBuckets();
     this.#ownVectors = new Map(buckets.map(({ name, vector }) => [name, vector.clone()]));
   }
@@ -71,7 +74,7 @@ class Comparison {
   /** Whether the links and copies allow the peers to become equal. */
   isReplicating(): boolean {
     const { inspector } = this.#engine;
-    return this.#direction === 'both'
+    return this.#policy.direction === 'both'
       ? inspector.replication({ ignoresLag: true }).inSync
       : !inspector.isCutOff;
   }
@@ -80,7 +83,7 @@ class Comparison {
     const engine = this.#engine;
     const { inspector } = engine;
     const links = new Set(inspector.listLinkIds());
-    const scope = inspector.isPartialView ? 'cluster' : 'neighbours';
+    const { scope } = this.#policy;
     const { peers, silent, isComplete } = await engine.request({ kind: 'fetchVectors', scope, withinMs });
     if (silent.length > 0) {
       return { inSync: false, timedOut: silent.length, waitingFor: silent.map(({ name }) => name) };
@@ -91,7 +94,7 @@ class Comparison {
     const target = listMissingWrites(inspector.listBuckets(), sources);
     if (target.length > 0) await engine.request({ kind: 'awaitCovered', target, withinMs: WRITES_WAIT_MS });
     const ahead = listPeersAhead(inspector.listBuckets(), sources);
-    const behind = this.#direction === 'both' ? this.#listPeersBehind(peers, sources) : [];
+    const behind = this.#policy.direction === 'both' ? this.#listPeersBehind(peers, sources) : [];
     const waitingFor = [...new Set([...ahead, ...behind].map(({ name }) => name))];
     if (waitingFor.length > 0) return { inSync: false, waitingFor };
     // A new neighbour may have further old writes.

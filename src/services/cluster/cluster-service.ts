@@ -152,7 +152,8 @@ export class ClusterService {
 
   /** Compares version vectors with every live peer. With `wait`, it compares until all are in sync. */
   checkSync(wait?: SyncWait): Promise<SyncCheck> {
-    return checkSync(this.#engine, 'both', wait);
+    const scope = this.#engine.inspector.isPartialView ? 'cluster' : 'neighbours';
+    return checkSync(this.#engine, { direction: 'both', scope }, wait);
   }
 
   /**

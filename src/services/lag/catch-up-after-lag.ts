@@ -12,10 +12,15 @@ const POLL_MS = 20;
 
 /**
  * Resolves when this peer has the writes that its neighbours have now, or when it cannot get them.
+ * @param expectsLinks whether the stall may have closed all links. A neighbour may then have to dial this peer.
  * @param onAwaitingLinks called while the peer waits for links, which a long stall has closed
  * @throws the error in `Engine.failure`
  */
-export async function catchUpAfterLag(engine: Engine, onAwaitingLinks: () => void): Promise<void> {
+export async function catchUpAfterLag(
+  engine: Engine,
+  expectsLinks: boolean,
+  onAwaitingLinks: () => void,
+): Promise<void> {
   const isLinking = (): boolean => engine.inspector.measureCatchUp().isWaiting;
   let waitedMs = 0;
   let maxWaitMs = MAX_LAG_WAIT_MS;
@@ -30,10 +35,11 @@ export async function catchUpAfterLag(engine: Engine, onAwaitingLinks: () => voi
     const isCovered = await awaitWrites(engine, fetched.peers);
     const hasRunOut = fetched.silent.length > 0 || !isCovered;
     if (hasRunOut) return drainInbox(engine);
+    const hasNeighbour = fetched.peers.length > 0;
     const areLinksSettled = fetched.isComplete && !wasLinking && !isLinking();
-    if (areLinksSettled) return;
+    if (areLinksSettled && (hasNeighbour || !expectsLinks)) return;
     // A neighbour that has answered has nearly all writes, so the others get only one more second.
-    if (fetched.peers.length > 0) maxWaitMs = Math.min(maxWaitMs, waitedMs + MAX_SILENCE_MS);
+    if (hasNeighbour) maxWaitMs = Math.min(maxWaitMs, waitedMs + MAX_SILENCE_MS);
     onAwaitingLinks();
     await sleep(POLL_MS);
     waitedMs += POLL_MS;

@@ -4,15 +4,16 @@
  *
  * Visible writes skip a holder that needs more than a second. After a lag, a plain read therefore waits for a
  * catch-up that starts after its arrival. Links deliver in order, so the vectors of the neighbours then include
- * every write that was confirmed before the read. The wait is bounded, and never fails a call.
+ * every write that was confirmed before the read. The wait is bounded, and never fails a read.
  */
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { findTraits, listKeys, namesKeys } from '../../contract/operations/operation-table.js';
-import type { Options } from '../../contract/shared-options.js';
+import { getBucket, type Options } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
+import { RumeurError } from '../../model/base/errors.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { getLagWaitMs, MAX_LAG_WAIT_MS, type WaitingCaller } from '../call-waits.js';
+import { getLagWaitMs, LAG_WAIT_SHARE, MAX_LAG_WAIT_MS, type WaitingCaller } from '../call-waits.js';
 import { catchUpAfterLag } from './catch-up-after-lag.js';
 import { type LaggedCall, LaggedCalls, NO_CATCH_UP, TICK_MS } from './lagged-calls.js';
 
@@ -91,8 +92,11 @@ export class LagGuard implements EngineListener {
 
   #needsCatchUpFor(laggedAt: number): boolean {
     if (laggedAt <= this.#lastFullCatchUpAt || performance.now() - laggedAt > MAX_LAG_AGE_MS) return false;
-    // A starting peer answers plain reads at once, and a peer that cannot store cannot catch up.
-    return !this.#startup.isPending && this.#engine.inspector.canStore;
+    const { inspector } = this.#engine;
+    // A peer that cannot store cannot catch up.
+    if (!inspector.canStore) return false;
+    // A starting peer answers plain reads at once, because its first transfer may take minutes.
+    return !this.#startup.isPending || inspector.measureCatchUp().hasClusterData;
   }
 
   /** Runs `action` once the call may start, synchronously if possible. */
@@ -103,13 +107,17 @@ export class LagGuard implements EngineListener {
     if (!namesKeys(traits) && subject !== 'range' && subject !== 'prefix') return action();
     // A stale read gives up the guarantee, and a linearizable read has its own barrier.
     const isPlainRead = !isWrite && options.consistency === undefined;
-    const needsCatchUp = isPlainRead && this.#needsCatchUpFor(this.#engine.lag.laggedAt);
-    const keys = namesKeys(traits) ? listKeys(args) : undefined;
+    // `clear` deletes the keys that it finds in the local copy.
+    const readsCopy = isPlainRead || subject === 'prefix';
+    const needsCatchUp = readsCopy && this.#needsCatchUpFor(this.#engine.lag.laggedAt);
+    const keys = namesKeys(traits) ? listKeys(args).map((key) => `${getBucket(options)} ${key}`) : undefined;
     const connection = caller.disconnectSignal?.();
     if (!needsCatchUp && !this.#held.get(connection)?.blocks(keys)) return action();
     if (needsCatchUp) this.#countLaggedRead();
     const round = needsCatchUp ? this.#requestRound() : NO_CATCH_UP;
-    return this.#hold(connection, { keys, isWrite, round, maxWaitMs: getLagWaitMs(caller, options) }, action);
+    const maxWaitMs = getLagWaitMs(caller, options);
+    const start = isWrite && connection ? refuseIfAbandoned(connection, maxWaitMs, action) : action;
+    return this.#hold(connection, { keys, isWrite, round, maxWaitMs }, start);
   }
 
   /** Waits as a plain read of the embedded peer does. */
@@ -177,11 +185,23 @@ export class LagGuard implements EngineListener {
     const { inspector } = this.#engine;
     const startedAt = performance.now();
     const wasSkipped = inspector.isSkippedByWriters;
+    const expectsLinks = this.#engine.lag.timedOutAt > this.#lastCatchUpAt;
     const onAwaitingLinks = (): void => this.#linkWaitListeners.forEach((listener) => listener());
     // After a failure of the store or the replica, the reads report that failure themselves.
-    await catchUpAfterLag(this.#engine, onAwaitingLinks).catch(() => undefined);
+    await catchUpAfterLag(this.#engine, expectsLinks, onAwaitingLinks).catch(() => undefined);
     this.#lastCatchUpAt = startedAt;
     // While a writer skips this peer, it confirms writes that are still in transit.
     if (!wasSkipped && !inspector.isSkippedByWriters) this.#lastFullCatchUpAt = startedAt;
   }
+}
+
+/** After a further pause of this process, the client may have given up, and written a newer value elsewhere. */
+function refuseIfAbandoned<T>(connection: AbortSignal, maxWaitMs: number, write: () => T): () => T {
+  const deadline = performance.now() + maxWaitMs / LAG_WAIT_SHARE;
+  return () => {
+    if (!connection.aborted && performance.now() < deadline) return write();
+    throw new RumeurError('CATCHING_UP', 'this peer has stalled while the write was waiting', {
+      hint: 'the write was not applied: retry, or use another peer',
+    });
+  };
 }

@@ -93,12 +93,22 @@ export class RestoreService {
 
   async #catchUp(bucket: BucketName, wait: SyncWait): Promise<boolean> {
     const { engine } = this.#peer;
-    const { inSync } = await checkSync(engine, 'incoming', wait);
+    const scope = this.#hasUnlinkedHolder(bucket) ? 'cluster' : 'neighbours';
+    const { inSync } = await checkSync(engine, { direction: 'incoming', scope }, wait);
     // This error makes the router try another holder.
     if (engine.placement.getCopyState(bucket) !== 'serving') {
       throw new RumeurError('BUCKET_UNAVAILABLE', 'the bucket has moved');
     }
     return inSync;
+  }
+
+  /** The few holders of a shard are usually neighbours, which saves a query to all peers for each shard. */
+  #hasUnlinkedHolder(bucket: BucketName): boolean {
+    const { inspector, placement } = this.#peer.engine;
+    if (!inspector.isPartialView) return false;
+    if (!placement.isPlaced(bucket)) return true;
+    const unlinked = inspector.knownPeers().filter(({ state }) => state === 'alive');
+    return placement.listCopies(bucket).some(({ peer }) => unlinked.some(({ id }) => id === peer));
   }
 
   #countUnreachableHolders(bucket: BucketName): number {

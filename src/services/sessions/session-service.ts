@@ -6,7 +6,6 @@ import { getBucket, type Options } from '../../contract/shared-options.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { highest, within } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
 import {
   addRows,
   formatSession,
@@ -176,25 +175,12 @@ export class SessionService implements EngineListener {
       weight: Math.ceil(request.text.length / MAX_TOKEN_LENGTH),
       waitMs: getSessionWaitMs(caller, call.options),
       isReady: this.#createReadyCheck(call),
-      awaitWrites: () => this.#awaitRows(request.session, call.bucket),
       onTimeout: () => {
         if (!this.#recognizes(request.session)) this.#scope.rejectIfForeign();
       },
       getSignal: () => caller.signal ?? caller.disconnectSignal?.(),
     };
     return this.#waiters.run(wait, () => this.#execute(call));
-  }
-
-  /** The replica cannot cancel a wait, so each wait is short, and the caller repeats it. */
-  async #awaitRows(session: Session, { name }: BucketState): Promise<boolean> {
-    const rows = this.#listRecentRows(session).filter(({ bucket }) => bucket === name);
-    const target = [[name, new VersionVector(rows.map(({ writerId, seqs }) => [writerId, seqs]))]] as const;
-    const { isCovered } = await this.#engine.request({
-      kind: 'awaitCovered',
-      target,
-      withinMs: MAX_SESSION_WAIT_MS,
-    });
-    return isCovered;
   }
 
   /** The check remembers one missing row, so that repeating it costs the same for a token of any length. */
@@ -301,6 +287,7 @@ export class SessionService implements EngineListener {
 
   onChanges(list: ChangeList): void {
     this.#missingCauses.recordChanges(list);
+    this.#waiters.notify();
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {

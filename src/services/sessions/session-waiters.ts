@@ -5,7 +5,7 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 
 export const MAX_SESSION_WAITS = 2_048;
-/** How often a timer checks the waits. It detects timeouts, expired rows of a token, and the end of the first catch-up. */
+/** How often a timer checks the waits. It detects timeouts, and received writes that changed no key. */
 const CHECK_INTERVAL_MS = 50;
 
 export interface WaitRequest {
@@ -17,10 +17,8 @@ export interface WaitRequest {
   readonly waitMs: number;
   /** Runs when the wait has timed out. It may throw a more precise error. */
   readonly onTimeout?: () => void;
-  /** Whether the call may start. It runs at each check, so keep it fast. */
+  /** Whether this peer has the writes of the session. It runs after every commit, so keep it fast. */
   readonly isReady: () => boolean;
-  /** Waits briefly until this peer has the writes of the session. Resolves to `false` if it must be repeated. */
-  readonly awaitWrites: () => Promise<boolean>;
   /** Returns a signal that cancels the wait. It is called only if the call must wait. */
   readonly getSignal: () => AbortSignal | undefined;
 }
@@ -72,20 +70,11 @@ export class SessionWaiters {
     return new Promise((resolve, reject) => {
       const deadline = performance.now() + request.waitMs;
       const start = (): void => resolve(action());
-      const waiter = { ...request, signal: request.getSignal(), deadline, start, reject };
-      this.#waiters.add(waiter);
-      // After a failure of the replica, the timer still checks the call.
-      this.#awaitWrites(waiter).catch(() => undefined);
+      this.#waiters.add({ ...request, signal: request.getSignal(), deadline, start, reject });
     });
   }
 
-  async #awaitWrites(waiter: Waiter): Promise<void> {
-    let hasWrites = false;
-    while (!hasWrites && this.#waiters.has(waiter)) hasWrites = await waiter.awaitWrites();
-    this.notify();
-  }
-
-  /** Checks the waiting calls after the current turn. A call must not start inside the replica loop. */
+  /** Checks the waiting calls after the current commit. A call must not start inside the replica loop. */
   notify(): void {
     if (this.isEmpty || this.#isCheckQueued) return;
     this.#isCheckQueued = true;

@@ -245,7 +245,7 @@ export class WatchService implements EngineListener {
         if (reader.kind === 'watch') return false;
         return this.#lagGuard.isRecovering || (since !== 'now' && this.#catchUp.isPending);
       },
-      isStale: () => this.#catchUp.isStale || this.#lagGuard.isRecovering,
+      isStale: () => (this.#catchUp.isPending ? this.#catchUp.isStale : this.#lagGuard.isRecovering),
       hasFailed: () => this.#engine.failure !== undefined,
     };
     return streamChanges(source, reader, signal);

@@ -77,6 +77,31 @@ test('a read waits for new links after a stall that has closed them', async () =
   expect(await db.get('cart')).toBe('new');
 });
 
+test('a read also waits for a neighbour that has to dial this peer', async () => {
+  const gossip = { pingMs: 500, pingTimeoutMs: 2_000, discovery: false };
+  const db = await fixture.open('app', { gossip });
+  const cluster = new Cluster();
+  fixture.track({ close: () => cluster.stop() });
+  const other = await cluster.start('other', {
+    port: 0,
+    temporary: true,
+    storage: 'memory',
+    peers: [db.url],
+    gossip,
+  });
+  await other.connected(1);
+  block(3_500);
+  missWrite(other);
+  expect(await db.get('cart')).toBe('new');
+});
+
+test('clear deletes a key that was confirmed during a block', async () => {
+  const { db, other } = await openPair();
+  await db.delete('cart', { acks: 'visible' });
+  missWrite(other);
+  expect(await db.clear({ prefix: 'cart' })).toBe(1);
+});
+
 test.each(['SIGSTOP', 'SIGKILL'] as const)(
   'after %s of its only neighbour, a peer handles what it has received, and answers',
   async (signal) => {

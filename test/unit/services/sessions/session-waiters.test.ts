@@ -30,15 +30,7 @@ afterEach(() => {
 /** Starts a call that needs `needed` writes, and returns its outcome. */
 async function call(name: string, needed: number, more?: Partial<WaitRequest>): Promise<string> {
   const isReady = (): boolean => received >= needed;
-  const awaitWrites = (): Promise<boolean> => new Promise(() => undefined);
-  const request = {
-    bucket: 'b',
-    callerId: undefined,
-    weight: 1,
-    isReady,
-    awaitWrites,
-    getSignal: () => undefined,
-  };
+  const request = { bucket: 'b', callerId: undefined, weight: 1, isReady, getSignal: () => undefined };
   try {
     await waiters.run({ ...request, waitMs: WAIT_MS, ...more }, () => started.push(name));
     return 'done';
@@ -47,14 +39,11 @@ async function call(name: string, needed: number, more?: Partial<WaitRequest>): 
   }
 }
 
-test('the arrival of its writes starts a call without a timer, also after several short waits', async () => {
-  let waits = 0;
-  const awaitWrites = (): Promise<boolean> => {
-    waits++;
-    if (waits === 3) received = 1;
-    return Promise.resolve(received === 1);
-  };
-  expect(await call('first', 1, { awaitWrites })).toBe('done');
+test('a commit starts the waiting calls without a timer', async () => {
+  const outcome = call('first', 1);
+  received = 1;
+  waiters.notify();
+  expect(await outcome).toBe('done');
 });
 
 test('a call overtakes a call that is behind, but not one that has become ready', () => {

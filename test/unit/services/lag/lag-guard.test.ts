@@ -1,0 +1,48 @@
+import { afterEach, expect, jest, test } from '@jest/globals';
+import { TableRegistry } from '../../../../src/model/base/table-registry.js';
+import type { Engine } from '../../../../src/runtime/engine.js';
+import { NO_LAG } from '../../../../src/runtime/lag-detector.js';
+import { LagGuard } from '../../../../src/services/lag/lag-guard.js';
+
+afterEach(() => void jest.restoreAllMocks());
+
+/** A client reads a key at a peer that has just lagged. The catch-up ends when the test calls `endCatchUp`. */
+function holdRead() {
+  let endCatchUp = (): void => undefined;
+  const catchUp = new Promise((_resolve, reject) => {
+    endCatchUp = () => reject(new Error('the replica has failed'));
+  });
+  const engine = {
+    lag: { ...NO_LAG, laggedAt: performance.now() },
+    inspector: { canStore: true, measureCatchUp: () => ({}) },
+    request: () => catchUp,
+  } as unknown as Engine;
+  const guard = new LagGuard({ engine, catchUp: { isPending: false }, tables: new TableRegistry() });
+  const connection = new AbortController();
+  const caller = { sessionWaitMs: 1_000, disconnectSignal: () => connection.signal };
+  const call = (name: string, bucket = 'default') =>
+    guard.run({ name, caller, args: ['k'], options: { bucket } }, () => name);
+  return { call, read: call('get'), connection, endCatchUp };
+}
+
+test('a write waits behind a read of its key, but not behind one in another bucket', async () => {
+  const { call, endCatchUp } = holdRead();
+  const write = call('set');
+  expect(write).toBeInstanceOf(Promise);
+  expect(call('set', 'other')).toBe('set');
+  endCatchUp();
+  expect(await write).toBe('set');
+});
+
+test.each(['disconnected', 'timed out'])(
+  'a waiting write does not run if its client has %s',
+  async (reason) => {
+    const { call, read, connection, endCatchUp } = holdRead();
+    const write = call('set');
+    if (reason === 'disconnected') connection.abort();
+    else jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 30_000);
+    endCatchUp();
+    await expect(write).rejects.toMatchObject({ code: 'CATCHING_UP' });
+    expect(await read).toBe('get');
+  },
+);
