@@ -131,8 +131,9 @@ export class AckResponder {
   }
 
   onLinksChanged(): void {
-    for (const requester of this.#requesters.values())
+    for (const requester of this.#requesters.values()) {
       requester.mustListHolders = requester.level === 'applied';
+    }
   }
 
   /** Responds to each requester for which this peer has news, at once or after a flush. */

@@ -108,8 +108,9 @@ class Comparison {
     for (const bucket of this.#engine.inspector.listBuckets()) {
       // The copy may have been wiped or rolled back during a long wait.
       const required = bucket.vector.intersect(this.#ownVectors.get(bucket.name) ?? bucket.vector);
-      for (const vector of sources.flatMap((source) => findVector(source, bucket) ?? []))
+      for (const vector of sources.flatMap((source) => findVector(source, bucket) ?? [])) {
         required.merge(vector);
+      }
       const assigned = isSystemBucket(bucket.name) ? [] : this.#engine.placement.listAssigned(bucket.name);
       for (const peer of peers) {
         const copy = peer.copies.get(bucket.name)?.copy;

@@ -61,6 +61,7 @@ async function drainInbox(engine: Engine): Promise<void> {
   // The first turn may end an iteration of the event loop that has already polled the sockets.
   await nextTurn();
   await nextTurn();
-  for (let waitedMs = 0; engine.hasBacklog && waitedMs < MAX_SILENCE_MS; waitedMs += POLL_MS)
+  for (let waitedMs = 0; engine.hasBacklog && waitedMs < MAX_SILENCE_MS; waitedMs += POLL_MS) {
     await sleep(POLL_MS);
+  }
 }

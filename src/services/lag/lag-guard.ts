@@ -182,16 +182,16 @@ export class LagGuard implements EngineListener {
   }
 
   async #catchUp(): Promise<void> {
-    const { inspector } = this.#engine;
     const startedAt = performance.now();
-    const wasSkipped = inspector.isSkippedByWriters;
+    const wasSkipped = this.#engine.inspector.isSkippedByWriters;
     const expectsLinks = this.#engine.lag.timedOutAt > this.#lastCatchUpAt;
     const onAwaitingLinks = (): void => this.#linkWaitListeners.forEach((listener) => listener());
     // After a failure of the store or the replica, the reads report that failure themselves.
     await catchUpAfterLag(this.#engine, expectsLinks, onAwaitingLinks).catch(() => undefined);
     this.#lastCatchUpAt = startedAt;
     // While a writer skips this peer, it confirms writes that are still in transit.
-    if (!wasSkipped && !inspector.isSkippedByWriters) this.#lastFullCatchUpAt = startedAt;
+    const isSkipped = this.#engine.inspector.isSkippedByWriters;
+    if (!wasSkipped && !isSkipped) this.#lastFullCatchUpAt = startedAt;
   }
 }
 

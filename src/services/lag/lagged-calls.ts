@@ -1,5 +1,6 @@
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { incrementCount } from '../../model/base/collections.js';
+import { toRumeurError } from '../../model/base/errors.js';
 
 /** Waits count ticks instead of time, so that a further pause of this process does not use them up. */
 export const TICK_MS = 100;
@@ -46,7 +47,7 @@ export class LaggedCalls {
         try {
           resolve(action());
         } catch (error) {
-          reject(error as Error);
+          reject(toRumeurError(error));
         }
       };
       this.#calls.add({ ...call, deadline: this.#waitedMs + call.maxWaitMs, start });

@@ -35,7 +35,10 @@ test('each kind of read sees a write that was confirmed during a block', async (
   const reads: (() => Promise<unknown>)[] = [
     () => db.get('cart'),
     async () => (await db.getMany(['cart']))[0],
-    async () => (await db.entries({ prefix: 'cart' }).next()).value?.value,
+    async () => {
+      for await (const { value } of db.entries({ prefix: 'cart' })) return value;
+      return undefined;
+    },
     async () => (await db.snapshot()).get('cart'),
   ];
   for (const [i, read] of reads.entries()) {
@@ -119,7 +122,7 @@ test('a view is stale from a stall until it has the missed write', async () => {
   const { db, other } = await openPair();
   const view = db.view({ prefix: 'cart' });
   await view.ready;
-  const describe = (): string => `${view.getSnapshot().status} ${String(view.get('cart'))}`;
+  const describe = (): string => `${view.getSnapshot().status} ${view.get('cart') as string}`;
   const states = new Set<string>();
   view.subscribe(() => states.add(describe()));
   missWrite(other);

@@ -3,8 +3,9 @@ import { LagDetector, NO_LAG } from '../../../src/runtime/lag-detector.js';
 
 test('a loop that runs when it is due has no lag', () => {
   const detector = new LagDetector(10_000);
-  for (let now = 0; now < 5_000; now = detector.dueAt + 50)
+  for (let now = 0; now < 5_000; now = detector.dueAt + 50) {
     expect(detector.update(now, true, false)).toBe(false);
+  }
   expect(detector.read(detector.dueAt)).toEqual(NO_LAG);
 });
 

@@ -349,8 +349,9 @@ describe('a requested comparison', () => {
   test('combines requests made in quick succession into one round, without delaying the earlier requests', () => {
     const { subject, link, round, isAnswered } = requestComparison();
 
-    for (let request = 100; request < 200; request++)
+    for (let request = 100; request < 200; request++) {
       subject.handle({ kind: 'fetchVectors', scope: 'neighbours', request });
+    }
     expect(subject.sent('digest', link)).toEqual([]);
     subject.advance(20);
     const [next, ...more] = subject.sent('digest', link);

@@ -79,7 +79,7 @@ describe('an exception in a component', () => {
 
   test('stops the replica if it interrupts an event listener or the end of a turn', () => {
     const host = new ComponentHost([{ name: 'broken', on: { mayFetch: broken }, end: broken }]);
-    const turn = {} as Turn;
+    const turn = Object.create(Turn.prototype) as Turn;
     expect(() => host.emit(turn, { kind: 'mayFetch' })).toThrow('a mistake');
     expect(() => host.end(turn)).toThrow('a mistake');
   });
