@@ -39,6 +39,11 @@ export class LagDetector {
   }
 
   /** Includes a lag that still lasts, because a call may run before the loop does. */
+  get times(): LagTimes {
+    // A peer without links saves each read the cost of the clock.
+    return this.#dueAt === Infinity ? this.#times : this.read(performance.now());
+  }
+
   read(now: number): LagTimes {
     const delayMs = now - Math.min(this.#dueAt, this.#backlogSince);
     if (delayMs <= LAG_MS) return this.#times;
