@@ -385,6 +385,15 @@ export class KvService implements Reads, EngineListener {
 
   /** Waits until the in-sync holders can read the writes of `target`. */
   async awaitVisible(name: string, target: QuorumTarget): Promise<void> {
+    await this.#awaitLinkedHolders(name, target);
+    // A long stall of this peer has closed its links, so the wait has missed holders that are healthy.
+    const relinked = this.#dependencies.lagGuard.whenRelinked();
+    if (!relinked) return;
+    await relinked;
+    await this.#awaitLinkedHolders(name, target);
+  }
+
+  async #awaitLinkedHolders(name: string, target: QuorumTarget): Promise<void> {
     if (this.#engine.inspector.linkCount === 0) return;
     try {
       const bucket = this.#engine.bucket(name);

@@ -22,6 +22,13 @@ const MAX_LAGGED_CALLS = 50_000;
 /** A lag matters for this long. By then, the peer has had time to reconnect, and to catch up by itself. */
 const MAX_LAG_AGE_MS = MAX_LAG_WAIT_MS;
 
+/** A visible write waits this long for new links, which fits the default deadline of every client. */
+const MAX_RELINK_WAIT_MS = 3_000;
+const RELINK_QUEUE = 'relink';
+
+/** A connection, which its disconnect signal identifies. The calls of the embedded peer have none. */
+type QueueId = AbortSignal | undefined | typeof RELINK_QUEUE;
+
 interface GuardedCall {
   readonly name: string;
   readonly caller: WaitingCaller & { disconnectSignal?(): AbortSignal };
@@ -41,8 +48,7 @@ export class LagGuard implements EngineListener {
   laggedReads = 0;
   readonly #engine: Engine;
   readonly #startup: LagGuardDependencies['catchUp'];
-  /** By connection. The calls of the embedded peer have none. */
-  readonly #held = new Map<AbortSignal | undefined, LaggedCalls>();
+  readonly #held = new Map<QueueId, LaggedCalls>();
   readonly #caughtUpListeners = new Set<() => void>();
   readonly #linkWaitListeners: (() => void)[] = [];
   #heldCount = 0;
@@ -128,14 +134,22 @@ export class LagGuard implements EngineListener {
     return this.#hold(undefined, read, () => undefined);
   }
 
+  /** After a stall that may have closed the links, resolves when there are new ones. Otherwise returns `undefined`. */
+  whenRelinked(): Promise<void> | undefined {
+    const { timedOutAt } = this.#engine.lag;
+    if (timedOutAt <= this.#lastCatchUpAt || !this.#needsCatchUpFor(timedOutAt)) return undefined;
+    const wait = { keys: [], isWrite: false, round: this.#requestRound(), maxWaitMs: MAX_RELINK_WAIT_MS };
+    return this.#hold(RELINK_QUEUE, wait, () => undefined);
+  }
+
   #countLaggedRead(): void {
     const now = performance.now();
     this.laggedReads++;
     if (now - this.#engine.lag.stalledAt < MAX_LAG_AGE_MS) this.#stalledReadAt = now;
   }
 
-  #hold<T>(connection: AbortSignal | undefined, call: LaggedCall, action: () => MaybePromise<T>): Promise<T> {
-    const held = getOrCreate(this.#held, connection, () => new LaggedCalls());
+  #hold<T>(queue: QueueId, call: LaggedCall, action: () => MaybePromise<T>): Promise<T> {
+    const held = getOrCreate(this.#held, queue, () => new LaggedCalls());
     this.#heldCount++;
     const result = held.hold(call, () => {
       this.#heldCount--;
@@ -147,9 +161,9 @@ export class LagGuard implements EngineListener {
   }
 
   #updateHeld(update: (calls: LaggedCalls) => void): void {
-    for (const [connection, calls] of this.#held) {
+    for (const [queue, calls] of this.#held) {
       update(calls);
-      if (calls.size === 0) this.#held.delete(connection);
+      if (calls.size === 0) this.#held.delete(queue);
     }
     if (this.#held.size > 0) return;
     clearInterval(this.#timer);

@@ -75,7 +75,6 @@ export class WatchService implements EngineListener {
     lagGuard,
   }: Omit<KvDependencies, 'latency' | 'limits'> & {
     readonly catchUp: CatchUpState;
-    readonly lagGuard: LagGuard;
   }) {
     this.#catchUp = catchUp;
     this.#lagGuard = lagGuard;

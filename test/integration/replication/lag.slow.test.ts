@@ -80,6 +80,16 @@ test('a read waits for new links after a stall that has closed them', async () =
   expect(await db.get('cart')).toBe('new');
 });
 
+test('a visible write waits for new links after a stall that has closed them', async () => {
+  const { db, other } = await openPair({ gossip: { pingMs: 500, pingTimeoutMs: 2_000 } });
+  await other.get('cart');
+  const inFlight = db.set('before', 1, { acks: 'visible' }).then(() => other.get('before'));
+  block(4_500);
+  await db.set('after', 1, { acks: 'visible' });
+  expect(await other.get('after')).toBe(1);
+  expect(await inFlight).toBe(1);
+});
+
 test('a read also waits for a neighbour that has to dial this peer', async () => {
   const gossip = { pingMs: 500, pingTimeoutMs: 2_000, discovery: false };
   const db = await fixture.open('app', { gossip });

@@ -12,6 +12,7 @@ import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { ConsensusService } from '../../consensus/consensus-service.js';
 import type { EphemeralService } from '../../ephemeral/ephemeral-service.js';
+import type { LagGuard } from '../../lag/lag-guard.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';
 import type { TtlTracker } from '../ttl-tracker.js';
 import type { ReaderProvider } from '../reads/reader-provider.js';
@@ -45,6 +46,7 @@ export interface BucketEngine {
 /** The dependencies of `KvService` and its bucket engines. */
 export interface KvDependencies {
   readonly engine: Engine;
+  readonly lagGuard: LagGuard;
   readonly reads: ReaderProvider;
   readonly ttl: TtlTracker;
   readonly ephemeral: EphemeralService;
