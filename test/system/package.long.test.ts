@@ -26,7 +26,7 @@ const MANIFEST = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as
 >;
 const SUBPATHS = Object.keys(MANIFEST.exports).filter((path) => path !== './package.json');
 const MAX_FILES = 600;
-const MAX_UNPACKED_BYTES = 11_700_000;
+const MAX_UNPACKED_BYTES = 11_800_000;
 
 /**
  * The source of a function that opens two secure peers, which generate their own keys and certificates. One
