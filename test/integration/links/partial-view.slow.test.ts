@@ -78,11 +78,13 @@ test('wait covers the peers without a link', async () => {
 
 test('wait gives a slow peer without a link more time, within its limit', async () => {
   const peer = await startSyncedCluster();
-  const silentUntil = performance.now() + 6_000;
+  const silentUntil = performance.now() + 8_000;
   editDistantReports((report) => (performance.now() > silentUntil ? report : undefined));
+  expect(await peer.checkSync({ timeoutMs: 500 })).toMatchObject({ inSync: false });
+  expect(performance.now()).toBeLessThan(silentUntil);
   expect(await peer.checkSync({ timeoutMs: 40_000 })).toEqual({ inSync: true });
   expect(performance.now()).toBeGreaterThan(silentUntil);
-});
+}, 90_000);
 
 test('a restore waits for the writes of a peer without a link', async () => {
   const peer = await startSyncedCluster();
