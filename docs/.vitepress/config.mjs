@@ -56,6 +56,24 @@ function labelCells({ tokens }) {
   }
 }
 
+/**
+ * A Vite plugin. The root of the site is the repository, where Vite cannot find the packages of VitePress, and
+ * would take the pages of the examples for its own. The packages are ES modules, so they need no bundling.
+ */
+const skipDependencyBundling = {
+  name: 'skip-dependency-bundling',
+  enforce: 'post',
+  config(config) {
+    config.optimizeDeps = { noDiscovery: true, include: [] };
+  },
+};
+
+/** A Vite plugin. The search box names its index by this URL, which Vite 6 would warn about. */
+const resolveSearchIndex = {
+  name: 'resolve-search-index',
+  resolveId: (id) => (id === '/@localSearchIndex' ? id : null),
+};
+
 export default {
   title: 'Rumeur',
   description: 'A peer-to-peer key-value database for Node.js',
@@ -65,6 +83,7 @@ export default {
   // These links lead to the reader's own peer.
   ignoreDeadLinks: 'localhostLinks',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
+  vite: { plugins: [skipDependencyBundling, resolveSearchIndex] },
   markdown: {
     // The same anchors as on GitHub, so that a link works in both places.
     anchor: {
@@ -78,6 +97,7 @@ export default {
     attrs: { disable: true },
     // Shiki has no grammar for these, and would warn at every block.
     languages: ['hex', 'haproxy'].map((name) => ({ name, scopeName: `source.${name}`, patterns: [] })),
+    languageAlias: { cjs: 'js' },
     config(md) {
       md.core.ruler.push('adapt-links', adaptLinks);
       md.core.ruler.push('label-cells', labelCells);
