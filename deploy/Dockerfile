@@ -7,7 +7,7 @@ WORKDIR /rumeur
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit
 COPY . .
-RUN npm run build && rm dist/bin/*.map
+RUN npm run bundle && rm dist/bin/*.map
 # The S3 driver becomes a production dependency, so that its locked version stays in the image.
 RUN npm pkg set 'dependencies.@aws-sdk/client-s3=*' \
     && npm pkg delete devDependencies.@aws-sdk/client-s3 peerDependencies.@aws-sdk/client-s3 \

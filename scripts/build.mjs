@@ -1,13 +1,13 @@
-// Builds dist/ from the sources. It does nothing in an installed package, which has dist/ but no sources.
-// With --bundles, it builds only what users run, and leaves out the types, the tests and the benchmarks.
-import { spawnSync } from 'node:child_process';
+// Builds dist/ from the sources.
+// With --bundles, it builds only what users run. With --package, it adds the types, which completes the
+// published package. Without an option, it also compiles the tests and the benchmarks.
 import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { BUNDLES, FULL_BUILD, removeStamp, writeStamp } from './build-stamps.mjs';
 import { mergeChunks, PEER_RULE } from './merge-chunks.mjs';
-import { installAllPackages, installBasicPackages } from './setup.mjs';
+import { installAllPackages, installBasicPackages, runOrExit } from './setup.mjs';
 import { BUNDLED_LIST, writeNotices } from './supply-chain/bundled.mjs';
 import { addWebpackGuard } from './webpack-guard.mjs';
 
@@ -78,16 +78,12 @@ async function bundleCommands() {
   return writeNotices(ROOT, 'dist/bin/LICENSES.txt', [metafile]);
 }
 
-/**
- * Compiles each module separately, with its types. Tests and benchmarks run this output; it is not published.
- */
-function compileAll() {
+/** Exits the process if the compiler fails. */
+function compile(project) {
   const tsc = createRequire(import.meta.url)
     .resolve('typescript-7/package.json')
     .replace('package.json', 'bin/tsc');
-  return (
-    spawnSync(process.execPath, [tsc, '-p', `${ROOT}tsconfig.build.json`], { stdio: 'inherit' }).status ?? 1
-  );
+  runOrExit('The compiler', process.execPath, [tsc, '-p', project]);
 }
 
 async function buildBundles() {
@@ -111,11 +107,19 @@ async function buildBundles() {
   writeStamp(BUNDLES);
 }
 
+/** Emits the declarations without checking the sources, which would need the types of every optional library. */
+async function buildTypes() {
+  console.error('Writing the types.');
+  compile('tsconfig.types.json');
+  const { copyPublicTypes } = await import('./build-package.mjs');
+  copyPublicTypes();
+}
+
+/** Compiles each module separately. Tests and benchmarks run this output; only its types are published. */
 async function buildTypesAndTests() {
   console.error('Compiling the types, the tests and the benchmarks. This can take half a minute.');
-  process.exitCode = compileAll();
+  compile('tsconfig.build.json');
   copyFileSync(`${ROOT}${COMMONJS_CLIENT}`, `${ROOT}dist/${COMMONJS_CLIENT}`);
-  if (process.exitCode !== 0) return;
   const { copyPublicTypes } = await import('./build-package.mjs');
   copyPublicTypes();
   writeStamp(FULL_BUILD);
@@ -130,9 +134,13 @@ function isInstalled(name) {
 if (process.argv.includes('--bundles')) {
   if (!isInstalled('esbuild')) installBasicPackages();
   await buildBundles();
-} else if (existsSync(`${ROOT}tsconfig.build.json`)) {
-  // `npm pack` runs the build in a fresh clone, and `npm start` does not install the compiler.
-  if (!isInstalled('typescript-7')) installAllPackages();
+} else if (process.argv.includes('--package')) {
+  // `npm pack` runs the build in a fresh clone.
+  if (!isInstalled('typescript-7')) installBasicPackages();
+  await buildBundles();
+  await buildTypes();
+} else {
+  if (!isInstalled('jest')) installAllPackages();
   await buildBundles();
   await buildTypesAndTests();
 }

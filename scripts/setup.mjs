@@ -18,8 +18,16 @@ import './check-node.mjs';
 import { BUNDLES, FULL_BUILD, isCurrent, removeFile } from './build-stamps.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-/** The development dependencies that the bundles need. With the dependencies, they are the basic packages. */
-const BUNDLING_PACKAGES = ['@noble/hashes', 'buffer', 'crc-32', 'esbuild', 'preact'];
+/** The development dependencies that the published package is built with. With the dependencies, they are the basic packages. */
+const BUNDLING_PACKAGES = [
+  '@noble/hashes',
+  '@types/node',
+  'buffer',
+  'crc-32',
+  'esbuild',
+  'preact',
+  'typescript-7',
+];
 /** npm writes this file last, so an interrupted install leaves none. */
 const INSTALLED_LIST = 'node_modules/.package-lock.json';
 const NPM_OPTIONS = [
