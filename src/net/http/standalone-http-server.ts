@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { toRumeurError } from '../../model/base/errors.js';
+import { type ErrorBody, toRumeurError } from '../../model/base/errors.js';
 import { type ListenAddress, HttpMux, type HttpMuxOptions, isPeerRequest } from './http-mux.js';
 import { createOriginCheck, MAX_HEADERS, type OriginCheckOptions } from './origin-check.js';
 import { listenError } from './listen-error.js';
@@ -37,6 +37,12 @@ const REQUEST_TIMEOUT_MS = 900_000;
  */
 const KEEP_ALIVE_MS = 620_000;
 const MAX_HEADER_BYTES = 16_384;
+
+const ADDRESS_LIMITED: ErrorBody = {
+  code: 'RATE_LIMITED',
+  message: 'this peer closed a connection: its address has too many connections or failed authentications',
+  hint: 'if many clients share that address, raise limits.connectionsPerAddress and limits.connectsPerSecond. If it is a proxy, list it in "trustedProxies"',
+};
 
 /** The HTTP server of a peer that has a port of its own. */
 export class StandaloneHttpServer extends HttpMux {
@@ -182,8 +188,13 @@ export class StandaloneHttpServer extends HttpMux {
         }
         parse(socket);
       });
-      if (isAccepted) this.#track(plain);
-      else plain.destroy();
+      if (isAccepted) {
+        this.#track(plain);
+        return;
+      }
+      // The client sees only a reset connection, so the log must give the cause.
+      this.options.onRefused?.(plain.remoteAddress ?? '?', ADDRESS_LIMITED);
+      plain.destroy();
     });
   }
 
