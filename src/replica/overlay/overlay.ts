@@ -181,7 +181,7 @@ export class Overlay implements Component {
     this.#recheckTrust(turn, link);
     this.#hellos.sendHello(turn, link);
     if (this.#leaving) {
-      this.#refuse(turn, link, 'LEAVING', 'this peer is leaving');
+      this.#refuse(turn, link, 'LEAVING', 'this peer is leaving', 'debug');
     } else if (direction === 'in' && this.#core.links.size > 2 * this.#core.options.links) {
       this.#refuse(turn, link, 'OVERLOADED', 'this peer has reached its link limit');
     }

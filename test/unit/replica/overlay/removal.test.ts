@@ -89,4 +89,12 @@ describe('leaving', () => {
     const late = subject.open();
     expect(takeGoodbyeCodes(subject, late)).toEqual(['LEAVING']);
   });
+
+  test('does not warn about a dial that completes afterwards, as at the end of a short program', () => {
+    const subject = new TestReplica({ peers: [A] });
+    subject.handle({ kind: 'leave' });
+    subject.logMessages.splice(0);
+    subject.open({ direction: 'out', url: A });
+    expect(subject.logMessages).toEqual([]);
+  });
 });
