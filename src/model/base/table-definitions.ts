@@ -25,7 +25,7 @@ export const CAPACITIES = {
   },
   clients: {
     subject: 'connected clients',
-    remedy: 'spread the clients over more peers, or raise `limits.clients`',
+    remedy: 'raise `limits.clients`, or connect each client to only one peer',
   },
   durable_consumers: {
     subject: 'the durable consumers of one bucket',
@@ -53,7 +53,7 @@ export const CAPACITIES = {
   },
   jwt_connections: {
     subject: 'the connections of all clients with a JWT',
-    remedy: 'spread the clients over more peers, or raise `limits.clients`',
+    remedy: 'raise `limits.clients`, or connect each client to only one peer',
   },
   jwt_watches: {
     subject: 'the watches of all clients with a JWT',
