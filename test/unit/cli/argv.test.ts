@@ -126,6 +126,12 @@ describe('help, version and usage errors', () => {
     ['delet', 'delete'],
     ['exprot', 'export'],
     ['hepl', 'help'],
+    ['gte', 'get'],
+    ['ttl', 'explain'],
+    ['info', 'status'],
+    ['EXPIRE', 'touch'],
+    ['echo', undefined],
+    ['type', undefined],
     ['frobnicate', undefined],
     ['', undefined],
   ])('for %j, suggests %s', (word, expected) => {
