@@ -108,7 +108,14 @@ export class CsvReader {
     if (this.#hasInvalidBytes(firstLine)) {
       throw new RumeurError('ARGUMENT_INVALID', `the first line is ${NOT_UTF_8}`);
     }
-    return parseHeader(this.#rest, this.#keyField.name, this.#options);
+    const { name } = this.#keyField;
+    // In a file without a header, a position such as 1 often equals a value of the first record.
+    if (/^\d+$/.test(name)) {
+      throw new RumeurError('ARGUMENT_INVALID', `--key takes the name of a column, not the number ${name}`, {
+        hint: 'add a first line that names the columns, or rename the column if its name is a number',
+      });
+    }
+    return parseHeader(this.#rest, name, this.#options);
   }
 
   /** Decides the quoting at the first field that depends on it. Returns false if that needs more input. */

@@ -57,6 +57,13 @@ describe('CSV', () => {
     ]);
   });
 
+  test('refuses a number as the key column, because the first row is then a record', async () => {
+    await expect(read('csv', '1,Ada\n2,Bob\n', '1')).rejects.toMatchObject({
+      code: 'ARGUMENT_INVALID',
+      hint: expect.stringContaining('add a first line that names the columns'),
+    });
+  });
+
   test('reads lines that end with a carriage return alone', async () => {
     expect(await read('csv', 'id\r"a\n"\rb\r', 'id')).toMatchObject([
       { key: 'a\n' },
