@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Config } from '../../src/config/config.js';
 import { getKeyFilePaths } from '../../src/security/key-files.js';
@@ -7,8 +7,8 @@ import { getErrorCode } from '../../src/storage/disk-errors.js';
 
 /**
  * Reads the admin token from the peer's data directory.
- * @throws RumeurError `PEER_UNREACHABLE` if the peer has never started, `FORBIDDEN` if another user owns the
- *   file
+ * @throws RumeurError `PEER_UNREACHABLE` if the peer has no keys, `UNAUTHENTICATED` if only this file is
+ *   missing, `FORBIDDEN` if another user owns it
  */
 export const readAdminToken = (config: Config): string =>
   readPeerFile(config, getKeyFilePaths(config.dataDir).adminToken).trim();
@@ -51,23 +51,28 @@ function parseCertificate(pem: string, path: string): X509Certificate {
   }
 }
 
-function readPeerFile({ name }: Config, path: string): string {
+function explainMissingFile({ name, dataDir, tls }: Config, path: string, cause: unknown): RumeurError {
+  if (path === tls.certFile) {
+    return new RumeurError('CONFIG_INVALID', `${path} is missing`, { cause, hint: 'correct tls.certFile' });
+  }
+  if (existsSync(getKeyFilePaths(dataDir).key)) {
+    const hint = `restart ${name}, which creates the file again`;
+    return new RumeurError('UNAUTHENTICATED', `${path} is missing`, { cause, hint });
+  }
+  const message = `${name} has no keys on this machine: ${path} does not exist`;
+  const hint =
+    'start it with `rumeur <config> start`. If it is running, its keys were deleted, or it has another dataDir';
+  return new RumeurError('PEER_UNREACHABLE', message, { cause, hint, details: { absent: true } });
+}
+
+function readPeerFile(config: Config, path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {
-    if (getErrorCode(cause) === 'ENOENT') {
-      throw new RumeurError(
-        'PEER_UNREACHABLE',
-        `${name} has never run on this machine as a secure peer: ${path} does not exist`,
-        {
-          cause,
-          details: { absent: true },
-        },
-      );
-    }
+    if (getErrorCode(cause) === 'ENOENT') throw explainMissingFile(config, path, cause);
     throw new RumeurError(
       'FORBIDDEN',
-      `only the user who runs ${name} can administer it: cannot read ${path} (${getErrorCode(cause)})`,
+      `only the user who runs ${config.name} can administer it: cannot read ${path} (${getErrorCode(cause)})`,
       {
         cause,
         hint: 'run this as that user (sudo -u), or get a token and pass --token-file and --fingerprint',
