@@ -192,6 +192,8 @@ export function parseArgv(
 
 function needsPeer(command: CommandName, action: string | undefined): boolean {
   if (command === 'backup') return action !== 'verify' && action !== 'list';
+  // With a second word, `reset` is the name of a config.
+  if (command === 'reset') return action !== undefined;
   return !STANDALONE.has(command);
 }
 

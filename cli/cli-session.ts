@@ -12,6 +12,8 @@ import {
 } from './target-peer.js';
 import type { CliEndpoint } from './connection.js';
 import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.js';
+import { findDemoPeer, hasDemoPort } from './find-demo-peer.js';
+import { formatName, printDiagnostic } from './output.js';
 import { PROGRAM_NAME } from './program-name.js';
 import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
 import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './find-default-config.js';
@@ -62,6 +64,10 @@ export class CliSession {
   get hasPeer(): boolean {
     const namedPeer = this.#config ?? this.options.url ?? this.#defaultUrl;
     return namedPeer !== undefined || hasDefaultPeer();
+  }
+
+  get hasNamedConfig(): boolean {
+    return this.#config !== undefined;
   }
 
   /** The start of a command line that targets the same peer, such as `rumeur config1`. Used in hints. */
@@ -147,10 +153,19 @@ export class CliSession {
       const all = await this.#listEndpoints(target, { hasSecret });
       const endpoints = onlyUrl === undefined ? all : all.filter(({ url }) => url === onlyUrl);
       this.#connection = await openFirst(endpoints, this.options.timeoutMs);
+      await this.#noteDemo(target, this.#connection);
       return this.#connection;
     } catch (error) {
       throw await this.#addHint(error, target);
     }
+  }
+
+  /** The demo has the ports of the sample configs, and a write to it would be lost without notice. */
+  async #noteDemo({ url, isFromConfig, secureConfig }: TargetPeer, connection: Connection): Promise<void> {
+    if (!isFromConfig || secureConfig || !hasDemoPort(url)) return;
+    const name = await findDemoPeer(connection);
+    if (name === undefined) return;
+    printDiagnostic(`note: ${formatName(name)} of the demo (npm start) has this port, and gets the command`);
   }
 
   /**

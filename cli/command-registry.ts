@@ -264,6 +264,13 @@ export const COMMANDS = {
     shortSummary: 'reclaims the disk space of a stopped peer',
     load: () => import('./commands/compact.js'),
   },
+  reset: {
+    group: 'diagnostics',
+    aliases: [],
+    summary: 'starts over: deletes the data and keys of stopped peers',
+    shortSummary: 'starts over: deletes the data of stopped peers',
+    load: () => import('./commands/reset.js'),
+  },
   demo: {
     group: 'diagnostics',
     aliases: [],

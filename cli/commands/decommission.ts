@@ -15,7 +15,7 @@ export const command: CommandModule = {
     arguments: [['[peer]', 'the address, name or id of the peer to retire (default: the addressed peer)']],
     options: [['--dry-run', 'make all checks, print the steps, and change nothing']],
     details: `Drains the peer's clients, replaces it as a voter, hands over its writes, and evicts it. The peer
-      then stays alive but not ready, also after a restart, until you empty its data directory. If the peer is
+      then stays alive but not ready, also after a restart, until you run reset. If the peer is
       unreachable, the command replaces and evicts it, and says what may be lost. It first asks all peers, and
       refuses if the cluster would lose a bucket or a quorum.
       After an interruption, run it again. Progress goes to stderr.`,

@@ -7,11 +7,11 @@ import {
   parseInteger,
 } from '../command.js';
 import { DemoCluster } from '../demo/demo-cluster.js';
-import { MAX_DEMO_PEERS } from '../demo/playground/topology.js';
+import { FIRST_DEMO_PORT, MAX_DEMO_PEERS } from '../../src/model/base/demo-cluster.js';
 import { findFreePorts } from '../free-ports.js';
 import { MAX_PORT } from '../../src/model/base/addresses.js';
 
-const PLAYGROUND = { defaultPeers: 3, firstPort: 3001 };
+const PLAYGROUND = { defaultPeers: 3, firstPort: FIRST_DEMO_PORT };
 const LEADER_DEMO = { peers: 3, firstPort: 4001 };
 /** `allRecords` is more than the data set has. */
 const RECOVERY_DEMO = { peers: 4, firstPort: 0, allRecords: 1e9, defaultSeconds: 120, maxSeconds: 86_400 };

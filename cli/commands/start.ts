@@ -3,7 +3,14 @@ import { allowHandover, waitForShutdown } from '../shutdown.js';
 import { printDiagnostic, printResult } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
 import type { CopyAnswer } from '../../src/model/copy-answers.js';
+import type { Config } from '../../src/config/config.js';
+import { STOP_DEMO_HINT } from '../../src/model/base/demo-cluster.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { findDemoPeer } from '../find-demo-peer.js';
+import { buildLocalUrl } from '../target-peer.js';
 
+/** Another kind of program may have the port, and never answer. */
+const DEMO_PROBE_MS = 2_000;
 /** The longest time that a peer spends on its clients before the handover starts. */
 const MAX_DRAIN_MS = 5_000;
 
@@ -58,7 +65,9 @@ export const command: CommandModule = {
     const peer = await Peer.open(
       { ...config, ifCopied },
       { restoreFrom: source === '' ? undefined : source, generation },
-    );
+    ).catch(async (error: unknown) => {
+      throw await blameDemo(error, config);
+    });
     const { leaveRoomForBuffers } = await import('../heap-growth.js');
     leaveRoomForBuffers();
     const { name, id } = peer;
@@ -74,3 +83,15 @@ export const command: CommandModule = {
     return undefined;
   },
 };
+
+/** Replaces the hint of a failed start if a peer of the demo has the port. */
+async function blameDemo(error: unknown, { host, port }: Config): Promise<unknown> {
+  if (!(error instanceof RumeurError) || error.code !== 'IN_USE' || port === 0) return error;
+  const { openConnection } = await import('../connection.js');
+  const connection = await openConnection(buildLocalUrl(host, port), DEMO_PROBE_MS).catch(() => undefined);
+  if (!connection) return error;
+  const demoPeer = await findDemoPeer(connection);
+  connection.close();
+  if (demoPeer === undefined) return error;
+  return new RumeurError('IN_USE', error.message, { hint: STOP_DEMO_HINT, cause: error });
+}

@@ -7,6 +7,7 @@ import { describeReplacedMember, isBackupOverdue } from '../../src/contract/type
 import { type CommandModule, usageError } from '../command.js';
 import { formatDuration, formatKeyCount, formatSize } from '../format/units.js';
 import { formatGossipStats } from '../format/gossip-stats.js';
+import { formatFix } from '../format/link-failure.js';
 import { formatLeader } from '../format/leader-status.js';
 import { formatLatencyTable } from '../format/latency.js';
 import { formatFailure, formatPlacementLines, formatWarning } from '../format/placement.js';
@@ -16,6 +17,7 @@ import { formatTable } from '../format/table.js';
 import { formatSecurityStatus } from '../format/security.js';
 import { formatNumber, pluralize } from '../../src/reporting/format.js';
 import { chooseShownUrl } from '../../src/model/base/address-checks.js';
+import { describeAbsentPeer } from '../../src/model/base/absent-peer-hints.js';
 
 export const command: CommandModule = {
   usage: {
@@ -53,7 +55,8 @@ export const command: CommandModule = {
     // The text report of a secure peer also lists its unencrypted and refused links.
     const needsMembers = status.fingerprint !== undefined && !cliSession.json;
     const members = needsMembers ? (await client.call('getPeers', {})).value : [];
-    await printResult(cliSession, status, () => formatStatus(status, Date.now(), members));
+    const formatText = (): string => formatFix(formatStatus(status, Date.now(), members), cliSession.command);
+    await printResult(cliSession, status, formatText);
     return undefined;
   },
 };
@@ -105,6 +108,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatPlacementLines(status),
     ...leaders,
     ...formatLagLines(status, now),
+    ...formatAbsentPeers(status),
     ...formatTombstones(status, now),
   ];
   if (remarks.length > 0) parts.push(remarks.join('\n'));
@@ -136,6 +140,13 @@ function formatProblems(status: Status): string[] {
     ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),
     ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
   ];
+}
+
+function formatAbsentPeers({ peers }: Status): string[] {
+  const [first, ...others] = peers.filter(({ state }) => state === 'down');
+  if (!first) return [];
+  if (others.length > 0) return [`for each peer that is down: ${describeAbsentPeer()}`];
+  return [formatName(`${first.name ?? first.id} is down: ${describeAbsentPeer(first.id)}`)];
 }
 
 function formatBucketState({ inSync }: BucketStatus): string {

@@ -44,7 +44,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Other peers cannot reach a peer, so no writes replicate to or from it
-          action: Run getPeers to find it. Start it, or repair the network. If it is permanently lost, or restarted without its data, run removePeer <id> --evict.
+          action: Run getPeers to find it. Start it, or repair the network. If it is gone for good, run decommission <id>.
           runbook: docs/guides/troubleshooting.md#deleted-keys-still-use-space
 
       - alert: RumeurOutOfSync

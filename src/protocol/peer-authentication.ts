@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
-import { DIAL_FAILURES } from '../model/links/dial-failures.js';
+import { DIAL_FAILURES, KEY_EVICTED } from '../model/links/dial-failures.js';
 import { findPeerPath } from '../model/security/admission-paths.js';
 import type { Labels } from '../model/placement/selectors.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
@@ -16,6 +16,7 @@ import {
 } from '../model/security/trust-statement-schemas.js';
 import { MAX_KEY_TEXT_LENGTH } from './limits.js';
 import type { ParsedInvitation } from './invitation.js';
+import { START_OVER_HINT } from '../model/base/absent-peer-hints.js';
 
 /** The maximum number of cluster secrets that a peer has at once. */
 export const MAX_SECRETS = 4;
@@ -81,11 +82,7 @@ const REJECTIONS = {
     DIAL_FAILURES.notMembers,
     'run invite on a member and join on the new peer, or give both the same cluster.secretFile',
   ],
-  evicted: [
-    'PEER_REFUSED',
-    'the key was permanently evicted',
-    'delete the data directory of the evicted peer, and invite it again',
-  ],
+  evicted: ['PEER_REFUSED', KEY_EVICTED, `${START_OVER_HINT}, with a new invitation`],
   full: [
     'LIMIT_REACHED',
     `${DIAL_FAILURES.clusterFull} (${MAX_PERMANENT_PEERS}, including the evicted ones)`,

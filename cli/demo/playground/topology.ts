@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { DemoPeer, DemoLink } from '../../../src/contract/schemas/diagnostics.js';
 import type { ConfigInput } from '../../../src/config/config.js';
+import { DEMO_CLUSTER } from '../../../src/model/base/demo-cluster.js';
 
-export const MAX_DEMO_PEERS = 12;
 /** The name of the playground's leader bucket. */
 export const LEADER_BUCKET = 'seats';
 const MAX_MESH_PEERS = 5;
@@ -74,7 +74,7 @@ export function buildPlan(
       port,
       peers,
       // Use a dedicated cluster name, so that the demo rejects peers and data from any other cluster.
-      cluster: 'rumeur-demo',
+      cluster: DEMO_CLUSTER,
       // Use a separate folder for each cluster size. If a small demo reused the data of a larger one, it
       // would wait for members that no longer exist.
       dataDir: join(folder, `demo-of-${addresses.length}`, name),

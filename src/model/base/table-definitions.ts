@@ -16,12 +16,12 @@ interface CapacityDefinition {
   readonly remedy: string;
 }
 
-const EVICT_LOST_MEMBERS = 'evict the members that will not return, with `removePeer <id> --evict`';
+const EVICT_LOST_MEMBERS = 'remove the members that will not return, with `decommission <id>`';
 
 export const CAPACITIES = {
   addresses: {
     subject: 'peer addresses',
-    remedy: 'remove the peers that are gone with `removePeer --evict`',
+    remedy: 'remove the peers that are gone with `decommission <id>`',
   },
   clients: {
     subject: 'connected clients',

@@ -34,3 +34,6 @@ export const createDialFailure = (dialCode: DialCode): Required<DialFailure> => 
   reason: DIAL_FAILURES[dialCode],
   dialCode,
 });
+
+/** The reason of a `handshakeRefused` failure, if one of the two peers was evicted. */
+export const KEY_EVICTED = 'the key was permanently evicted';

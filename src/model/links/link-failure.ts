@@ -4,8 +4,10 @@
  * In the texts, "this peer" dials "that peer". `rumeur <config>` starts a command for this peer, and
  * `rumeur <its config>` one for that peer. The CLI replaces both with what the user would type.
  */
+import { describeAbsentPeer, START_OVER_HINT } from '../base/absent-peer-hints.js';
 import { isLoopbackUrl } from '../base/address-checks.js';
-import { DIAL_FAILURES, type DialFailure } from './dial-failures.js';
+import { DEMO_CLUSTER, STOP_DEMO_HINT } from '../base/demo-cluster.js';
+import { DIAL_FAILURES, type DialFailure, KEY_EVICTED } from './dial-failures.js';
 
 const REFUSALS = [
   'INVITATION_NEEDED',
@@ -48,6 +50,8 @@ export const isRefusal = ({ cause }: LinkFailure): boolean => REFUSALS.some((ref
 
 export function explainLinkFailure(failed: FailedLink, ends: LinkEnds): LinkFailure {
   const { code, reason } = failed;
+  const isEvicted = code === 'EVICTED' || reason.includes(KEY_EVICTED);
+  if (isEvicted) return { ...explainRefusal(reason), fix: START_OVER_HINT };
   if (code === undefined) return explainFailedDial(failed, ends);
   if (code === 'CLUSTER_MISMATCH') return explainOtherCluster(reason, ends);
   if (code === 'GENERATION_MISMATCH') return explainGenerationMismatch(reason);
@@ -120,11 +124,12 @@ function describeInvitation(ends: LinkEnds): string {
   return 'run `rumeur <its config> invite` there, then `rumeur <config> join "<invitation>"` here';
 }
 
-const explainOtherCluster = (message: string, { url }: LinkEnds): LinkFailure => ({
-  cause: 'CLUSTER_MISMATCH',
-  message,
-  fix: `if the address is wrong, run \`rumeur <config> removePeer ${url}\`. Otherwise restart the new peer with the cluster.name of the other and an empty dataDir`,
-});
+function explainOtherCluster(message: string, { url }: LinkEnds): LinkFailure {
+  // The refusal has no field for the two cluster names. Its message quotes them.
+  const isDemo = message.includes(`'${DEMO_CLUSTER}'`);
+  const fix = `if the address is wrong, run \`rumeur <config> removePeer ${url}\`. Otherwise restart the new peer with the cluster.name of the other and an empty dataDir`;
+  return { cause: 'CLUSTER_MISMATCH', message, fix: isDemo ? STOP_DEMO_HINT : fix };
+}
 
 export const explainGenerationMismatch = (message: string): LinkFailure => ({
   cause: 'GENERATION_MISMATCH',
@@ -146,10 +151,7 @@ const explainRefusal = (message: string): LinkFailure => ({
 });
 
 function explainUnreachable(message: string, { url, peer }: LinkEnds): LinkFailure {
-  const retire = peer === undefined ? `removePeer ${url}` : `decommission -- ${peer}`;
-  return {
-    cause: 'PEER_UNREACHABLE',
-    message,
-    fix: `check the address, start that peer and open its port. If it is gone for good, run \`rumeur <config> ${retire}\``,
-  };
+  const addressFix = `check the address, start that peer and open its port. To forget the address, run \`rumeur <config> removePeer ${url}\``;
+  const fix = peer === undefined ? addressFix : describeAbsentPeer(peer);
+  return { cause: 'PEER_UNREACHABLE', message, fix };
 }

@@ -12,6 +12,7 @@ import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js
 import type { Turn } from '../core/turn.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
 import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.js';
+import { describeAbsentVoter } from '../../model/base/absent-peer-hints.js';
 
 const STILL_CONNECTING = 'this peer is still connecting to other peers';
 
@@ -98,7 +99,7 @@ export function checkHoldersAnswered(
 }
 
 const describeUnreachableHolder = (name: string, peer: PeerId): string =>
-  `${name} has a copy of the bucket, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${peer}\``;
+  `${name} has a copy of the bucket, but is unreachable: ${describeAbsentVoter(peer)}`;
 
 export const describeDistantHolder = (name: string): string =>
   `${name} has the bucket already, but is not a neighbour: link this peer to a holder with \`rumeur <config> addPeer\``;

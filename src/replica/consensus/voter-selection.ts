@@ -6,6 +6,7 @@ import { isAbsent, listUnmetHolders } from './bootstrap-checks.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { resolvePeerId } from '../core/peer-addresses.js';
+import { describeAbsentVoter } from '../../model/base/absent-peer-hints.js';
 
 const toSortKey = ({ name, peer }: VoterCandidate): string => `${name} ${peer}`;
 
@@ -64,7 +65,7 @@ export function selectVoters(context: GroupContext, turn: Turn, count: number): 
   if (selected.length < count) return `it needs ${count} permanent peers, and has found ${selected.length}`;
   const missing = selected.find(({ peer }) => !peers.toVoter(peer));
   if (missing) {
-    return `${missing.name} was selected as a voter, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${missing.peer}\``;
+    return `${missing.name} was selected as a voter, but is unreachable: ${describeAbsentVoter(missing.peer)}`;
   }
   const voters = selected.flatMap(({ peer }) => peers.toVoter(peer) ?? []);
   const hasChanged = voters.some(({ peer }, i) => peer !== before[i]?.peer);

@@ -4,6 +4,7 @@ import type { Link } from '../../protocol/link-state.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
+import { describeAbsentPeer } from '../../model/base/absent-peer-hints.js';
 
 /** Logs membership changes, and throttles repeated warnings. */
 export class MembershipLog {
@@ -65,12 +66,10 @@ export class MembershipLog {
     } else if (before === 'evicted') {
       turn.log('info', 'member-returned', `${name} is back: tombstone collection waits for it again`, fields);
     } else if (after === 'down') {
-      turn.log(
-        pickWarningLevel(),
-        'member-down',
-        `${name} is down: tombstone collection waits for it`,
-        fields,
-      );
+      turn.log(pickWarningLevel(), 'member-down', `${name} is down: tombstone collection waits for it`, {
+        ...fields,
+        fix: describeAbsentPeer(next.peer),
+      });
     } else {
       turn.log('info', 'member-up', `${name} is up again`, fields);
     }

@@ -23,6 +23,7 @@ import {
   getDemoState,
 } from './peer-conditions.js';
 import { listSpeedProblems, type SpeedProblem } from './speed-checks.js';
+import { describeAbsentPeer } from '../../model/base/absent-peer-hints.js';
 
 /** The action that the console offers for a finding. */
 export type Remedy =
@@ -140,6 +141,8 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
     detail: areConfirmedDown
       ? zoneNote + recoveryNote
       : `${zoneNote}The cause may be a stopped machine, a hung process or a network partition. ${recoveryNote}`,
+    // The demo has a button for this. A peer whose id is unknown is listed under its URL, and is no member.
+    hint: clusterStatus.demo || first.id === first.url ? undefined : describeAbsentPeer(first.id),
     remedy: stoppedPeer ? { do: 'start', peer: stoppedPeer.name } : suggestInspecting(first),
   };
 };

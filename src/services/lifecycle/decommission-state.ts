@@ -3,6 +3,7 @@ import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Engine } from '../../runtime/engine.js';
 import { readIfExists, writeAtomically } from '../../security/key-files.js';
+import { START_OVER_HINT } from '../../model/base/absent-peer-hints.js';
 
 const STAGES = ['draining', 'handed-over', 'done'] as const;
 export type DecommissionStage = (typeof STAGES)[number];
@@ -68,7 +69,7 @@ export class DecommissionState {
 function createWriteRefusal(stage: DecommissionStage): RumeurError {
   if (stage === 'done') {
     return new RumeurError('READ_ONLY', 'this peer was decommissioned', {
-      hint: 'use another peer. To join the cluster as a new peer, start with an empty data directory',
+      hint: `use another peer. Or, ${START_OVER_HINT}`,
     });
   }
   return new RumeurError('READ_ONLY', 'this peer is being decommissioned', {

@@ -7,6 +7,7 @@ import type { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import { CATCHING_UP_TEXT, type CatchUpState, MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.js';
+import { START_OVER_HINT } from '../../model/base/absent-peer-hints.js';
 
 /**
  * The time that a peer has to recover from an internal error, in milliseconds. After that, its liveness check
@@ -61,7 +62,9 @@ export class HealthChecker {
     const isBroken = failure?.code === 'INTERNAL' && wallClock() - failure.since > MAX_RECOVERY_MS;
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
     const stopping = this.isStopping ? 'this peer is stopping' : undefined;
-    const evicted = inspector.isEvicted ? 'the peer was evicted from its cluster' : undefined;
+    const evicted = inspector.isEvicted
+      ? `the peer was evicted from its cluster: ${START_OVER_HINT}`
+      : undefined;
     const recovering = state.isComplete ? undefined : 'store is recovering from corruption';
     const stale = isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : undefined;
     return {

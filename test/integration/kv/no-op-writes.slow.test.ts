@@ -142,6 +142,6 @@ describe('a write that changes nothing', () => {
     expect(new Set(codesByBucket.flat())).toEqual(new Set(['QUORUM_NOT_REACHED']));
     const [status, body] = await http('POST', `${peer.url}/batch?acks=all&timeoutMs=100`, []);
     expect(status).toBe(202);
-    expect(body['hint']).toMatch(/p2 \(.*removePeer <id> --evict/);
+    expect(body['hint']).toMatch(/p2 \(.*start that peer again.*addPeer.*decommission -- [\w-]{21}/);
   });
 });

@@ -11,6 +11,7 @@ import { VersionVector } from '../../../model/vector/version-vector.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Reader } from '../reads/reader.js';
 import { DEFAULT_CALL_TIMEOUT_MS } from '../../call-waits.js';
+import { describeAbsentPeer } from '../../../model/base/absent-peer-hints.js';
 
 /** The maximum number of cluster members that an error message lists as not having confirmed the write. */
 const MAX_NAMED_MEMBERS = 8;
@@ -136,8 +137,8 @@ function describeProgress({ holders, members, zones }: QuorumOutcome): string {
 function describeMissingPeers({ missing }: QuorumOutcome): string {
   if (missing.length === 0) return 'Run `rumeur <config> status` to list the peers';
   const listed = missing.slice(0, MAX_NAMED_MEMBERS).map(({ id, name }) => `${name ?? 'peer'} (${id})`);
-  const advice = 'If a peer is permanently gone, run `rumeur <config> removePeer <id> --evict`';
-  return `No confirmation from ${listed.join(', ')}. ${advice}`;
+  const onlyId = missing.length === 1 ? missing[0]?.id : undefined;
+  return `No confirmation from ${listed.join(', ')}. If a peer is down, ${describeAbsentPeer(onlyId)}`;
 }
 
 function buildQuorumError(

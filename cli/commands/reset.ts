@@ -1,0 +1,79 @@
+import { relative } from 'node:path';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { pluralize } from '../../src/reporting/format.js';
+import { toDiskError } from '../../src/storage/disk-errors.js';
+import type { CommandModule } from '../command.js';
+import { EXIT } from '../exit-codes.js';
+import { formatName, printResult } from '../output.js';
+import { PROGRAM_NAME } from '../program-name.js';
+import { DirectoryReset } from '../reset/directory-reset.js';
+import { findTargets, type LeftPath } from '../reset/find-targets.js';
+
+/** A data directory can be a home directory. `--json` lists all paths. */
+const MAX_LISTED_PATHS = 20;
+
+const CLUSTER_WARNING = `Writes that no other peer has are lost. A cluster that goes on elsewhere keeps its data, and waits for a
+deleted peer until you run \`${PROGRAM_NAME} <its config> decommission <name>\` at one of its peers.
+A deleted peer that connects to it again is a new peer, and fetches that data. If secure, it needs a new invitation.`;
+
+interface Report {
+  readonly isDeleted: boolean;
+  readonly directories: readonly { readonly path: string; readonly files: readonly string[] }[];
+  readonly left: readonly LeftPath[];
+}
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [],
+    options: [['--accept-data-loss', 'perform the deletion']],
+    details: `Without a config, covers the default peer and every peer in .rumeur and configs/.rumeur of the working
+      directory. Refuses while one of them runs. Without --accept-data-loss, only lists what it would delete, and
+      exits with 4. Leaves configs, backups, symbolic links and other files. If a peer's cluster goes on
+      elsewhere, decommission the peer first: that cluster would wait for it.`,
+    examples: ['reset', 'reset --accept-data-loss', 'config1 reset --accept-data-loss'],
+  },
+
+  async run({ cliSession, options }) {
+    const isDeleted = options['acceptDataLoss'] === true;
+    const { targets, left } = await findTargets(cliSession);
+    const resets = targets.map((target) => new DirectoryReset(target));
+    try {
+      // Take all locks first, so that one running peer prevents the whole deletion.
+      for (const reset of resets) await explainDiskErrors(reset, reset.lock());
+      for (const reset of isDeleted ? resets : []) await explainDiskErrors(reset, reset.delete());
+    } finally {
+      for (const reset of resets) await reset.release();
+    }
+    const directories = resets
+      .filter(({ files }) => files.length > 0)
+      .map(({ directory, files }) => ({ path: directory, files: files.map(({ name }) => name) }));
+    const report = { isDeleted, directories, left: [...left, ...resets.flatMap((reset) => reset.left)] };
+    await printResult(cliSession, report, () => formatReport(report, cliSession.self));
+    return isDeleted || directories.length === 0 ? EXIT.done : EXIT.refused;
+  },
+};
+
+const explainDiskErrors = ({ directory }: DirectoryReset, work: Promise<void>): Promise<void> =>
+  work.catch((error: unknown) => {
+    throw error instanceof RumeurError ? error : toDiskError(error, directory);
+  });
+
+const formatPath = (path: string): string => formatName(relative('', path) || '.');
+
+function formatReport({ isDeleted, directories, left }: Report, self: string): string {
+  const lines = directories.map(({ path, files }) => {
+    const keyNote = files.includes('keys/key.pem') ? ", including the peer's private key" : '';
+    const count = pluralize(files.length, 'file');
+    return `${isDeleted ? 'deleted' : 'would delete'} ${count} of Rumeur in ${formatPath(path)}${keyNote}`;
+  });
+  if (directories.length === 0) lines.push('nothing to delete');
+  for (const { path, reason } of left.slice(0, MAX_LISTED_PATHS)) {
+    lines.push(`${isDeleted ? 'left' : 'would leave'} ${formatPath(path)}: ${reason}`);
+  }
+  if (left.length > MAX_LISTED_PATHS) lines.push(`and ${left.length - MAX_LISTED_PATHS} more`);
+  if (directories.length > 0) {
+    lines.push('', CLUSTER_WARNING);
+    if (!isDeleted) lines.push('', `Nothing was deleted. To delete, run: ${self} reset --accept-data-loss`);
+  }
+  return `${lines.join('\n')}\n`;
+}
