@@ -6,14 +6,18 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.js';
+import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import { eventually } from '../../tools/eventually.js';
-import { parseCodeBlocks, readPage, readPages } from '../../tools/markdown.js';
+import { type MarkdownPage, parseCodeBlocks, readPage, readPages } from '../../tools/markdown.js';
 import { Clipboard, matchesDocumentedOutput, type DocStep, parseSteps } from '../../tools/doc-steps.js';
 import { Postgres } from '../../tools/postgres.js';
 import { requireProgram } from '../../tools/programs.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
+/** A new user follows these pages in this order, in one clone. */
+const JOURNEY = ['README.md', 'docs/getting-started.md', 'docs/tour.md'] as const;
 const PAGES = readPages().filter(({ path }) =>
   /^(README|docs\/(getting-started|tour|guides\/.*))\.md$/.test(path),
 );
@@ -51,6 +55,9 @@ const LONG_RUNNING: readonly (readonly [command: RegExp, ready: string])[] = [
   [/^npm run chat$/, 'The chat is running…'],
   [/node (--env-file \S+ )?cli\.js (\S+ )?start( --[\w-]+ \S+)*$/, 'ready …'],
 ];
+
+/** A command prints this first if its config leads to the demo. */
+const DEMO_NOTE = /^note: peer\d of the demo .*\n/;
 
 const CHAT_PORTS = [3041, 3042, 3043, 3051, 3052, 3053];
 /** The ports used by the shipped config files, and by the additional peers that the docs start. */
@@ -143,7 +150,7 @@ async function finish(command: string, shouldFail = false): Promise<string> {
   const hasFailed = code !== 0;
   if (hasFailed !== shouldFail) throw new Error(`exit code ${String(code)}: ${output.stderr}`);
   clipboard.copy(command, output.stdout);
-  return shouldFail ? output.stderr : output.stdout;
+  return shouldFail ? output.stderr.replace(DEMO_NOTE, '') : output.stdout;
 }
 
 async function begin(command: string, ready: string): Promise<void> {
@@ -188,7 +195,9 @@ async function interruptAll(): Promise<void> {
 }
 
 async function interruptPeer(name: string): Promise<void> {
-  const command = [...terminals.keys()].find((text) => text.startsWith(`node cli.js ${name} start`)) ?? '';
+  const startsPeer = (text: string): boolean =>
+    text.startsWith(`node cli.js ${name} start`) || text.includes(`/${name}.env `);
+  const command = [...terminals.keys()].find(startsPeer) ?? '';
   const child = terminals.get(command);
   if (child === undefined) throw new Error(`${name} is not running`);
   terminals.delete(command);
@@ -198,7 +207,7 @@ async function interruptPeer(name: string): Promise<void> {
 }
 
 /**
- * Deletes the files that the commands of a documentation page have created, so that each page starts from a
+ * Deletes the files that the commands of a documentation page have created, so that each guide starts from a
  * fresh clone.
  */
 function resetClone(): void {
@@ -224,12 +233,86 @@ async function perform({ kind, text, line, prints }: DocStep): Promise<void> {
   else await finish(text);
 }
 
+function listSteps({ path, text }: MarkdownPage): DocStep[] {
+  const isRunHere = ({ kind }: DocStep): boolean =>
+    !(`${path} ${kind === 'program' ? 'js' : 'sh'}` in RUN_ELSEWHERE);
+  return parseSteps(text).filter(isRunHere);
+}
+
+/** Declares a test for each step. @param check declares further tests, which follow the step */
+function testSteps(steps: readonly DocStep[], check?: (step: DocStep) => void): void {
+  // Skip the `npm test` step, which would run the test suite recursively.
+  for (const step of steps.filter(({ text }) => text !== 'npm test')) {
+    test(
+      `line ${step.line}: ${step.kind === 'program' ? 'the program' : step.text}`,
+      () => perform(step),
+      90_000,
+    );
+    check?.(step);
+  }
+  test('Ctrl-C stops every process and frees the ports', interruptAll);
+}
+
+async function expectHealthyConsole(): Promise<void> {
+  await eventually(
+    'the console shows three healthy peers',
+    async () => {
+      const status = JSON.parse(await finish('node cli.js config1 status --cluster --json')) as ClusterStatus;
+      expect(status.peers.map(({ name }) => name).sort()).toEqual(['config1', 'config2', 'config3']);
+      expect(runHealthChecks(status)).toMatchObject([{ state: expect.stringMatching(/^(sync|idle)$/) }]);
+      return true;
+    },
+    { withinMs: 45_000 },
+  );
+}
+
+async function expectDemoToBeNamed(): Promise<void> {
+  const hint = 'the demo (`npm start`) is still running';
+  expect(await finish('node cli.js config1.json start', true)).toContain(hint);
+  const { child, output } = run('node cli.js config1.json set MonChamp 1');
+  await once(child, 'close');
+  expect(output).toEqual({ stdout: 'OK\n', stderr: expect.stringMatching(DEMO_NOTE) });
+  await begin('node cli.js config4 start', 'ready …');
+  expect(await finish('node cli.js config4 addPeer localhost:3001', true)).toContain(hint);
+  await interruptPeer('config4');
+}
+
+/** The pages of `JOURNEY` share one clone. Only their own commands clean it. */
+describe('the first hour', () => {
+  const [readme = [], gettingStarted = [], tour = []] = JOURNEY.map((path) => listSteps(readPage(path)));
+  // The reset is optional, so the pages must work without it.
+  const isReset = ({ text }: DocStep): boolean => text.includes(' reset');
+  // The demo keeps nothing, so a second start would test nothing new.
+  const readmeWithoutDemo = readme.slice(readme.findIndex(({ kind }) => kind === 'interrupt') + 1);
+
+  describe('README.md', () => {
+    testSteps(readme, ({ text }) => {
+      if (text === 'npm start') test('commands name a forgotten demo', expectDemoToBeNamed, 90_000);
+    });
+  });
+  describe('docs/getting-started.md', () => {
+    const steps = gettingStarted.filter((step) => !isReset(step));
+    testSteps(steps, ({ text }) => {
+      const mayHaveLostPeer = text.startsWith('npm start') || text === 'Ctrl-C shop';
+      if (mayHaveLostPeer) test(`the console is healthy after ${text}`, expectHealthyConsole, 90_000);
+    });
+  });
+  describe('docs/tour.md', () => testSteps(tour));
+  describe('README.md, a second time', () => testSteps(readmeWithoutDemo));
+  describe('starting over', () => {
+    testSteps(gettingStarted.filter(isReset));
+    test('leaves no data', () => {
+      expect(readdirSync(clone)).not.toContain('.rumeur');
+      expect(readdirSync(join(clone, 'configs'))).not.toContain('.rumeur');
+    });
+  });
+  describe('README.md, after starting over', () => testSteps(readmeWithoutDemo));
+});
+
 describe.each(PAGES)('$path', (page) => {
   const runsPrograms = !(`${page.path} js` in RUN_ELSEWHERE);
   const runsCommands = !(`${page.path} sh` in RUN_ELSEWHERE);
-  const steps = parseSteps(page.text).filter(({ kind }) =>
-    kind === 'program' ? runsPrograms : runsCommands,
-  );
+  const steps = listSteps(page);
   beforeAll(resetClone);
   if (page.text.includes('DATABASE_URL')) {
     beforeAll(async () => {
@@ -257,16 +340,7 @@ describe.each(PAGES)('$path', (page) => {
     expect(page.text).not.toMatch(/^([ >]+```|~~~)/m);
   });
 
-  // Skip the `npm test` step, which would run the test suite recursively.
-  for (const step of steps.filter(({ text }) => text !== 'npm test')) {
-    test(
-      `line ${step.line}: ${step.kind === 'program' ? 'the program' : step.text}`,
-      () => perform(step),
-      90_000,
-    );
-  }
-
-  test('Ctrl-C stops every process and frees the ports', interruptAll);
+  if (!JOURNEY.some((path) => path === page.path)) testSteps(steps);
 });
 
 test('the tour shows the output of each command, and the French tour has the same commands', () => {
