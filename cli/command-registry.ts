@@ -186,8 +186,8 @@ export const COMMANDS = {
   invite: {
     group: 'cluster',
     aliases: [],
-    shortSummary: 'creates an invitation for one new peer',
-    load: loadBasic('invite'),
+    summary: 'creates, lists and revokes invitations',
+    load: loadTabular('invite'),
   },
   join: { group: 'cluster', aliases: [], load: loadBasic('join') },
   fingerprint: {

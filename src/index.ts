@@ -96,7 +96,11 @@ export type { LinkDirection } from './net/transport.js';
 export type { AddressSource } from './model/base/addresses.js';
 export type { ConfigInput } from './config/config.js';
 
-export type { InviteResult, LastCopyWarning } from './contract/schemas/lock-and-admin-replies.js';
+export type {
+  InvitationInfo,
+  InviteResult,
+  LastCopyWarning,
+} from './contract/schemas/lock-and-admin-replies.js';
 export type { InviteOptions, JoinResult } from './contract/types/invitations.js';
 export type { NewToken, TokenInfo } from './contract/schemas/lock-and-admin-replies.js';
 export type { TokenOptions } from './contract/types/tokens.js';

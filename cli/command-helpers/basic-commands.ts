@@ -13,7 +13,6 @@ export { command as forceUnlock } from '../commands/force-unlock.js';
 export { command as get } from '../commands/get.js';
 export { command as incr } from '../commands/incr.js';
 export { command as invalidate } from '../commands/invalidate.js';
-export { command as invite } from '../commands/invite.js';
 export { command as join } from '../commands/join.js';
 export { command as keys } from '../commands/keys.js';
 export { command as publish } from '../commands/publish.js';

@@ -8,6 +8,7 @@ export { command as du } from '../commands/du.js';
 export { command as fault } from '../commands/fault.js';
 export { command as fingerprint } from '../commands/fingerprint.js';
 export { command as getPeers } from '../commands/get-peers.js';
+export { command as invite } from '../commands/invite.js';
 export { command as locks } from '../commands/locks.js';
 export { command as status } from '../commands/status.js';
 export { command as token } from '../commands/token.js';

@@ -1,13 +1,27 @@
-import { type Labels, parseLabels } from '../../src/model/placement/selectors.js';
-import { type CommandModule, getTextOption, parseTtlOption, usageError } from '../command.js';
+import { MAX_INVITATION_USES } from '../../src/contract/limits.js';
+import { formatLabels, type Labels, parseLabels } from '../../src/model/placement/selectors.js';
+import {
+  type CommandContext,
+  type CommandModule,
+  getTextOption,
+  parseInteger,
+  parseTtlOption,
+  usageError,
+} from '../command.js';
+import { formatExpiry } from '../format/security.js';
+import { formatTable } from '../format/table.js';
 import { formatDuration } from '../format/units.js';
 import { printDiagnostic, printResult } from '../output.js';
 import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
 
 export const command: CommandModule = {
   usage: {
-    arguments: [],
+    arguments: [
+      ['[action]', 'list or revoke; without an action, creates an invitation'],
+      ['[id]', 'the id of the invitation to revoke'],
+    ],
     options: [
+      ['--uses <count>', `how many peers the invitation admits, at most ${MAX_INVITATION_USES} (default: 1)`],
       ['--label <name=value>', 'a signed label of the new peer; may be repeated', 'repeated'],
       ['--expires <time>', 'how long the invitation is valid: 30s, 2h, at most 1d (default: 10m)'],
       [
@@ -15,41 +29,85 @@ export const command: CommandModule = {
         'the address at which the new peer reaches this peer (default: the advertise setting, or an address of this machine)',
       ],
     ],
-    details: `Prints a single-use invitation for the join command. It contains this peer's address and
-      fingerprint, and a secret. The first peer to use it becomes a member, so treat it like a
-      password. A member can read and write all data. Restarting this peer cancels the invitation.`,
+    choices: { '[action]': ['list', 'revoke'] },
+    details: `Prints an invitation for the join command. It contains this peer's address and fingerprint,
+      and a secret. Treat it like a password: a peer that joins can read and write all data. Only this peer
+      knows its invitations, and a restart cancels them. Revoking one removes no member.`,
     examples: [
       'config1 invite',
-      'config1 invite --label shop=lyon',
-      'config1 invite --expires 1h --address db.example:3001',
+      'config1 invite --uses 30 --expires 2h',
+      'config1 invite --label shop=lyon --address db.example:3001',
       'config1 invite | ssh host2 rumeur join',
+      'config1 invite list',
+      'config1 invite revoke 5f3a9c01',
     ],
   },
 
   async run(context) {
-    const { cliSession } = context;
-    const { ttlMs } = parseTtlOption(context, 'expires');
-    const url = getTextOption(context, 'address');
-    const labels = parseLabelOptions(context.options['label'] as string[] | undefined);
-    const client = await cliSession.connect();
-    const { value } = await client.call('invite', { ttlMs, url, labels });
-    const { invitation } = value;
-    await printResult(cliSession, value, `${invitation}\n`);
-    const validity = ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs);
-    printDiagnostic(`(single use, valid for ${validity})`);
-    if (isLoopbackUrl(invitation)) {
-      printDiagnostic(
-        'that address is reachable only from this machine: for other machines, set "host": "0.0.0.0" or pass --address',
-      );
-    } else if (url === undefined) {
-      const { host } = new URL(invitation);
-      printDiagnostic(
-        `the new peer will dial ${host}: if it needs another address, as through NAT, pass --address`,
-      );
+    const [action, id] = context.arguments;
+    // Reject options for `list` and `revoke`. `revoke --uses 5` would otherwise revoke all uses.
+    const hasNoOptions = ['uses', 'label', 'expires', 'address'].every(
+      (option) => context.options[option] === undefined,
+    );
+    if (action === undefined) {
+      await create(context);
+    } else if (action === 'list' && id === undefined && hasNoOptions) {
+      await list(context);
+    } else if (action === 'revoke' && id !== undefined && hasNoOptions) {
+      await revoke(context, id);
+    } else {
+      throw usageError('invite', 'expected invite [options], invite list, or invite revoke <id>');
     }
     return undefined;
   },
 };
+
+async function create(context: CommandContext): Promise<void> {
+  const { cliSession } = context;
+  const { ttlMs } = parseTtlOption(context, 'expires');
+  const usesText = getTextOption(context, 'uses');
+  const uses =
+    usesText === undefined ? undefined : parseInteger('invite', '--uses', usesText, 1, MAX_INVITATION_USES);
+  const url = getTextOption(context, 'address');
+  const labels = parseLabelOptions(context.options['label'] as string[] | undefined);
+  const client = await cliSession.connect();
+  const { value } = await client.call('invite', { ttlMs, uses, url, labels });
+  const { invitation, id } = value;
+  await printResult(cliSession, value, `${invitation}\n`);
+  const capacity = uses === undefined || uses === 1 ? 'single use' : `${uses} uses`;
+  const validity = ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs);
+  printDiagnostic(`(${capacity}, valid for ${validity} or until this peer restarts)`);
+  printDiagnostic(`see the uses left with: ${cliSession.command} invite list`);
+  printDiagnostic(`revoke it with: ${cliSession.command} invite revoke ${id}`);
+  if (isLoopbackUrl(invitation)) {
+    printDiagnostic(
+      'that address is reachable only from this machine: for other machines, set "host": "0.0.0.0" or pass --address',
+    );
+  } else if (url === undefined) {
+    const { host } = new URL(invitation);
+    printDiagnostic(
+      `the new peer will dial ${host}: if it needs another address, as through NAT, pass --address`,
+    );
+  }
+}
+
+async function list({ cliSession }: CommandContext): Promise<void> {
+  const client = await cliSession.connect();
+  const { value: invitations } = await client.call('invitations', {});
+  const rows = invitations.map(({ id, uses, usesLeft, expiresAt, labels }) => [
+    id,
+    `${usesLeft} of ${uses}`,
+    formatExpiry(expiresAt),
+    formatLabels(labels).join(' '),
+  ]);
+  await printResult(cliSession, invitations, () => formatTable(['id', 'uses left', 'valid', 'labels'], rows));
+}
+
+async function revoke({ cliSession }: CommandContext, id: string): Promise<void> {
+  const client = await cliSession.connect();
+  await client.call('revokeInvitation', id, {});
+  await printResult(cliSession, { id }, 'OK\n');
+}
 
 /** @throws RumeurError `ARGUMENT_INVALID` */
 function parseLabelOptions(texts: readonly string[] | undefined): Labels | undefined {

@@ -35,6 +35,11 @@ export const command: CommandModule = {
     await printResult(context.cliSession, joined, `${text}\n`);
     const labels = formatLabels(joined.labels).join(' ');
     if (labels !== '') printDiagnostic(formatName(`labels ${labels}`));
+    if (joined.members.includes(joined.name)) {
+      printDiagnostic(
+        `another member is also named ${formatName(joined.name)}. Both work; to tell them apart, set "dataDir" in this config to the present data directory, change "name", and restart`,
+      );
+    }
     for (const remark of remarks) printDiagnostic(remark);
     return undefined;
   },

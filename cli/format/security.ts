@@ -38,7 +38,7 @@ export function formatSecurityStatus(status: Status, members: readonly PeerInfo[
   return lines;
 }
 
-/** Formats the expiry of a token. */
+/** Formats the expiry of a token or an invitation. */
 export function formatExpiry(expiresAt: number | null): string {
   if (expiresAt === null) return 'until revoked';
   const time = new Date(expiresAt).toISOString().slice(0, 'YYYY-MM-DDThh:mm'.length);

@@ -108,7 +108,12 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
     const expectedCluster = draft.cluster === undefined ? null : config.cluster.name;
     return join(keyring, invitation, expectedCluster);
   });
-  const fullConfig = { cluster: joined.cluster, buckets: toBucketConfig(joined), ...draft };
+  const fullConfig = {
+    cluster: joined.cluster,
+    buckets: toBucketConfig(joined),
+    ...draft,
+    name: joined.name,
+  };
   await writeFile(DEFAULT_CONFIG_FILE, `${JSON.stringify(fullConfig, null, 2)}\n`, {
     flag: 'wx',
     flush: true,
@@ -121,7 +126,7 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
       ([name]) =>
         `${name} is a leader bucket, and joining does not make this peer a voter; ${PROGRAM_NAME} voters ${name} lists the voters`,
     ),
-    `wrote ${DEFAULT_CONFIG_FILE}: ${config.name}, port ${config.port} on ${config.host}; start it from this directory with: ${PROGRAM_NAME} start`,
+    `wrote ${DEFAULT_CONFIG_FILE}: ${formatName(joined.name)}, port ${config.port} on ${config.host}; start it from this directory with: ${PROGRAM_NAME} start`,
   ];
   return { joined, remarks };
 }

@@ -90,6 +90,8 @@ const createAdmin = (guard: CallGuard): Admin => ({
   addPeer: (url, options) => guard.call('addPeer', [url], options, ({ value }) => value ?? undefined),
   removePeer: (peer, options) => guard.call('removePeer', [peer], options),
   invite: (options) => guard.call('invite', [], options),
+  invitations: (options) => guard.call('invitations', [], options),
+  revokeInvitation: (id, options) => guard.call('revokeInvitation', [id], options),
   join: (invitation, options) => guard.call('join', [invitation], options),
   createToken: (name, options) => guard.call('createToken', [name], options),
   tokens: (options) => guard.call('tokens', [], options),

@@ -1,6 +1,12 @@
 import type { Leadership, QuorumRecoveryResult } from '../model/consensus/leadership.js';
 import type { InviteOptions, JoinResult } from './types/invitations.js';
-import type { InviteResult, LastCopyWarning, NewToken, TokenInfo } from './schemas/lock-and-admin-replies.js';
+import type {
+  InvitationInfo,
+  InviteResult,
+  LastCopyWarning,
+  NewToken,
+  TokenInfo,
+} from './schemas/lock-and-admin-replies.js';
 import type { BucketComparison, LinkOutcome, PeerInfo, Status, SyncCheck } from './schemas/status.js';
 import type { BucketDetails, BucketIdentity } from './schemas/buckets.js';
 import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from './types/buckets.js';
@@ -79,8 +85,19 @@ export interface Admin {
     peer: string,
     options?: AbortOption & { readonly evict?: boolean | undefined },
   ): Promise<LastCopyWarning | null>;
-  /** Creates an invitation that admits one peer to a secure cluster. */
+  /**
+   * Creates an invitation to a secure cluster. It admits one peer, or as many as `uses` says.
+   * @throws `ARGUMENT_INVALID`; `INVALID_STATE` if security is off
+   */
   invite(options?: AbortOption & InviteOptions): Promise<InviteResult>;
+  /** Lists the unexpired invitations that this peer has created since its start. Other peers do not know them. */
+  invitations(options?: AbortOption): Promise<InvitationInfo[]>;
+  /**
+   * Revokes an invitation at the peer that created it. The peers that it has admitted stay members.
+   * @param id the id that `invite` and `invitations` return
+   * @throws `NOT_FOUND`
+   */
+  revokeInvitation(id: string, options?: AbortOption): Promise<null>;
   /**
    * Uses an invitation to join a secure cluster. If the joining peer already belongs to a cluster, the other
    * members of that cluster join too.

@@ -43,3 +43,9 @@ export const MAX_LISTED_CLIENTS = 10_000;
 export const MAX_FLUSH_MS = 100;
 /** A longer round trip is slow for a link within one zone. */
 export const MAX_ZONE_RTT_MS = 150;
+
+/**
+ * The most peers that one invitation admits. With the default limits, one address may have as many handshakes
+ * under way, so all of them can join at once from behind one NAT.
+ */
+export const MAX_INVITATION_USES = 100;

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';
+import { findFreeName } from '../model/security/find-free-name.js';
 import { findPeerPath } from '../model/security/admission-paths.js';
 import type { Labels } from '../model/placement/selectors.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
@@ -44,15 +45,16 @@ const claim = z.object({
 type Claim = z.output<typeof claim>;
 const profile = z.object({
   name: label,
-  /** `null` if the peer has no config yet and adopts the inviting peer's cluster. */
+  /** `null` if the peer has no config yet. It then adopts the cluster and the name in the welcome. */
   cluster: label.nullable(),
   /** Set if the peer listens on all interfaces and advertises no address. */
   port: z.int().min(1).max(65_535).optional(),
   /** Absent at a temporary peer that has not joined yet. */
   root: clusterRoot.optional(),
-  /** For an invited peer: the names of the other members, the buckets in config format, and its admission. */
+  /** For an invited peer: its name, those of the other members, the buckets in config format, and its admission. */
   welcome: z
     .object({
+      name: label.optional(),
       members: failFastList(label),
       buckets: z.record(z.string(), z.unknown()),
       admission: z.string().optional(),
@@ -98,7 +100,7 @@ const REJECTIONS = {
   ],
   uninvited: [
     'PEER_REFUSED',
-    'the invitation is unknown (a restart cancels invitations)',
+    'the invitation is unknown: it was revoked, or the inviting peer has restarted',
     'run invite again',
   ],
   expired: ['PEER_REFUSED', 'the invitation has expired', 'run invite again'],
@@ -106,6 +108,11 @@ const REJECTIONS = {
     'PEER_REFUSED',
     'the invitation has already been used',
     'run invite again; if none of your peers used it, find the intruder with getPeers and evict it',
+  ],
+  usedUp: [
+    'PEER_REFUSED',
+    'the invitation has no uses left',
+    'ask for a new invitation. At the inviting peer, getPeers lists the peers that have joined',
   ],
   cluster: ['CLUSTER_MISMATCH', DIAL_FAILURES.otherClusterName, 'set the same cluster name on both peers'],
 } as const satisfies Record<string, readonly [ErrorCode, message: string, hint: string]>;
@@ -160,10 +167,10 @@ export interface HeldInvitation extends ParsedInvitation {
 /** Lets a listener accept the peers that it has invited. */
 export interface InvitationRedeemer {
   /**
-   * Redeems a single-use invitation for the peer with this public key. Returns the reason if the invitation
-   * is rejected.
+   * Takes a use of an invitation for the peer with this public key, unless that peer already has one. Returns
+   * the reason if the invitation is rejected.
    */
-  redeem(secret: string, key: string): 'uninvited' | 'expired' | 'used' | undefined;
+  redeem(secret: string, key: string): 'uninvited' | 'expired' | 'used' | 'usedUp' | undefined;
   /** Returns the labels of an invitation that `redeem` has accepted. */
   getLabels(secret: string): Labels;
   readonly buckets: Readonly<Record<string, unknown>>;
@@ -234,11 +241,18 @@ function* welcome(
   if (rejection) return yield* refuse(rejection);
   const labels = redeemer.getLabels(invitation);
   yield JSON.stringify(buildClaim(context, 'listener', key));
-  const result: HandshakeResult = { key, by: 'invitation', profile: yield* receive(profile) };
+  const theirs = yield* receive(profile);
+  // The invitation may have been revoked while the dialer delayed its profile.
+  const lateRejection = redeemer.redeem(invitation, key);
+  if (lateRejection) return yield* refuse(lateRejection);
+  const members = listOtherMembers(context, key);
+  const hasConfig = theirs.cluster !== null;
+  const name = hasConfig ? theirs.name : findFreeName(theirs.name, [context.profile.name, ...members]);
+  const result: HandshakeResult = { key, by: 'invitation', profile: { ...theirs, name } };
   // The new labels must replace the old ones, even if the clock is behind.
   const at = Math.max(context.clock, context.trustStore.state.getInvitationTime(key) + 1);
   const admission = yield* admit(context, result, { labels, at, root: proposeRoot(context) });
-  const greeting = { members: listOtherMembers(context, key), buckets: redeemer.buckets, admission };
+  const greeting = { name, members, buckets: redeemer.buckets, admission };
   yield JSON.stringify({ ...buildProfile(context), welcome: greeting } satisfies PeerProfile);
   return result;
 }

@@ -8,7 +8,8 @@ import type { JoinResult } from '../model/security/join-result.js';
 
 /**
  * Redeems an invitation. It needs neither a store nor a port, so it can run before the peer's first start.
- * @param cluster the expected cluster name, or `null` to accept that of the inviting peer
+ * @param cluster the expected cluster name, or `null` to accept that of the inviting peer. With `null`, the
+ *   inviting peer also appends a number to this peer's name if a member has that name.
  * @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`,
  *   `CLUSTER_MISMATCH`, `LIMIT_REACHED`
  */
@@ -38,10 +39,11 @@ export async function join(
       profile: { name, cluster },
     });
     socket.destroySoon();
-    const { members = [], buckets = {} } = profile.welcome ?? {};
+    const { name: admittedName = name, members = [], buckets = {} } = profile.welcome ?? {};
     const { state, self } = keyring.trustStore;
     return {
       cluster: profile.cluster ?? keyring.config.cluster.name,
+      name: admittedName,
       members: [profile.name, ...members],
       url,
       buckets,

@@ -66,7 +66,8 @@ export class Clipboard {
   readonly #copied = new Map<string, string>();
 
   copy(command: string, printed: string): void {
-    if (/ invite( --label .*)?$/.test(command)) this.#copied.set('<invitation>', printed.trim());
+    if (/ invite( --.*)?$/.test(command)) this.#copied.set('<invitation>', printed.trim());
+    if (command.endsWith(' invite list')) this.#copied.set('<id>', /^[\da-f]{8}/m.exec(printed)?.[0] ?? '');
     if (/ fingerprint( --cluster)?$/.test(command)) this.#copied.set('<fingerprint>', printed.trim());
   }
 

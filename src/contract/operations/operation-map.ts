@@ -194,6 +194,8 @@ interface OperationMap<E extends Encoding = 'json'> {
   removePeer: Call<[peer: string | number], Shared<'evict'>, Schemas.LastCopyWarning | null>;
   decommission: Call<[peer: string | number], Shared<'dryRun'>, Schemas.DecommissionProgress>;
   invite: Call<[], InviteOptions, Schemas.InviteResult>;
+  invitations: Call<[], NoOptions, Schemas.InvitationInfo[]>;
+  revokeInvitation: Call<[id: string], NoOptions, null>;
   join: Call<[invitation: string], NoOptions, JoinResult>;
 
   // Tokens

@@ -119,6 +119,8 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   removePeer: write('peer'),
   decommission: write('peer'),
   invite: write('admin'),
+  invitations: read('admin'),
+  revokeInvitation: write('admin'),
   join: { ...write('peer'), isLong: true },
 
   createToken: write('admin'),

@@ -26,11 +26,26 @@ export const quorumRecovery = z.strictObject({
 export const inviteResult = z.strictObject({
   /** `rumeur://host:port/#...`: address, fingerprint and secret. */
   invitation: z.string(),
+  /** Names the invitation in `invitations` and `revokeInvitation`. It is not a secret. */
+  id: z.string(),
   /** Milliseconds since 1970. */
   expiresAt: z.number(),
 });
-/** An invitation that admits one peer to a secure cluster. @interface */
+/** An invitation that admits peers to a secure cluster. @interface */
 export type InviteResult = Infer<typeof inviteResult>;
+
+export const invitationInfo = z.strictObject({
+  id: z.string(),
+  /** Milliseconds since 1970. */
+  expiresAt: z.number(),
+  /** How many peers the invitation admits in total. */
+  uses: count,
+  /** How many more peers it admits. */
+  usesLeft: count,
+  labels: z.record(z.string(), z.string()),
+});
+/** An invitation, without its secret. @interface */
+export type InvitationInfo = Infer<typeof invitationInfo>;
 
 export const identity = z.strictObject({
   /** The name of the token; `null` without a token. */

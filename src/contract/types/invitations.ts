@@ -2,6 +2,8 @@ export type { JoinResult } from '../../model/security/join-result.js';
 
 /** The options of `invite`. */
 export interface InviteOptions {
+  /** How many peers the invitation admits, from 1 to 100. Default: 1. */
+  readonly uses?: number | undefined;
   /**
    * How long the invitation is valid, in milliseconds. Default: ten minutes; maximum: one day. It also
    * expires when the inviting peer restarts.

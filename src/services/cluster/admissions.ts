@@ -5,7 +5,7 @@ import { join } from '../../security/join.js';
 import type { Keyring } from '../../security/keyring.js';
 import { findOwnAddress } from '../../security/find-own-address.js';
 import { formatInvitation } from '../../protocol/invitation.js';
-import type { InviteResult } from '../../contract/schemas/lock-and-admin-replies.js';
+import type { InvitationInfo, InviteResult } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { InviteOptions, JoinResult } from '../../contract/types/invitations.js';
 import type { PeerInfo } from '../../contract/schemas/status.js';
 import { quote } from '../../contract/did-you-mean.js';
@@ -27,6 +27,7 @@ export class Admissions {
 
   async invite({
     ttlMs = DEFAULT_INVITATION_TTL_MS,
+    uses = 1,
     url: requestedUrl,
     labels = {},
   }: InviteOptions): Promise<InviteResult> {
@@ -38,9 +39,22 @@ export class Admissions {
       );
     }
     const url = parsePeerUrl(requestedUrl ?? (await this.#findDefaultUrl()));
-    const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs, labels);
+    const { secret, id, expiresAt } = this.#keyring.invitations.issue(ttlMs, uses, labels);
     const invitation = formatInvitation({ url, key: this.#keyring.trustStore.self, secret });
-    return { invitation, expiresAt };
+    return { invitation, id, expiresAt };
+  }
+
+  listInvitations(): InvitationInfo[] {
+    return this.#keyring.invitations.list();
+  }
+
+  /** @throws RumeurError `NOT_FOUND` */
+  revokeInvitation(id: string): void {
+    if (this.#keyring.invitations.revoke(id)) return;
+    // The message omits the id, because the caller may have passed the invitation itself.
+    throw new RumeurError('NOT_FOUND', 'this peer has no invitation with that id', {
+      hint: 'only the peer that created an invitation knows it, and only until it restarts. `rumeur <config> invite list` shows the ids',
+    });
   }
 
   async #findDefaultUrl(): Promise<string> {

@@ -1,7 +1,11 @@
 import { MAX_LINK_WAIT_MS } from '../../contract/limits.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { InviteOptions } from '../../contract/types/invitations.js';
-import type { InviteResult, LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
+import type {
+  InvitationInfo,
+  InviteResult,
+  LastCopyWarning,
+} from '../../contract/schemas/lock-and-admin-replies.js';
 import type { BucketComparison, LinkOutcome, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
 import type { VerifyResult } from '../../replica/core/repair-result.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
@@ -120,6 +124,16 @@ export class ClusterService {
   /** @throws `INVALID_STATE`, `ARGUMENT_INVALID` */
   invite(options: InviteOptions): Promise<InviteResult> {
     return requireSecurity(this.#dependencies.admissions).invite(options);
+  }
+
+  /** @throws `INVALID_STATE` */
+  listInvitations(): InvitationInfo[] {
+    return requireSecurity(this.#dependencies.admissions).listInvitations();
+  }
+
+  /** @throws `INVALID_STATE`, `NOT_FOUND` */
+  revokeInvitation(id: string): void {
+    requireSecurity(this.#dependencies.admissions).revokeInvitation(id);
   }
 
   /**

@@ -1,7 +1,14 @@
 import * as z from 'zod';
 import { PEER } from '../../contract/shared-arguments.js';
 import { pickOptions } from '../../contract/shared-options.js';
-import { defineArgument, defineOption, flagOption, textOption } from '../../contract/parameter-builders.js';
+import {
+  defineArgument,
+  defineOption,
+  flagOption,
+  integerOption,
+  textOption,
+} from '../../contract/parameter-builders.js';
+import { MAX_INVITATION_USES } from '../../contract/limits.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { invalidArgument } from '../../model/base/errors.js';
 import { signedLabels } from '../../model/security/trust-statement-schemas.js';
@@ -25,6 +32,13 @@ const INVITATION = defineArgument({
   example: 'rumeur://host1:3001/#k7Qm...',
   schema: () => z.string(),
   secret: true,
+});
+
+const INVITATION_ID = defineArgument({
+  name: 'id',
+  description: 'the id that `invite` and `invitations` return',
+  example: '5f3a9c01',
+  schema: () => z.string(),
 });
 
 /** Replaces the stored name in each comparison with the user's name of the bucket, and adds the shard. */
@@ -169,8 +183,9 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'invite',
-    summary: 'creates a single-use invitation that admits one peer, valid for ten minutes by default',
+    summary: 'creates an invitation, which by default admits one peer and is valid for ten minutes',
     options: {
+      uses: integerOption('how many peers the invitation admits; default: 1', 1, MAX_INVITATION_USES),
       ...pickOptions('ttlMs'),
       url: textOption(
         'the url at which the invited peer reaches this peer; default: the advertised url, else an address of this machine',
@@ -188,6 +203,31 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     handler: async ({ services }, _args, options) => ({ value: await services.cluster.invite(options) }),
   }),
   defineOperation({
+    name: 'invitations',
+    summary: 'lists the unexpired invitations of this peer with their remaining uses, without their secrets',
+    output: ({ reply, invitationInfo }) => reply(z.array(invitationInfo)),
+    access: 'admin',
+    resource: 'trust',
+    http: { method: 'GET', path: '/invitations' },
+    uses: ['cluster'],
+    handler: ({ services }) => ({ value: services.cluster.listInvitations() }),
+  }),
+  defineOperation({
+    name: 'revokeInvitation',
+    summary: 'revokes an invitation of this peer; the peers that it has admitted stay members',
+    args: [INVITATION_ID],
+    output: ({ reply }) => reply(z.null()),
+    access: 'admin',
+    resource: 'trust',
+    alwaysAudited: true,
+    http: { method: 'DELETE', path: '/invitations/{id}' },
+    uses: ['cluster'],
+    handler: ({ services }, [id]) => {
+      services.cluster.revokeInvitation(id);
+      return { value: null };
+    },
+  }),
+  defineOperation({
     name: 'join',
     summary: 'joins the cluster that issued the invitation',
     args: [INVITATION],
@@ -195,6 +235,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       reply(
         z.strictObject({
           cluster: z.string(),
+          name: z.string(),
           members: z.array(z.string()),
           url: z.string(),
           buckets: z.record(z.string(), z.unknown()),

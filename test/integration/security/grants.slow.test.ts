@@ -140,6 +140,8 @@ const MATRIX: readonly Row[] = [
   ['rbkR', ['get', 'me/1', { bucket: 'carts@config' }], 'GET /key/me/1?bucket=carts@config'],
   ['R', ['get', 'me/1', { bucket: 'none@carts' }]],
   ['', ['invite'], 'POST /invitations'],
+  ['', ['invitations'], 'GET /invitations'],
+  ['', ['revokeInvitation', 'x'], 'DELETE /invitations/x'],
   ['', ['join', 'no line'], 'POST /join', 'no line'],
   ['', ['createToken', 'x', { grants: ['read locks:*'] }], 'POST /tokens/x?grants=read,write+locks:*'],
   ['', ['tokens'], 'GET /tokens'],

@@ -102,7 +102,8 @@ describe('the /docs page', () => {
       ((await callForValue(socket, 'startBackup')) as { id: string }).id;
     for (const shown of examples) {
       const readsBackup = /"readBackup"|\/backups\/\S+\/read/.test(shown);
-      const example = readsBackup ? shown.replace('V1StGXR8_Z5jdHi6B-myT', await startBackup()) : shown;
+      let example = readsBackup ? shown.replace('V1StGXR8_Z5jdHi6B-myT', await startBackup()) : shown;
+      if (shown.includes('5f3a9c01')) example = shown.replace('5f3a9c01', (await peer.invite()).id);
       await peer.set('city', 'Lyon');
       if (example.includes('"removePeer"')) await peer.addPeer('127.0.0.1:1');
       if (example.includes('"revokeToken"')) await peer.createToken('backup', { grants: ['read *:*'] });
