@@ -4,6 +4,7 @@ import { MAX_LINK_WAIT_MS } from '../../src/contract/limits.js';
 import { isRefusal } from '../../src/model/links/link-failure.js';
 import { getArgument, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
+import { describeNewPeers } from '../format/describe-new-peers.js';
 import { formatLinkFailure } from '../format/link-failure.js';
 import { print, printDiagnostic } from '../output.js';
 import { isId } from '../../src/model/base/ids.js';
@@ -33,6 +34,8 @@ export const command: CommandModule = {
     } else {
       const cause = failure ? formatLinkFailure(failure, cliSession.command) : 'getPeers shows the state';
       printDiagnostic(`${url} was added, but is not connected yet: ${cause}`);
+      const alternative = failure && !isId(url) && (await describeNewPeers(cliSession, url, failure));
+      if (alternative) printDiagnostic(alternative);
     }
     // An address may be added before its peer starts, so only a refusal is an error.
     return failure && isRefusal(failure) ? EXIT.refused : EXIT.done;

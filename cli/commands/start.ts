@@ -1,4 +1,5 @@
 import { type CommandModule, getTextOption } from '../command.js';
+import { formatFix } from '../format/link-failure.js';
 import { allowHandover, waitForShutdown } from '../shutdown.js';
 import { printDiagnostic, printResult } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
@@ -51,6 +52,8 @@ export const command: CommandModule = {
     const config = await cliSession.config();
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
     const { Peer } = await import('../../src/index.js');
+    const { setFixFormat } = await import('../../src/runtime/logger.js');
+    setFixFormat((fix) => formatFix(fix, cliSession.self));
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
     // `Peer.open` validates the answer.

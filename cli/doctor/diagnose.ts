@@ -5,7 +5,7 @@ import { listConnectorProblems } from '../../src/reporting/health/connector-chec
 import { runHealthCheck } from '../../src/reporting/health/health-checks.js';
 import { listNearLimits } from '../../src/reporting/health/limit-checks.js';
 import { listNames, listRespondingPeers } from '../../src/reporting/health/peer-conditions.js';
-import { allowsUnauthenticated } from '../../src/config/security-mode.js';
+import { allowsUnauthenticated, isSecure } from '../../src/config/security-mode.js';
 import type { BucketWarning } from '../../src/contract/schemas/buckets.js';
 import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
@@ -122,8 +122,9 @@ function* checkStopped(facts: Facts): Iterable<Finding> {
   yield* checkDns(dns);
   const config = local?.config;
   const ownUrl = config && isLoopbackHost(config.host) ? buildLocalUrl(config.host, config.port) : null;
+  const ends = { ownUrl, isSecure: config && isSecure(config) };
   for (const { url, failure } of seeds) {
-    if (failure) yield reportLink({ name: null, url }, explainLinkFailure(failure, { url, ownUrl }));
+    if (failure) yield reportLink({ name: null, url }, explainLinkFailure(failure, { url, ...ends }));
   }
   const covered: CheckName[] = ['config'];
   if (stopped) covered.push('peer', 'dns', 'disk');

@@ -11,6 +11,8 @@ export const formatFix = (fix: string, command: string): string =>
     .replaceAll('rumeur <config>', () => command)
     .replaceAll('rumeur <its config>', () => `${PROGRAM_NAME} <its config>`);
 
-/** Escapes the texts, because they can come from another peer. */
-export const formatLinkFailure = ({ cause, message, fix }: LinkFailure, command: string): string =>
-  `${formatName(message)} (${cause})\n  fix: ${formatName(formatFix(fix, command))}`;
+/** Prints each step of the fix on its own line. Escapes the texts, because they can come from another peer. */
+export function formatLinkFailure({ cause, message, fix }: LinkFailure, command: string): string {
+  const steps = formatName(formatFix(fix, command)).replaceAll('; ', ';\n       ');
+  return `${formatName(message)} (${cause})\n  fix: ${steps}`;
+}

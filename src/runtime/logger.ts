@@ -4,6 +4,13 @@ import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 
 const STDERR_FD = 2;
 
+let formatFix = (fix: string): string => fix;
+
+/** Lets the command line, which runs one peer, rewrite the commands in a logged `fix` as its user types them. */
+export function setFixFormat(format: (fix: string) => string): void {
+  formatFix = format;
+}
+
 /**
  * Creates a peer's logger. It writes to stderr, because stdout is for results. The default format is pretty
  * on a terminal, and JSON lines elsewhere.
@@ -19,10 +26,14 @@ export async function createLogger(name: string, config: Omit<LogConfig, 'slowCa
     sync: true,
     colorize: isTTY,
     ignore: 'pid,hostname,name,event',
+    // As JSON, the quotes in its commands would be escaped.
+    customPrettifiers: { fix: String },
   });
   return pino(options, stream);
 }
 
 export function writeLogEvent(logger: Logger, { level, event, message, fields }: LogEvent): void {
-  logger[level]({ event, ...fields }, message);
+  const record: Record<string, unknown> = { event, ...fields };
+  if (typeof record['fix'] === 'string') record['fix'] = formatFix(record['fix']);
+  logger[level](record, message);
 }

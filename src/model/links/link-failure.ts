@@ -2,7 +2,8 @@
  * Classifies a failed link. `addPeer`, `getPeers`, `doctor` and the log all report this result.
  *
  * In the texts, "this peer" dials "that peer". `rumeur <config>` starts a command for this peer, and
- * `rumeur <its config>` one for that peer. The CLI replaces both with what the user would type.
+ * `rumeur <its config>` one for that peer. The CLI replaces both with what the user would type. A fix lists
+ * every step up to a working link, separated by semicolons. The CLI prints each on a line of its own.
  */
 import { isLoopbackUrl } from '../base/address-checks.js';
 import { DIAL_FAILURES, type DialFailure } from './dial-failures.js';
@@ -19,6 +20,8 @@ export const LINK_FAILURE_CAUSES = ['PEER_UNREACHABLE', 'LOOPBACK_ONLY', 'DNS_FA
 export const DNS_FIX = 'correct the name in the config, add its DNS record, or check /etc/resolv.conf';
 const SET_HOST = 'set host to "0.0.0.0"';
 const SET_SECURITY = 'set security.mode to "required"';
+/** A secure peer refuses the peers whose security is still off. */
+const REPEAT_AT_OTHERS = 'each other peer that links to them needs the same change and an invitation';
 
 /** What the dialling peer has observed. */
 export interface FailedLink extends DialFailure {
@@ -35,6 +38,8 @@ interface LinkEnds {
   readonly ownUrl: string | null;
   /** Whether this peer already forms a secure cluster with others. */
   readonly hasMembers?: boolean;
+  /** Whether security is on at this peer. If it is absent, a fix does not go beyond reaching that peer. */
+  readonly isSecure?: boolean | undefined;
 }
 
 export interface LinkFailure {
@@ -58,6 +63,7 @@ export function explainLinkFailure(failed: FailedLink, ends: LinkEnds): LinkFail
 function explainFailedDial({ dialCode, reason }: DialFailure, ends: LinkEnds): LinkFailure {
   if (dialCode === 'nameUnknown') return { cause: 'DNS_FAILED', message: reason, fix: DNS_FIX };
   if (dialCode === 'refused') return explainClosedPort(ends);
+  if (dialCode === 'timeout' || dialCode === 'unreachable') return explainSilence(reason, ends);
   if (dialCode === 'securityRequired') return explainSecurityOffHere(ends);
   if (dialCode === 'notSecure') return explainSecurityOffThere(ends);
   if (dialCode === 'notMembers') return explainNotMembers(ends);
@@ -73,20 +79,48 @@ const isOtherMachine = ({ url }: LinkEnds): boolean => url !== null && !isLoopba
 const listensOnLoopback = (ends: LinkEnds): boolean =>
   isOtherMachine(ends) && ends.ownUrl !== null && isLoopbackUrl(ends.ownUrl);
 
+/** A peer that has been part of the cluster has most likely stopped. Another one may never have been set up. */
+const isFirstContact = (ends: LinkEnds): boolean => ends.peer === undefined && isOtherMachine(ends);
+
 /** From another machine, a peer that listens on loopback looks exactly like a stopped one. */
 function explainClosedPort(ends: LinkEnds): LinkFailure {
-  // A peer that has been part of the cluster has most likely stopped.
-  if (ends.peer !== undefined || !isOtherMachine(ends)) {
-    return explainUnreachable(DIAL_FAILURES.refused, ends);
-  }
-  const message = `${DIAL_FAILURES.refused}: that peer listens on loopback only, or is not running`;
-  const fix = `at that peer, ${SET_HOST} and run \`rumeur <its config> start\``;
-  if (!listensOnLoopback(ends)) return { cause: 'LOOPBACK_ONLY', message, fix };
+  if (!isFirstContact(ends)) return explainUnreachable(DIAL_FAILURES.refused, ends);
+  const remark = listensOnLoopback(ends) ? '. This peer listens on loopback only' : '';
   return {
     cause: 'LOOPBACK_ONLY',
-    message: `${message}. This peer listens on loopback only`,
-    fix: `${fix}; at this peer, ${SET_HOST} and restart it`,
+    message: `${DIAL_FAILURES.refused}: that peer listens on loopback only, or is not running${remark}`,
+    fix: listSetupSteps(ends).join('; '),
   };
+}
+
+/** A firewall that drops packets also hides whether that peer listens on loopback. */
+function explainSilence(message: string, ends: LinkEnds): LinkFailure {
+  const { url } = ends;
+  if (url === null || !isFirstContact(ends)) return explainUnreachable(message, ends);
+  const { port, protocol } = new URL(url);
+  const defaultPort = protocol === 'https:' ? '443' : '80';
+  const steps = [
+    `check the address, and open its port (TCP ${port || defaultPort}) in the firewall of that machine`,
+    ...listSetupSteps(ends),
+    `if the address is wrong, run \`rumeur <config> removePeer ${url}\` instead`,
+  ];
+  return { cause: 'PEER_UNREACHABLE', message, fix: steps.join('; ') };
+}
+
+/** Lists the steps that link this peer to one that has the default config, on another machine. */
+function listSetupSteps(ends: LinkEnds): string[] {
+  const openThere = `at that peer, ${SET_HOST} and start it again`;
+  const openHere = `at this peer, ${SET_HOST} and restart it`;
+  if (ends.isSecure === undefined) return [openThere];
+  if (ends.isSecure) {
+    const admit = `unless that peer is a member or has the cluster secret, ${describeInvitation(ends)}`;
+    return listensOnLoopback(ends) ? [openThere, openHere, admit] : [openThere, admit];
+  }
+  // A host other than loopback turns security on.
+  if (listensOnLoopback(ends)) return [openThere, openHere, describeInvitation(ends), REPEAT_AT_OTHERS];
+  return [
+    `at that peer, ${SET_HOST}, set security.mode to "off" as at this peer (anyone on the network can then read and write) and start it again`,
+  ];
 }
 
 function explainSecurityOffHere(ends: LinkEnds): LinkFailure {
@@ -96,20 +130,21 @@ function explainSecurityOffHere(ends: LinkEnds): LinkFailure {
   return {
     cause: 'INVITATION_NEEDED',
     message: DIAL_FAILURES.securityRequired + remark,
-    fix: `at this peer, ${settings} and restart it; ${describeInvitation(ends)}`,
+    fix: `at this peer, ${settings} and restart it; ${describeInvitation(ends)}; ${REPEAT_AT_OTHERS}`,
   };
 }
 
 const explainSecurityOffThere = (ends: LinkEnds): LinkFailure => ({
   cause: 'INVITATION_NEEDED',
   message: 'this peer requires security, but that peer has security off, or is another kind of server',
-  fix: `at that peer, ${SET_SECURITY} and restart it; ${describeInvitation(ends)}`,
+  fix: `at that peer, ${SET_SECURITY} and restart it; ${describeInvitation(ends)}; ${REPEAT_AT_OTHERS}`,
 });
 
 const explainNotMembers = (ends: LinkEnds): LinkFailure => ({
   cause: 'INVITATION_NEEDED',
   message: DIAL_FAILURES.notMembers,
-  fix: `${describeInvitation(ends)}. This merges their data. Alternatively, give both the same cluster.secretFile`,
+  // The handshake reveals the cluster name only to a member.
+  fix: `if their cluster.name differs, restart the new peer with the name of the other and an empty dataDir; ${describeInvitation(ends)}. This merges their data. Alternatively, give both the same cluster.secretFile`,
 });
 
 /** A cluster invites the newcomer, provided that the newcomer can dial it. */

@@ -42,6 +42,8 @@ export function explainLastFailure(
     peer: record.id ?? claimedBy?.peer,
     ownUrl: options.temporary ? null : options.url,
     hasMembers: admittedKeys > 0,
+    // A temporary peer has no address, and cannot invite.
+    isSecure: options.temporary ? undefined : options.trustStore !== undefined,
   });
 }
 

@@ -79,26 +79,29 @@ class Host {
 async function expectCause(cause: string, exitCode: number): Promise<string> {
   const added = await here.cli(`addPeer ${THAT_URL}`);
   expect(added).toEqual({ code: exitCode, stdout: '', stderr: expect.stringContaining(`(${cause})`) });
-  const fix = /fix: (.*)/.exec(added.stderr)?.[1] ?? '';
+  // Each step has a line of its own.
+  const fix = /fix: (.*(?:\n {7}.*)*)/.exec(added.stderr)?.[1]?.replace(/\s+/g, ' ') ?? '';
   // cmd.exe would pass single quotes on to the command.
   expect(fix).not.toContain("'<invitation>'");
   for (const { stdout } of await Promise.all([here.cli('getPeers'), here.cli('doctor')])) {
     expect(stdout.replace(/\s+/g, ' ')).toContain(`(${cause}) fix: ${fix}`);
   }
-  await here.peer?.waitForOutput(cause);
+  await here.peer?.waitForOutput(JSON.stringify({ cause, fix }).slice(1, -1));
   return fix;
 }
 
 /** Does what a printed fix says, and nothing else. */
 async function follow(fix: string): Promise<void> {
   for (const step of fix.split('; ')) {
+    // The address is right, unless removing it is the whole fix.
+    if (step.startsWith('if the address is wrong') && step !== fix) continue;
     const host = step.startsWith('at that peer') ? there : here;
     // Matches `set host to "..."` and `set security.mode to "..."`.
     for (const [, name = '', field, value] of step.matchAll(/set (\w+)(?:\.(\w+))? to "(.*?)"/g)) {
       if (field === undefined) host.configure({ [name]: value });
       else host.configure({ [name]: { [field]: value } });
     }
-    if (step.endsWith('restart it')) await host.start();
+    if (/(restart it|start it again)$/.test(step)) await host.start();
     for (const [, command = ''] of step.matchAll(/`(.*?)`/g)) {
       if (command.includes('<its config>')) await there.run(command.replace('<its config>', 'two'));
       else await here.run(command);
@@ -150,19 +153,73 @@ describeAsRoot('two machines (root only)', () => {
   });
 
   test.each([
-    ['both peers listen', LOOPBACK],
-    ['that peer listens', SECURE],
-  ])('the printed fixes work if %s on loopback', async (_name, config) => {
+    ['this peer too', LOOPBACK],
+    ['this peer is secure', SECURE],
+    ['this peer has security off', INSECURE],
+  ])('the first printed fix works if that peer listens on loopback, and %s', async (_name, config) => {
     await Promise.all([here.start(config), there.start(LOOPBACK)]);
     await follow(await expectCause('LOOPBACK_ONLY', 0));
-    await follow(await expectCause('INVITATION_NEEDED', 4));
     await expectLinked();
+  });
+
+  test('the first printed fix works if a firewall hides that both peers listen on loopback', async () => {
+    await network.dropPackets(1, 0);
+    await Promise.all([here.start(LOOPBACK), there.start(LOOPBACK)]);
+    const fix = await expectCause('PEER_UNREACHABLE', 0);
+    expect(fix).toContain(`open its port (TCP ${PORT})`);
+    await network.heal(0, 1);
+    await follow(fix);
+    await expectLinked();
+  });
+
+  test('the fix in the log works for an address in the config', async () => {
+    await there.start(LOOPBACK);
+    await here.start({ peers: [THAT_URL] });
+    await here.peer?.waitForOutput('LOOPBACK_ONLY');
+    const fix = /"fix":(".*?[^\\]")/.exec(here.peer?.text ?? '')?.[1] ?? '';
+    await follow(JSON.parse(fix) as string);
+    await expectLinked();
+  });
+
+  test('the fix covers another peer on this machine', async () => {
+    const neighbour = new Host(0, 'three');
+    await neighbour.start({ port: PORT + 1, peers: [PORT] });
+    await Promise.all([here.start(LOOPBACK), there.start(LOOPBACK)]);
+    const fix = await expectCause('LOOPBACK_ONLY', 0);
+    await follow(fix);
+    expect(fix).toContain('each other peer that links to them needs the same change and an invitation');
+    await neighbour.start(SECURE);
+    await there.run('node cli.js two invite');
+    await neighbour.run('node cli.js three join "<invitation>"');
+    await neighbour.run('node cli.js three set country France --acks 3');
+    await expectLinked();
+  });
+
+  test.each([
+    ['listens on loopback', LOOPBACK],
+    ['is secure', SECURE],
+  ])('the commands that need no edit work if that peer %s', async (_name, config) => {
+    copyFileSync(join(ROOT, 'configs/host1.json'), join(folder, 'one/host1.json'));
+    await Promise.all([here.start(LOOPBACK), there.start(config)]);
+    const { stderr } = await here.cli(`addPeer ${THAT_URL}`);
+    let joiner = here;
+    for (const [, where, command = ''] of stderr.matchAll(/^ {4}(here|there): +(.*)$/gm)) {
+      const host = where === 'here' ? here : there;
+      // The new peer runs beside the old one.
+      if (command.endsWith(' start')) host.peer = undefined;
+      if (command.includes(' join ')) joiner = host;
+      await host.run(command.replace('<its config>', 'two'));
+    }
+    await joiner.run('node cli.js wait --synced');
+    await joiner.run('node cli.js set city Lyon --acks 2');
+    expect((await here.cli('getPeers --json')).stdout).toBe('[]\n');
   });
 
   test.each([
     ['this peer listens on loopback', LOOPBACK, SECURE],
     ['this peer has security off', INSECURE, SECURE],
     ['that peer has security off', SECURE, INSECURE],
+    ['both are secure, in different clusters', SECURE, SECURE],
   ])('the printed fix works if %s', async (_name, thisConfig, thatConfig) => {
     await Promise.all([here.start(thisConfig), there.start(thatConfig)]);
     await follow(await expectCause('INVITATION_NEEDED', 4));
@@ -170,6 +227,15 @@ describeAsRoot('two machines (root only)', () => {
     await eventuallyPasses('doctor passes the network', async () => {
       expect((await here.cli('doctor')).stdout).toMatch(/^ok +network$/m);
     });
+  });
+
+  test('the first printed fix works for secure clusters with different names', async () => {
+    await Promise.all([here.start(SECURE), there.start({ ...SECURE, cluster: 'shop' })]);
+    const fix = await expectCause('INVITATION_NEEDED', 4);
+    expect(fix).toMatch(/^if their cluster.name differs, restart the new peer with/);
+    await here.start({ cluster: 'shop', dataDir: 'empty' });
+    await follow(fix);
+    await expectLinked();
   });
 
   test('both printed fixes work for a peer of another cluster', async () => {
