@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import QuickLRU from 'quick-lru';
 import { computeDigest } from '../model/security/key-fingerprint.js';
-import type { InvitationInfo } from '../contract/schemas/lock-and-admin-replies.js';
 import type { Labels } from '../model/placement/selectors.js';
 import type { InvitationRedeemer } from '../protocol/peer-authentication.js';
 import { SECRET_BYTES } from '../protocol/invitation.js';
@@ -21,6 +20,11 @@ interface IssuedInvitation {
   readonly uses: number;
   /** The fingerprints of the keys that have taken a use. */
   readonly usedBy: Set<string>;
+}
+
+interface ListedInvitation extends Pick<IssuedInvitation, 'id' | 'uses' | 'labels'> {
+  readonly expiresAt: number;
+  readonly usesLeft: number;
 }
 
 /**
@@ -44,7 +48,7 @@ export class Invitations {
   }
 
   /** Lists the invitations that have not expired, in the order in which they will. */
-  list(): InvitationInfo[] {
+  list(): ListedInvitation[] {
     const unexpired = [...this.#issued.values()].filter((issued) => !this.#hasExpired(issued));
     unexpired.sort((a, b) => a.until.wall - b.until.wall);
     return unexpired.map(({ id, until, uses, usedBy, labels }) => ({
