@@ -3,9 +3,13 @@ import { checkOptionNames } from '../contract/key-value-validation.js';
 import type { BucketOption } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { CallGuard } from './call-guard.js';
+import type { Lifetime } from './lifetime.js';
 
 /** A key that other callers keep overwriting must not hold a call forever. */
 const MAX_TAKE_ATTEMPTS = 100;
+
+/** The pending deletes of each client, by version and key. They never reject. */
+const DELETES = new WeakMap<Lifetime, Map<string, Promise<unknown>>>();
 
 /** Builds `take` from a linearizable read and a conditional delete. The leader lets only one such delete succeed. */
 export function createTake(
@@ -17,17 +21,30 @@ export function createTake(
   const acks = guard.defaults?.acks === 'visible' ? 'visible' : 'majority';
   return async <T>(key: string, options: BucketOption = {}) => {
     checkOptionNames(options, ['bucket', 'signal']);
+    const deletes = DELETES.get(guard.lifetime.root) ?? new Map<string, Promise<unknown>>();
+    DELETES.set(guard.lifetime.root, deletes);
     for (let attempt = 1; ; attempt++) {
       const entry = await store
         .entry<T>(key, { ...options, consistency: 'linearizable' })
         .catch(rethrowPolicyError);
       if (!entry) return undefined;
+      const id = `${entry.version} ${key}`;
+      const rival = deletes.get(id);
+      // The writes of a key take one round trip each, so a burst of deletes that must fail would time out.
+      if (rival && attempt < MAX_TAKE_ATTEMPTS) {
+        await guard.run(options, () => rival);
+        continue;
+      }
+      const deleted = store.delete(key, { ...options, ifVersion: entry.version, acks });
+      deletes.set(id, Promise.allSettled([deleted]));
       try {
-        await store.delete(key, { ...options, ifVersion: entry.version, acks });
+        await deleted;
         return entry.value;
       } catch (error) {
         const hasChanged = (error as RumeurError).code === 'PRECONDITION_FAILED';
         if (!hasChanged || attempt === MAX_TAKE_ATTEMPTS) throw error;
+      } finally {
+        deletes.delete(id);
       }
     }
   };

@@ -188,7 +188,8 @@ export class ClusterInvoker implements Invoker {
     const startedAt = performance.now();
     const extraMs = typeof timeoutMs === 'number' ? Math.max(0, timeoutMs) : 0;
     const deadline = startedAt + this.#timeoutMs + extraMs;
-    const ticket = this.#order.enter(listOrderKeys(route, session), route.access);
+    const readKeys = route.checkedKeys && listOrderKeys({ ...route, keys: route.checkedKeys }, session);
+    const ticket = this.#order.enter(listOrderKeys(route, session), route.access, readKeys);
     const call: PendingCall<T> = {
       name: route.name,
       options: route.options,

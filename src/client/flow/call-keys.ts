@@ -22,3 +22,17 @@ export function listCallKeys(name: OperationName, argument: unknown, options: un
   const toKey = (item: unknown): string => `${getTextOption(item, 'bucket') ?? bucket} ${getItemKey(item)}`;
   return [...new Set(argument.filter(getItemKey).map(toKey))];
 }
+
+/** Lists the keys that a transaction checks but does not write. Returns `undefined` for any other call. */
+export function listCheckedKeys(
+  name: OperationName,
+  argument: unknown,
+  options: unknown,
+): string[] | undefined {
+  if (OPERATION_TABLE[name].subject !== 'transaction' || !Array.isArray(argument)) return undefined;
+  const writes = argument.filter((item) => !isCheck(item));
+  const writtenKeys = new Set(listCallKeys(name, writes, options));
+  return listCallKeys(name, argument, options).filter((key) => !writtenKeys.has(key));
+}
+
+const isCheck = (item: unknown): boolean => isRecord(item) && item['version'] !== undefined;

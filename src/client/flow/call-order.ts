@@ -20,6 +20,7 @@ export interface OrderTicket {
 /** Consecutive calls of one key that may overlap. */
 interface CallGroup {
   readonly key: string;
+  readonly access: KeyAccess;
   unsettled: number;
   last: OrderTicket;
   /** The first call of the next group. */
@@ -52,12 +53,13 @@ export class CallOrder {
    * Registers a call, which may start once its ticket is free. The caller must call `leave`, even if the call
    * times out while it waits.
    * @param keys distinct keys. With the access `clear`, each one is a prefix.
+   * @param readKeys those of `keys` that the call only reads, whatever its `access` is
    */
-  enter(keys: readonly string[], access: KeyAccess): OrderTicket {
+  enter(keys: readonly string[], access: KeyAccess, readKeys?: readonly string[]): OrderTicket {
     const ticket = { access, groups: [], followers: [], blockers: 0, isFree: false, onFree: undefined };
     for (const key of keys) {
       if (access === 'clear') this.#enterPrefix(ticket, key);
-      else this.#enterKey(ticket, key);
+      else this.#enterKey(ticket, key, readKeys?.includes(key) ? 'read' : access);
     }
     ticket.isFree = ticket.blockers === 0;
     return ticket;
@@ -70,18 +72,18 @@ export class CallOrder {
     }
   }
 
-  #enterKey(ticket: OrderTicket, key: string): void {
+  #enterKey(ticket: OrderTicket, key: string, access: KeyAccess): void {
     if (this.#prefixes.size > 0 && !this.#newest.has(key)) {
       for (const [earlier, prefix] of this.#prefixes) {
         if (key.startsWith(prefix)) this.#append(earlier, key);
       }
     }
-    this.#append(ticket, key);
+    this.#append(ticket, key, access);
   }
 
-  #append(ticket: OrderTicket, key: string): void {
+  #append(ticket: OrderTicket, key: string, access = ticket.access): void {
     let group = this.#newest.get(key);
-    if (group?.last.access === ticket.access && ticket.access !== 'exclusive') {
+    if (group?.access === access && access !== 'exclusive') {
       if (!group.last.isFree && !ticket.isFree) {
         group.last.followers.push(ticket);
         ticket.blockers++;
@@ -93,7 +95,7 @@ export class CallOrder {
         group.next = ticket;
         ticket.blockers++;
       }
-      group = { key, unsettled: 1, last: ticket, next: undefined };
+      group = { key, access, unsettled: 1, last: ticket, next: undefined };
       this.#newest.set(key, group);
     }
     ticket.groups.push(group);

@@ -9,10 +9,12 @@ import type { CallGuard } from '../call-guard.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 import { isRecord } from '../../model/base/is-json.js';
 
-interface KeyInBucket {
+export interface KeyInBucket {
   readonly bucket: string;
   readonly key: string;
 }
+
+export const toKeyId = ({ bucket, key }: KeyInBucket): string => `${bucket}/${key}`;
 
 interface BufferedSet extends KeyInBucket {
   readonly value: string;
@@ -94,7 +96,7 @@ export class TransactionRun {
   }
 
   #read({ bucket, key }: KeyInBucket): Promise<string | undefined> | string | undefined {
-    const id = `${bucket}/${key}`;
+    const id = toKeyId({ bucket, key });
     const written = this.#writes.get(id);
     if (written) return written.value;
     const earlier = this.#reads.get(id);
@@ -113,7 +115,7 @@ export class TransactionRun {
   }
 
   #write(write: BufferedWrite): void {
-    const id = `${write.bucket}/${write.key}`;
+    const id = toKeyId(write);
     if (!this.#writes.has(id)) this.#checkRoom();
     this.#writes.set(id, write);
   }

@@ -67,7 +67,8 @@ export interface Transaction {
 export interface TransactionOptions extends AbortOption {
   /**
    * For how many milliseconds conflicts are retried. A run that has started is not interrupted. With 0, the
-   * callback runs once. Default 10,000.
+   * callback runs once. Default 10,000, not counting the wait while earlier transactions of this client commit
+   * the same key.
    */
   readonly timeoutMs?: number | undefined;
 }

@@ -20,6 +20,21 @@ describe('the order of calls', () => {
     expect(order.enter(['b'], second).isFree).toBe(true);
   });
 
+  test('transactions that only check a key overlap, but keep their order with its writes', () => {
+    const order = new CallOrder();
+    const write = order.enter(['shared'], 'exclusive');
+    const first = order.enter(['shared', 'a'], 'exclusive', ['shared']);
+    const second = order.enter(['shared', 'b'], 'exclusive', ['shared']);
+    const laterWrite = order.enter(['shared'], 'exclusive');
+    expect(first.isFree).toBe(false);
+    order.leave(write);
+    expect(second.isFree).toBe(true);
+    order.leave(second);
+    expect(laterWrite.isFree).toBe(false);
+    order.leave(first);
+    expect(laterWrite.isFree).toBe(true);
+  });
+
   test('holds a call back until all earlier calls have left, even if one stopped waiting', () => {
     const order = new CallOrder();
     const first = order.enter(['a'], 'exclusive');
