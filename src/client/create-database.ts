@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
+import { BEFORE_CLOSE } from '../contract/before-close.js';
 import type { Admin, Bucket, Database } from '../contract/database.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
 import {
@@ -32,7 +33,9 @@ export function createDatabase(guard: CallGuard): Database {
     closed ??= invoker.close(pendingCalls);
     return closed;
   };
+  const hooks = { [BEFORE_CLOSE]: lifetime.beforeClose };
   return {
+    ...hooks,
     ...createKeyValueStore(guard),
     ...createAdmin(guard),
     locks: createLocks(guard),
@@ -48,7 +51,7 @@ export function createDatabase(guard: CallGuard): Database {
       if (schema !== undefined) checkSchema(schema);
       const defaults = parseDefaults(options);
       const bucketGuard = new CallGuard(invoker, lifetime, name, defaults);
-      return { name, defaults, ...createKeyValueStore(bucketGuard, schema) } as Bucket<T>;
+      return { name, defaults, ...hooks, ...createKeyValueStore(bucketGuard, schema) } as Bucket<T>;
     },
     buckets: (options) => guard.call('buckets', [], options),
     publish: (topic, message) =>

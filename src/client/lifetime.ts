@@ -1,4 +1,5 @@
 import { waitAtMost } from '../contract/abort.js';
+import type { BeforeClose } from '../contract/before-close.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
 import { ConditionVariable } from '../contract/condition-variable.js';
@@ -20,7 +21,7 @@ export interface DatabaseSession {
 
 /**
  * Implements the part of `Database.close` that all handles share. Work that `close` aborts registers with
- * `onClose`, and work that it finishes registers with `track`.
+ * `onClose`, work that it starts with `beforeClose`, and work that it finishes with `track`.
  */
 export class Lifetime {
   /** The outermost lifetime: that of the client or peer to which a session belongs. */
@@ -31,6 +32,7 @@ export class Lifetime {
   readonly onWarning: (warning: RumeurError) => void;
   /** Each listener, with the function that removes it from the parent. */
   readonly #listeners = new Map<() => void, (() => void) | undefined>();
+  readonly #flushes = new Set<() => void>();
   readonly #parent: Lifetime | undefined;
   #isOpen = true;
   #pendingCalls = 0;
@@ -62,6 +64,21 @@ export class Lifetime {
     };
   }
 
+  /** Calls `flush` once, while the closing database still accepts calls. */
+  readonly beforeClose: BeforeClose = (flush) => {
+    const run = (): void => {
+      remove();
+      flush();
+    };
+    const removeFromParent = this.#parent?.beforeClose(run);
+    const remove = (): void => {
+      this.#flushes.delete(run);
+      removeFromParent?.();
+    };
+    this.#flushes.add(run);
+    return remove;
+  };
+
   /** Makes `close` wait for a call. */
   track(call: Promise<unknown>): void {
     this.#pendingCalls++;
@@ -81,6 +98,7 @@ export class Lifetime {
 
   /** Returns a promise that resolves when the pending calls have settled or stalled, if there are any. */
   close(): Promise<void> | undefined {
+    for (const flush of this.#flushes) flush();
     this.#isOpen = false;
     for (const [listener, removeFromParent] of this.#listeners) {
       removeFromParent?.();

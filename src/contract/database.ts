@@ -376,7 +376,8 @@ export interface Database extends KeyValueStore, Admin {
    * a conflict, the callback runs again, so it must have no other effects. A run may see inconsistent values,
    * but the result or error of such a run is discarded.
    * @throws the error of `callback`, after which nothing is written; `TRANSACTION_ABORTED` if conflicts last
-   *   for `timeoutMs`; the other errors of {@link AtomicOperation.commit}, which are not retried
+   *   for `timeoutMs`; `OVERLOADED` if 10,000 conflicting transactions wait;
+   *   the other errors of {@link AtomicOperation.commit}, which are not retried
    */
   transaction<T>(callback: (tx: Transaction) => T | PromiseLike<T>, options?: TransactionOptions): Promise<T>;
   /**
@@ -450,6 +451,7 @@ export interface Database extends KeyValueStore, Admin {
    *
    * - It **finishes** the calls that were made before it, awaited or not, each within its own time limit. It stops
    *   waiting if none ends for 5 seconds, as with a frozen peer. Await a call that may take longer.
+   *   It first sends what the adapters hold: Socket.IO events and the counts of rate limits.
    * - It **aborts** whatever could wait for ever. Streams and views end without an error. A request for a lock is withdrawn,
    *   and rejects with `CLOSED`. So does every later call, including the next step of a scan, a `transaction`, a
    *   `getOrSet` or a write with an asynchronous schema.

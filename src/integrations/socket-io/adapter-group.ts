@@ -5,8 +5,8 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitAtMost } from '../../contract/abort.js';
+import { flushBeforeClose } from '../../contract/before-close.js';
 import type { AsyncStream, Bucket, Database } from '../../contract/database.js';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { ExpiringMap } from './expiring-map.js';
 import { GroupRequest, type OnResponse } from './group-request.js';
@@ -29,6 +29,10 @@ const MAX_SILENT_TICKS = 6;
 /** The recipient of a line that every server handles. */
 const ALL_SERVERS = '';
 const EMPTY: AdapterMessage = { type: 'empty', data: {} };
+const GOODBYE: AdapterMessage = { type: 'goodbye', data: {} };
+
+const createClosedError = (): RumeurError =>
+  new RumeurError('CLOSED', 'the database has been closed', { hint: 'close the Socket.IO server first' });
 
 /** A message of the topic. */
 interface Envelope extends Frame {
@@ -40,6 +44,8 @@ function isEnvelope(message: Partial<Envelope> | null): message is Envelope {
   if (typeof message?.from !== 'string') return false;
   return typeof message.text === 'string' && Number.isSafeInteger(message.seq);
 }
+
+export type OpenDatabase = (onOpen: (db: Database) => void) => void | Promise<void>;
 
 export interface GroupOptions {
   readonly name: string;
@@ -58,17 +64,26 @@ export interface GroupListener {
   /** Called when messages are lost, or may be lost because a server has left without a `goodbye`. */
   onInterruption(): void;
   onTick(): void;
+  /** Called before this server sends its `goodbye`. */
+  onLeave(): void;
+  /** Whether the server is attached to an HTTP server. Otherwise it only emits. */
+  acceptsClients(): boolean;
 }
 
 export class AdapterGroup {
   readonly id = randomBytes(SERVER_ID_BYTES).toString('base64url');
   readonly otherServers = new Set<string>();
-  readonly #db: MaybePromise<Database>;
+  /** `undefined` until the database has opened. */
+  #db: Database | undefined;
+  readonly #framesBeforeOpen: Frame[] = [];
+  #removeFlush: (() => void) | undefined;
+  /** Whether the database has closed before this server, and `onError` has not received that yet. */
+  #mustReportClosed = false;
   readonly #options: GroupOptions;
   readonly #listener: GroupListener;
   readonly #key: string;
   readonly #startedAt = performance.now();
-  readonly #writer = new FrameWriter((frame) => void this.#publish(frame));
+  readonly #writer = new FrameWriter((frame) => this.#publish(frame));
   readonly #readers = new ExpiringMap<string, FrameReader>(READER_TTL_MS);
   readonly #requests = new Map<string, GroupRequest>();
   /** Whether the wait for the first list of servers has ended. */
@@ -88,25 +103,56 @@ export class AdapterGroup {
   #isClosing = false;
   #isStopped = false;
 
-  constructor(db: MaybePromise<Database>, options: GroupOptions, listener: GroupListener) {
-    this.#db = db;
+  /** @param open passes the database to its argument as soon as it is open, or rejects */
+  constructor(open: OpenDatabase, options: GroupOptions, listener: GroupListener) {
     this.#options = options;
     this.#listener = listener;
     this.#key = `${options.name}/${this.id}`;
-    void this.#start();
+    void this.#start(open);
   }
 
-  async #start(): Promise<void> {
+  async #start(open: OpenDatabase): Promise<void> {
     try {
-      await andThen(this.#db, (db) => {
-        void this.#retry(() => this.#subscribe(db));
-        void this.#retry(() => this.#watchServers(db));
-      });
+      await open((db) => this.#attach(db));
     } catch (thrown) {
       // The database has failed to open, and no retry can change that.
       this.report(thrown);
       this.#stop();
     }
+  }
+
+  #attach(db: Database): void {
+    // The server may have closed while the database was opening.
+    for (const frame of this.#framesBeforeOpen.splice(0)) void this.#publishTo(db, frame);
+    if (this.#isStopped) return;
+    this.#db = db;
+    this.#removeFlush = flushBeforeClose(db, () => this.#leaveWithDatabase());
+    void this.#retry(() => this.#subscribe(db));
+    void this.#retry(() => this.#watchServers(db));
+  }
+
+  /** Publishes the last messages, for which the closing database waits. */
+  #leaveWithDatabase(): void {
+    if (this.#isClosing) {
+      this.#stop();
+      return;
+    }
+    this.#listener.onLeave();
+    // Without a `goodbye`, the other servers would assume a crash, and stop recovering their clients.
+    this.send(GOODBYE);
+    this.#stop();
+    // A session, or a handle of `openShared`, leaves the connection and its ephemeral keys in place.
+    if (this.#isAnnounced) void this.#deleteKey();
+    this.#mustReportClosed = true;
+    // A job that only emits has lost nothing, unless it emits again.
+    if (this.#listener.acceptsClients()) this.#reportClosed();
+  }
+
+  #reportClosed(): void {
+    if (!this.#mustReportClosed) return;
+    this.#mustReportClosed = false;
+    // An `onError` that throws must not interrupt the `close` of the database.
+    queueMicrotask(() => this.report(createClosedError()));
   }
 
   /**
@@ -123,6 +169,7 @@ export class AdapterGroup {
    * @returns the encoded message, or `undefined` if it was not sent
    */
   send(message: AdapterMessage, to = ALL_SERVERS): string | undefined {
+    this.#reportClosed();
     if (this.#isStopped) return undefined;
     const encoded = encodeMessage(message);
     if (encoded instanceof RumeurError) {
@@ -143,6 +190,7 @@ export class AdapterGroup {
     onResponse: OnResponse = () => true,
     timeoutMs = this.#options.timeoutMs,
   ): Promise<RumeurError | undefined> {
+    this.#reportClosed();
     this.#lastRequest++;
     const requestId = String(this.#lastRequest);
     const encoded = encodeMessage({ ...message, data: { ...message.data, requestId } });
@@ -163,8 +211,9 @@ export class AdapterGroup {
   /** Waits until the servers have received all messages, and leaves the group. It never rejects. */
   async close(): Promise<void> {
     if (this.#isStopped) return;
+    this.#listener.onLeave();
     this.#isClosing = true;
-    const error = await this.request({ type: 'goodbye', data: {} });
+    const error = await this.request(GOODBYE);
     this.report(error);
     this.#stop();
     await waitAtMost(this.#deleteKey(), MAX_DELETE_WAIT_MS);
@@ -177,7 +226,7 @@ export class AdapterGroup {
 
   async #deleteKey(): Promise<void> {
     try {
-      await andThen(this.#db, (db) => this.#openBucket(db).delete(this.#key));
+      if (this.#db) await this.#openBucket(this.#db).delete(this.#key);
     } catch (thrown) {
       // A database releases its ephemeral keys when it closes.
       if (toRumeurError(thrown).code !== 'CLOSED') this.report(thrown);
@@ -201,6 +250,7 @@ export class AdapterGroup {
   #stop(): void {
     this.#writer.flush();
     this.#isStopped = true;
+    this.#removeFlush?.();
     clearInterval(this.#timer);
     for (const stream of this.#streams) void stream.return();
     for (const server of this.otherServers) this.#remove(server);
@@ -236,16 +286,19 @@ export class AdapterGroup {
     }
     // A stream ends without an error only if this group or the database is closed.
     if (this.#isStopped) return;
-    throw new RumeurError('CLOSED', 'the database has been closed', {
-      hint: 'close the Socket.IO server first',
-    });
+    throw createClosedError();
   }
 
-  async #publish(frame: Frame): Promise<void> {
+  #publish(frame: Frame): void {
     if (this.#isStopped) return;
     this.#silentTicks ??= 0;
+    if (this.#db) void this.#publishTo(this.#db, frame);
+    else this.#framesBeforeOpen.push(frame);
+  }
+
+  async #publishTo(db: Database, frame: Frame): Promise<void> {
     try {
-      await andThen(this.#db, (db) => db.publish(this.#options.name, { from: this.id, ...frame }));
+      await db.publish(this.#options.name, { from: this.id, ...frame });
       this.#outage = undefined;
       this.#silentTicks = undefined;
     } catch (thrown) {
@@ -271,7 +324,7 @@ export class AdapterGroup {
     if (this.#hasSubscribed) this.#reportLoss();
     this.#hasSubscribed = true;
     // The server joins only now, because the others expect it to respond.
-    this.#announce();
+    this.#announce(db);
     await reading;
   }
 
@@ -292,11 +345,10 @@ export class AdapterGroup {
     );
   }
 
-  #announce(): void {
+  #announce(db: Database): void {
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
-    const writeKey = (db: Database) => this.#openBucket(db).set(this.#key, process.pid, { ephemeral: true });
-    void this.#retry(async () => andThen(this.#db, writeKey));
+    void this.#retry(() => this.#openBucket(db).set(this.#key, process.pid, { ephemeral: true }));
   }
 
   /** A line is the recipient, a space and the message. Other servers skip the line without decoding it. */
@@ -381,7 +433,7 @@ export class AdapterGroup {
     this.#checkSilence();
     // The wait for the servers must end before the first requests time out.
     if (performance.now() - this.#startedAt > this.#options.timeoutMs / 2) this.#finishStart();
-    if (this.#hasSubscribed) this.#announce();
+    if (this.#db && this.#hasSubscribed) this.#announce(this.#db);
     if (this.#mustAnnounceLoss) {
       this.#mustAnnounceLoss = false;
       this.send({ type: 'lost', data: {} });

@@ -10,10 +10,9 @@ import type { Database } from '../../contract/database.js';
 import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 import { type Host, RumeurAdapter } from './adapter.js';
 import { Recovery } from './recovery.js';
-import { type GroupOptions, AdapterGroup } from './adapter-group.js';
+import { type GroupOptions, type OpenDatabase, AdapterGroup } from './adapter-group.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
 import { createOldVersionError } from '../../contract/loading/optional-packages.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { isDatabase, resolveSource } from '../arguments.js';
 import { createWarner } from '../create-warner.js';
 
@@ -33,6 +32,11 @@ export interface AdapterOptions {
    * running. The function must not throw. Default: emit a process warning.
    */
   readonly onError?: ((error: RumeurError) => void) | undefined;
+}
+
+/** A Socket.IO server has no engine until it is attached to an HTTP server, although its type says so. */
+interface WithEngine {
+  engine?: { close(): unknown };
 }
 
 /** The type of `io.of(name).adapter`. */
@@ -59,16 +63,34 @@ export function createAdapter(
   options: AdapterOptions = {},
 ): (nsp: Namespace) => NamespaceAdapter {
   const settings = parseOptions(options);
-  const database = resolveSource(db, parseDatabase);
-  // Each server reports the failure, but Socket.IO may create its first adapter later.
-  Promise.resolve(database).catch(() => undefined);
+  const open = trackOpening(db);
   const hosts = new WeakMap<Server, AdapterHost>();
   // Socket.IO calls this function with `new`, so it cannot be an arrow function.
   return function (nsp) {
     if (!('_opts' in nsp.server)) throw createOldVersionError('socket.io', '4.6');
-    const host = hosts.get(nsp.server) ?? new AdapterHost(database, settings, nsp.server);
+    const host = hosts.get(nsp.server) ?? new AdapterHost(open, settings, nsp.server);
     hosts.set(nsp.server, host);
     return host.add(nsp);
+  };
+}
+
+/**
+ * A server gets the database before any code that awaits the same promise later, because that code may emit
+ * an event and close the database at once.
+ */
+function trackOpening(source: unknown): OpenDatabase {
+  let opened: Database | undefined;
+  const listeners: ((db: Database) => void)[] = [];
+  const opening = resolveSource(source, (resolved) => {
+    opened = parseDatabase(resolved);
+    for (const onOpen of listeners.splice(0)) onOpen(opened);
+  });
+  // Each server reports the failure, but Socket.IO may create its first adapter later.
+  Promise.resolve(opening).catch(() => undefined);
+  return (onOpen) => {
+    if (opened) onOpen(opened);
+    else listeners.push(onOpen);
+    return opening;
   };
 }
 
@@ -78,8 +100,8 @@ class AdapterHost implements Host {
   readonly recovery: Recovery | undefined;
   readonly #adapters = new Map<string | undefined, RumeurAdapter>();
 
-  constructor(db: MaybePromise<Database>, options: GroupOptions, server: Server) {
-    this.group = new AdapterGroup(db, options, {
+  constructor(open: OpenDatabase, options: GroupOptions, server: Server) {
+    this.group = new AdapterGroup(open, options, {
       onMessage: (message, from, text) => {
         this.recovery?.onMessage(message, from, text);
         const isRecoverable = message.data.position !== undefined;
@@ -93,6 +115,8 @@ class AdapterHost implements Host {
       onJoin: (serverId) => this.recovery?.sendPositions(serverId),
       onInterruption: () => this.recovery?.dropSocketSessions(),
       onTick: () => this.recovery?.sweep(),
+      onLeave: () => this.recovery?.sendPositions(),
+      acceptsClients: () => (server as WithEngine).engine !== undefined,
     });
     const maxDisconnectionMs = server._opts.connectionStateRecovery?.maxDisconnectionDuration;
     if (maxDisconnectionMs !== undefined) this.recovery = new Recovery(this.group, maxDisconnectionMs);
@@ -108,7 +132,8 @@ class AdapterHost implements Host {
     if (this.#adapters.get(adapter.nsp.name) !== adapter) return;
     this.#adapters.delete(adapter.nsp.name);
     if (this.#adapters.size > 0) return;
-    this.recovery?.sendPositions();
+    // `io.close()` closes the engine next, and throws a TypeError if the server has never had a port.
+    (adapter.nsp.server as WithEngine).engine ??= { close: () => undefined };
     await this.group.close();
   }
 }

@@ -96,7 +96,7 @@ export class LocalCounters {
     this.prefix = settings.prefix ?? defaultPrefix;
     this.#counters = new WindowCounters(bucket);
     this.#settings = settings;
-    this.#queue = new PacedQueue(settings.syncIntervalMs, (window) => void this.#writeHeld(window));
+    this.#queue = new PacedQueue(settings.syncIntervalMs, (window) => void this.#writeHeld(window), bucket);
   }
 
   async read(id: string): Promise<RateLimitUsage | undefined> {
@@ -230,7 +230,7 @@ export class LocalCounters {
   }
 
   #report(error: unknown): void {
-    // Losing the last counts is part of every clean shutdown.
+    // A request may still be in progress when the database closes.
     if (hasCode(error, 'CLOSED')) return;
     // A handler that throws or rejects must not end the process.
     Promise.resolve(toRumeurError(error))

@@ -1,3 +1,7 @@
+import type { StoreBucket } from './store-bucket.js';
+
+type Closable = Pick<StoreBucket, 'beforeClose'>;
+
 /** The writes of one tick share a disk flush and a peer message, so more ticks would cost more. */
 const TICKS_PER_DELAY = 6;
 
@@ -11,9 +15,12 @@ export class PacedQueue<T> {
   readonly #tickMs: number;
   readonly #onDue: (item: T) => void;
   readonly #waiting = new Map<string, { readonly item: T; readonly dueAt: number }>();
+  readonly #bucket: Closable | undefined;
   #isScheduled = false;
 
-  constructor(maxDelayMs: number, onDue: (item: T) => void) {
+  /** @param bucket when its database closes, all items are due at once */
+  constructor(maxDelayMs: number, onDue: (item: T) => void, bucket?: Closable) {
+    this.#bucket = bucket;
     this.#maxDelayMs = maxDelayMs;
     this.#tickMs = Math.max(1, Math.floor(maxDelayMs / TICKS_PER_DELAY));
     this.#onDue = onDue;
@@ -45,19 +52,25 @@ export class PacedQueue<T> {
   #schedule(): void {
     if (this.#isScheduled || this.#waiting.size === 0) return;
     this.#isScheduled = true;
-    setTimeout(() => this.#tick(), this.#tickMs).unref();
+    // The database references the queue only while it has a timer, so an unused store can be collected.
+    const removeFlush = this.#bucket?.beforeClose(() => this.#pass(this.size));
+    const tick = (): void => {
+      removeFlush?.();
+      this.#pass(this.#countItemsForTick());
+      this.#isScheduled = false;
+      this.#schedule();
+    };
+    setTimeout(tick, this.#tickMs).unref();
   }
 
-  #tick(): void {
-    let left = this.#countItemsForTick();
+  #pass(count: number): void {
+    let left = count;
     for (const [key, { item }] of this.#waiting) {
       if (left === 0) break;
       left--;
       this.#waiting.delete(key);
       this.#onDue(item);
     }
-    this.#isScheduled = false;
-    this.#schedule();
   }
 
   #countItemsForTick(): number {

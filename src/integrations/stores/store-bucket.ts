@@ -1,3 +1,4 @@
+import { flushBeforeClose } from '../../contract/before-close.js';
 import type { Bucket, WithoutBucket } from '../../contract/database.js';
 import { checkString } from '../../contract/key-value-validation.js';
 import { MAX_LIST } from '../../contract/limits.js';
@@ -18,7 +19,7 @@ import { repeatOnce, WriteRepeater } from './write-repeater.js';
  * repeated once. An increment is not repeated, and by default does not wait for other peers.
  */
 export class StoreBucket<T = unknown> {
-  readonly #bucket: MaybePromise<Bucket<T, T>>;
+  #bucket: MaybePromise<Bucket<T, T>>;
   readonly #repeater = new WriteRepeater();
 
   /** @throws `ARGUMENT_INVALID` */
@@ -27,7 +28,13 @@ export class StoreBucket<T = unknown> {
     this.#bucket = resolveSource(source, (opened) => selectBucket<T>(opened, name));
     // Some libraries treat a failed call as a cache miss, which would hide the cause.
     const warn = createWarner('An adapter has no database');
-    this.open().catch((thrown: unknown) => warn(toRumeurError(thrown)));
+    this.open().then(
+      (bucket) => {
+        // Later calls start at once, so that a `close` directly after them finishes them.
+        this.#bucket = bucket;
+      },
+      (thrown: unknown) => warn(toRumeurError(thrown)),
+    );
   }
 
   readonly get: Bucket<T, T>['get'] = (...args) => this.#call((bucket) => bucket.get(...args));
@@ -69,6 +76,11 @@ export class StoreBucket<T = unknown> {
   /** Returns the bucket itself, for scans and feeds. */
   open(): Promise<Bucket<T, T>> {
     return Promise.resolve(this.#bucket);
+  }
+
+  /** See `flushBeforeClose`. Does nothing before the database has opened. */
+  beforeClose(flush: () => void): (() => void) | undefined {
+    return flushBeforeClose(this.#bucket, flush);
   }
 
   /** Splits a read that has too many keys or bytes for one call. */
