@@ -25,7 +25,7 @@ const PAGES = readPages().filter(({ path }) =>
 const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/client.md js': 'test/integration/library/remote-client.slow.test.ts',
   'docs/guides/backup.md bash': 'test/system/backup/s3.test.ts',
-  'docs/guides/changes.md html': 'test/system/browser/feed.test.ts',
+  'docs/guides/changes.md html': 'test/system/browser/many-tabs.test.ts',
   'docs/guides/sinks.md javascript': 'test/system/connectors/nats.test.ts',
   'docs/guides/kubernetes.md sh': 'test/system/kubernetes/cluster.long.test.ts',
   'docs/guides/kubernetes.md js': 'test/system/kubernetes/cluster.long.test.ts',
