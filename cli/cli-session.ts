@@ -59,6 +59,11 @@ export class CliSession {
     return this.options.json;
   }
 
+  /** The config name or path, exactly as the user typed it. */
+  get configArgument(): string | undefined {
+    return this.#config;
+  }
+
   get hasPeer(): boolean {
     const namedPeer = this.#config ?? this.options.url ?? this.#defaultUrl;
     return namedPeer !== undefined || hasDefaultPeer();

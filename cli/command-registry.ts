@@ -202,6 +202,12 @@ export const COMMANDS = {
     summary: 'creates, lists and revokes client tokens',
     load: loadTabular('token'),
   },
+  console: {
+    group: 'cluster',
+    aliases: [],
+    summary: 'prints a link that opens the web console',
+    load: loadTabular('console'),
+  },
   whoami: {
     group: 'cluster',
     aliases: [],

@@ -1,4 +1,10 @@
 import { render } from 'preact';
 import { App } from './app.js';
+import { LoginLink } from './auth/login-link.js';
 
-render(<App />, document.body);
+render(
+  <LoginLink>
+    <App />
+  </LoginLink>,
+  document.body,
+);

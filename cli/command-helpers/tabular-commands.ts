@@ -3,6 +3,7 @@ export { command as bucket } from '../commands/bucket.js';
 export { command as buckets } from '../commands/buckets.js';
 export { command as clients } from '../commands/clients.js';
 export { command as connector } from '../commands/connector.js';
+export { command as console } from '../commands/console.js';
 export { command as doctor } from '../commands/doctor.js';
 export { command as du } from '../commands/du.js';
 export { command as fault } from '../commands/fault.js';

@@ -2,6 +2,10 @@ import { type CommandModule, getTextOption } from '../command.js';
 import { allowHandover, waitForShutdown } from '../shutdown.js';
 import { printDiagnostic, printResult } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
+import type { Config } from '../../src/config/config.js';
+import type { CommandLine } from '../../src/node/report-console-login.js';
+import type { CliSession } from '../cli-session.js';
+import { PROGRAM_NAME } from '../program-name.js';
 import type { CopyAnswer } from '../../src/model/copy-answers.js';
 
 /** The longest time that a peer spends on its clients before the handover starts. */
@@ -55,10 +59,9 @@ export const command: CommandModule = {
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
     // `Peer.open` validates the answer.
     const ifCopied = (getTextOption(context, 'ifCopied') as CopyAnswer | undefined) ?? config.ifCopied;
-    const peer = await Peer.open(
-      { ...config, ifCopied },
-      { restoreFrom: source === '' ? undefined : source, generation },
-    );
+    const commandLine = isSecure(config) ? await describeCommandLine(cliSession, config) : undefined;
+    const options = { restoreFrom: source === '' ? undefined : source, generation, commandLine };
+    const peer = await Peer.open({ ...config, ifCopied }, options);
     const { leaveRoomForBuffers } = await import('../heap-growth.js');
     leaveRoomForBuffers();
     const { name, id } = peer;
@@ -74,3 +77,8 @@ export const command: CommandModule = {
     return undefined;
   },
 };
+
+async function describeCommandLine({ configArgument }: CliSession, config: Config): Promise<CommandLine> {
+  const { findLoginCommand } = await import('../security/find-login-command.js');
+  return { program: PROGRAM_NAME, loginCommand: await findLoginCommand(configArgument, config) };
+}

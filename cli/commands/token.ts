@@ -54,7 +54,7 @@ export const command: CommandModule = {
     } else {
       throw usageError(
         'token',
-        'expected token create <name> --grant "read,write default:*", token list, or token revoke <name>',
+        `expected token create <name> --grant "read,write default:*", token list, or token revoke <name>. To log in to the console, run ${context.cliSession.command} console`,
       );
     }
     return undefined;

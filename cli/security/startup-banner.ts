@@ -9,17 +9,19 @@ async function findReachableHost(host: string): Promise<string> {
   return (await findOwnAddress()) ?? host;
 }
 
+/** Returns the URL at which other machines most likely reach a secure peer. */
+export async function findRemoteUrl({ host, advertise }: Config, port: number): Promise<string> {
+  const listed = advertise ?? buildLocalUrl(await findReachableHost(host), port);
+  return listed.replace(/^http:/, 'https:');
+}
+
 /**
  * Logs how clients and peers can connect to a secure peer.
  * @param self the start of a command line that targets this peer, such as `rumeur config1`
  */
-export async function logStartupBanner(
-  { name, log, host, advertise, security }: Config,
-  port: number,
-  self: string,
-): Promise<void> {
-  const listed = advertise ?? buildLocalUrl(await findReachableHost(host), port);
-  const url = listed.replace(/^http:/, 'https:');
+export async function logStartupBanner(config: Config, port: number, self: string): Promise<void> {
+  const { name, log, host, advertise, security } = config;
+  const url = await findRemoteUrl(config, port);
   const isGuess = advertise === undefined && isWildcardHost(host);
   const caveat = isGuess ? '; if other machines use another address, as behind NAT, set advertise' : '';
   const warning =
@@ -27,6 +29,6 @@ export async function logStartupBanner(
   writeLogEvent(await createLogger(name, log), {
     level: 'info',
     event: 'listening',
-    message: `clients and the console connect to ${url} with a token (${self} token create); peers join by invitation (${self} invite)${warning}${caveat}`,
+    message: `clients connect to ${url} with a token (${self} token create app --grant "read,write default:*"); peers join by invitation (${self} invite)${warning}${caveat}`,
   });
 }

@@ -4,11 +4,17 @@ import { ErrorMessage, useAction } from '../base/use-action.js';
 import type { RumeurError } from '../../src/model/base/errors.js';
 import { logIn, logOut, getLoginProof } from '../base/login.js';
 
+interface LoginPageProps {
+  readonly refusal: RumeurError | undefined;
+  /** Why a login link has failed. */
+  readonly linkError?: Error;
+}
+
 /**
  * The login page. It replaces the whole console, because no other page works without a login. Every page
  * needs the cluster status, and reading that status requires permission to access the data in all buckets.
  */
-export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefined }): VNode {
+export function LoginPage({ refusal, linkError }: LoginPageProps): VNode {
   const action = useAction();
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
@@ -22,11 +28,15 @@ export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefin
   return (
     <main class="login">
       <h1>{refusal?.code === 'FORBIDDEN' ? 'This token cannot access the console' : 'Log in to Rumeur'}</h1>
-      <p class="soft">
-        The console shows all peers and all buckets, so it needs a token with read access to everything.
-      </p>
+      <ErrorMessage error={linkError} />
+      {linkError && getLoginProof() !== undefined && (
+        <a class="link" href={location.pathname}>
+          Continue with your earlier login
+        </a>
+      )}
+      <LoginInstructions />
       <form onSubmit={submit}>
-        <label for="token">Token</label>
+        <label for="token">Token with read access to everything</label>
         <div class="actions">
           <input id="token" ref={field} type="password" autocomplete="current-password" required />
           <button class="btn main">Log in</button>
@@ -34,9 +44,34 @@ export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefin
         </div>
         <ErrorMessage error={action.error} />
       </form>
-      <p class="soft">To create a token, run this on a peer's machine:</p>
-      <code>rumeur token create console --grant "read,write *:*"</code>
     </main>
+  );
+}
+
+function LoginInstructions(): VNode {
+  const command = document.querySelector<HTMLMetaElement>('meta[name="login-command"]')?.content;
+  if (command) {
+    return (
+      <>
+        <p class="soft">For a login link, run this in the folder where the peer was started:</p>
+        <code>{command}</code>
+      </>
+    );
+  }
+  // The command line may be unable to reach a peer that shares its application's server.
+  if (location.pathname === '/rumeur/') {
+    return (
+      <>
+        <p class="soft">For a token, run this in the program that embeds the peer:</p>
+        <code>{"await peer.createToken('console', { grants: ['read,write *:*'] })"}</code>
+      </>
+    );
+  }
+  return (
+    <p class="soft">
+      For a login link, run the <code>console</code> command on the peer's machine. The peer logged the whole
+      command when it started, after “to log in to the console, run”.
+    </p>
   );
 }
 

@@ -1,3 +1,5 @@
+import { LOGIN_FRAGMENT } from '../../src/contract/login-fragment.js';
+
 /**
  * The `localStorage` key of the session proof, a value that the peer issues at login. To count as logged in,
  * the browser needs both a cookie and this proof. Only same-origin pages can read the proof. The access token
@@ -26,8 +28,22 @@ async function post(path: string, init: RequestInit): Promise<{ proof: string }>
  * Logs in with a token. Both login and logout reload the page, so that data read with one token is never
  * shown to the next user.
  */
-export async function logIn(token: string): Promise<void> {
-  const { proof } = await post('login', { headers: { authorization: `Bearer ${token}` } });
+export const logIn = (token: string): Promise<void> =>
+  beginLogin({ headers: { authorization: `Bearer ${token}` } });
+
+/** Logs in with the secret of a login link. */
+export const logInWithLink = (secret: string): Promise<void> => beginLogin({ body: secret });
+
+/** Returns the secret of a login link, and removes it from the address bar and from the tab's history. */
+export function takeLinkSecret(): string | undefined {
+  const { hash, pathname, search } = location;
+  if (!hash.startsWith(LOGIN_FRAGMENT)) return undefined;
+  history.replaceState(null, '', pathname + search);
+  return hash.slice(LOGIN_FRAGMENT.length);
+}
+
+async function beginLogin(credentials: RequestInit): Promise<void> {
+  const { proof } = await post('login', credentials);
   localStorage.setItem(PROOF, proof);
   location.reload();
 }

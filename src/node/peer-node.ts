@@ -12,7 +12,7 @@ import { measureDiskSpace } from '../runtime/replica-supervisor.js';
 import { createLogger, writeLogEvent } from '../runtime/logger.js';
 import { LogThrottle } from '../replica/core/rate-limits.js';
 import { AdvertisedAddress } from '../net/advertised-address.js';
-import { PEERS_PATH } from '../net/url-paths.js';
+import { ATTACHED_PREFIX, PEERS_PATH } from '../net/url-paths.js';
 import type { HttpMux } from '../net/http/http-mux.js';
 import {
   StandaloneHttpServer,
@@ -28,6 +28,7 @@ import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
 import { registerInstance } from './register-instance.js';
+import type { CommandLine } from './report-console-login.js';
 import { reportStart } from './report-start.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { ConnectorHost } from './connector-host.js';
@@ -67,6 +68,8 @@ export interface NodeEnvironment {
   readonly restoreFrom?: string | undefined;
   /** The operator's name for that rebuild. */
   readonly generation?: string | undefined;
+  /** Present if the command `start` runs the peer. */
+  readonly commandLine?: CommandLine | undefined;
   /** Demo only: injects faults, and wraps the transport to disconnect or delay links. */
   readonly faultInjector?: FaultInjector;
   readonly wrapTransport?: TransportWrapper;
@@ -112,7 +115,7 @@ export class PeerNode {
     config: Config,
     { logger, opener, initialStore, http, ownAddress, security, dns, decommissionStage }: NodeResources,
     clock: () => number,
-    { faultInjector, wrapTransport, restoreFrom }: NodeEnvironment,
+    { faultInjector, wrapTransport, restoreFrom, server, commandLine }: NodeEnvironment,
   ) {
     this.config = config;
     this.logger = logger;
@@ -144,6 +147,7 @@ export class PeerNode {
       dns,
       decommissionStage,
       isRestoring: restoreFrom !== undefined,
+      consolePath: server ? `${ATTACHED_PREFIX}/` : '/',
       faultInjector,
       getDispatcher: () => this.dispatcher,
       moveClients: () => this.#socketIo.moveClients(),
@@ -166,6 +170,7 @@ export class PeerNode {
       report,
       tables,
       httpAuth: security?.httpAuth,
+      loginCommand: commandLine?.loginCommand,
       refusalCounts: security?.refusalCounts,
       demoPeerUrls: faultInjector?.urls,
       diskSpace: () => measureDiskSpace(config),
@@ -266,6 +271,7 @@ export class PeerNode {
       );
       const refusal = node.#engine.writeRefusal;
       if (refusal) logger.warn({ event: 'decommissioned', hint: refusal.hint }, refusal.message);
+      security?.reportConsoleLogin(logger, server ? undefined : ownAddress.port, environment.commandLine);
       // The processes of a shared peer are waiting, and most never need the API. Its first request builds it,
       // which is fast because `preload` has loaded the module.
       const isShared = environment.trustedServer !== undefined;

@@ -14,7 +14,7 @@ import { validateOptions } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { createPeerWaits } from './create-peer-waits.js';
 import { createLocalInvoker, observeCalls, scheduleCalls } from './local-invoker.js';
-import { PeerNode } from './peer-node.js';
+import { type NodeEnvironment, PeerNode } from './peer-node.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
 import { extractServer } from './extract-server.js';
 import { createDatabase } from '../client/create-database.js';
@@ -91,8 +91,10 @@ export const Peer = {
     const { config: plainConfig, server } = extractServer(config);
     // Fake timers replace `Date`, so the default must look it up on each call.
     const { clock = () => Date.now(), restoreFrom, generation } = options;
+    // Only the command `start` passes this option.
+    const { commandLine } = options as NodeEnvironment;
     const loadedConfig = await loadConfig(plainConfig);
-    const node = await PeerNode.open(loadedConfig, clock, { server, restoreFrom, generation });
+    const node = await PeerNode.open(loadedConfig, clock, { server, restoreFrom, generation, commandLine });
     return createPeer(node);
   },
 };

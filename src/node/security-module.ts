@@ -1,4 +1,5 @@
 import type { RequestListener } from 'node:http';
+import type { Logger } from 'pino';
 import type { Config } from '../config/config.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
@@ -15,6 +16,7 @@ import { HttpAuthPlugin } from '../server/http/auth/auth-plugin.js';
 import { Tokens } from '../services/auth/tokens.js';
 import { Authenticator } from '../services/auth/authenticator.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
+import { type CommandLine, reportConsoleLogin } from './report-console-login.js';
 import type { JwtModule } from './jwt-module.js';
 
 /** The components of a secure peer. A peer with security off never loads this module. */
@@ -24,6 +26,7 @@ export interface SecurityModule {
   readonly secureChannels: SecureChannelProvider;
   readonly admissions: Admissions;
   readonly tokens: Tokens;
+  readonly loginLinks: Authenticator['loginLinks'];
   /** Present if the config has `security.jwt`. */
   readonly jwtKeys: JwtModule['keys'] | undefined;
   readonly refusalCounts: ReadonlyMap<string, number>;
@@ -34,6 +37,7 @@ export interface SecurityModule {
   /** The services are created after this module. */
   useCatchUp(catchUp: Authenticator['catchUp']): void;
   registerTables(tables: TableRegistry): void;
+  reportConsoleLogin(logger: Logger, port: number | undefined, commandLine: CommandLine | undefined): void;
   close(): Promise<void>;
 }
 
@@ -83,6 +87,7 @@ export async function openSecurityModule(
     secureChannels: peerAuthenticator,
     admissions: new Admissions(keyring, ownAddress),
     tokens: new Tokens(keyring),
+    loginLinks: authenticator.loginLinks,
     jwtKeys: jwt?.keys,
     refusalCounts: audit.refusalCounts,
     throttled: authenticator.throttled,
@@ -97,6 +102,7 @@ export async function openSecurityModule(
       authenticator.registerTables(tables);
       secureListener.rateLimiter.registerTables(tables);
     },
+    reportConsoleLogin: (logger, port, commandLine) => reportConsoleLogin(logger, keyring, port, commandLine),
     close: async () => {
       authenticator.close();
       await Promise.all([keyring.close(), audit.close(), jwt?.close()]);

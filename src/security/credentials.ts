@@ -78,6 +78,11 @@ export class Credentials {
     return this.#current.expiresAt;
   }
 
+  /** The certificate that clients see, in PEM format. */
+  get certificate(): string {
+    return this.#current.files.cert;
+  }
+
   get secrets(): readonly string[] {
     return this.#current.files.secrets;
   }

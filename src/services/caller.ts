@@ -1,4 +1,5 @@
 /** The parties of a call: its caller, its router and its operation. */
+import type { Principal } from './auth/principal-store.js';
 import type { AccessRequest, Permission } from './auth/required-permissions.js';
 import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
@@ -19,6 +20,7 @@ import type { WaitingCaller } from './call-waits.js';
 
 /** The part of `Authorizer` that the stages of a call use. */
 export interface CallAuthorizer {
+  readonly principal: Principal;
   authorize(request: AccessRequest, args: readonly unknown[], services: Services): readonly Permission[];
   restrictOptions(options: Options): Options;
   isAudited(operation: Operation): boolean;
@@ -27,6 +29,7 @@ export interface CallAuthorizer {
     permissions: readonly Permission[],
     outcome: string,
   ): void;
+  record(kind: 'logins', event: { act: string }): void;
   reject(event: { act: string }, rejection: RumeurError): RumeurError;
 }
 

@@ -200,6 +200,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   createToken: Call<[name: string], Shared<'grants' | 'ttlMs'>, Schemas.NewToken>;
   tokens: Call<[], NoOptions, Schemas.TokenInfo[]>;
   revokeToken: Call<[nameOrId: string], NoOptions, { count: number }>;
+  consoleLink: Call<[], NoOptions, { path: string; ttlMs: number | null }>;
   whoami: Call<[], NoOptions, Schemas.Identity & { now: number }>;
 
   // Diagnostics

@@ -124,6 +124,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   createToken: write('admin'),
   tokens: read('admin'),
   revokeToken: write('admin'),
+  consoleLink: read('peer'),
   whoami: read('admin'),
 
   status: read('admin'),

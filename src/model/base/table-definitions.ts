@@ -150,6 +150,7 @@ type CacheName =
   | 'jwt_subjects'
   // A full mesh may use most links. A peer that runs out of them changes to a partial view.
   | 'links'
+  | 'login_links'
   | 'logins'
   | 'message_senders'
   | 'pooled_writer_ids'

@@ -55,6 +55,8 @@ export interface HttpOptions extends Omit<MetricsOptions, 'meter'> {
   readonly demoPeerUrls?: readonly string[] | undefined;
   /** Set only on a secure peer. */
   readonly httpAuth?: HttpAuthPlugin | undefined;
+  /** The command line that prints a login link, for the login page. */
+  readonly loginCommand?: string | undefined;
   /** Called with internal errors. Errors caused by a client are not reported. */
   readonly report: (error: RumeurError, operation: string) => void;
 }

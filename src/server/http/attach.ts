@@ -29,7 +29,7 @@ export function attachHttp(
     if (handle) handle(request, response);
     else response.destroy();
   };
-  const files = new ConsoleFiles(options.demoPeerUrls ?? [], options.report);
+  const files = new ConsoleFiles(options.demoPeerUrls ?? [], options.report, options.loginCommand);
   const route = (request: IncomingMessage, response: ServerResponse, isAdmitted = true): void => {
     const isServed = isAdmitted && files.serve(request, response);
     if (isServed) return;

@@ -24,6 +24,9 @@ const ZERO_WEIGHT = String.raw`;\s*q=0(\.0*)?(,|$)`;
 /** Matches `gzip` in `Accept-Encoding`, unless a zero weight follows. */
 const ACCEPTS_GZIP = new RegExp(String.raw`\bgzip\b(?!${ZERO_WEIGHT})`);
 
+/** Strangers can read the page, so its login command must contain no path. Nor does it then need escaping. */
+const PLAIN_WORDS = /^[\p{L}\p{N}_. -]+$/u;
+
 type Report = (error: RumeurError, operation: string) => void;
 
 interface CachedFile {
@@ -39,10 +42,15 @@ interface CachedFile {
 export class ConsoleFiles {
   readonly #headers: OutgoingHttpHeaders;
   readonly #report: Report;
+  readonly #page: string;
   readonly #files = new Map<string, CachedFile>();
 
-  /** @param peerUrls the urls of other peers that the page may connect to */
-  constructor(peerUrls: readonly string[], report: Report) {
+  /**
+   * @param peerUrls the urls of other peers that the page may connect to
+   * @param loginCommand the command line that prints a login link
+   */
+  constructor(peerUrls: readonly string[], report: Report, loginCommand = '') {
+    this.#page = buildPage(PLAIN_WORDS.test(loginCommand) ? loginCommand : '');
     this.#report = report;
     const socketUrls = peerUrls.map((url) => url.replace(/^http/, 'ws'));
     const sockets = ["'self'", ...socketUrls].join(' ');
@@ -76,7 +84,7 @@ export class ConsoleFiles {
     try {
       // Without its script, the page would stay blank.
       await this.#load(SCRIPT);
-      response.writeHead(200, { ...this.#headers, 'content-type': 'text/html; charset=utf-8' }).end(PAGE);
+      response.writeHead(200, { ...this.#headers, 'content-type': 'text/html; charset=utf-8' }).end(this.#page);
     } catch (thrown) {
       this.#sendMissing(thrown, response);
     }
@@ -125,10 +133,11 @@ const MISSING = `The console is not in this build of Rumeur: dist/console is mis
 A bundler does not copy that folder. Mark the package "rumeur" as external, or open the console of another peer.
 `;
 
-const PAGE = `<!doctype html>
+const buildPage = (loginCommand: string): string => `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="login-command" content="${loginCommand}">
 <title>Rumeur</title>
 <link rel="icon" href="data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 8 8'%3E%3Ccircle cx='4' cy='4' r='3' fill='%231f55e0'/%3E%3C/svg%3E">
 <link rel="stylesheet" href="console/style.css">

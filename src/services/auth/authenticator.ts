@@ -11,6 +11,7 @@ import { type Principal, PrincipalStore } from './principal-store.js';
 import { MAX_PAUSE_MS } from './caller-quota.js';
 import type { JwtPrincipals } from './jwt-principals.js';
 import { ConsoleLogins } from './console-logins.js';
+import { LoginLinks } from './login-links.js';
 import { ThrottledCallers } from './throttled-callers.js';
 import type { CatchUpState } from '../status/catch-up-state.js';
 
@@ -67,6 +68,7 @@ const TOO_MANY_FAILURES = new RumeurError(
 export class Authenticator {
   readonly secureListener: SecureListener;
   readonly logins: ConsoleLogins;
+  readonly loginLinks: LoginLinks;
   readonly throttled = new ThrottledCallers();
   /** Tokens replicate, so a peer that has not caught up cannot call one invalid. */
   catchUp: CatchUpState | undefined;
@@ -84,6 +86,7 @@ export class Authenticator {
   ) {
     this.secureListener = secureListener;
     this.logins = new ConsoleLogins(keyring.trustStore.self, keyring.hooks.clock);
+    this.loginLinks = new LoginLinks(keyring.hooks.clock);
     this.#principals = new PrincipalStore(keyring);
     this.#jwtPrincipals = jwtPrincipals;
     this.#audit = audit;
@@ -92,6 +95,7 @@ export class Authenticator {
 
   registerTables(tables: TableRegistry): void {
     this.logins.registerTables(tables);
+    this.loginLinks.registerTables(tables);
     this.#principals.registerTables(tables);
   }
 

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { pickOptions } from '../../contract/shared-options.js';
 import { defineArgument } from '../../contract/parameter-builders.js';
+import { LOGIN_FRAGMENT } from '../../contract/login-fragment.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 
 const TOKEN_NAME = defineArgument({
@@ -49,6 +50,27 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     http: { method: 'DELETE', path: '/tokens/{name}' },
     uses: ['tokens'],
     handler: async ({ services }, [name]) => ({ value: await services.tokens().revoke(name) }),
+  }),
+  defineOperation({
+    name: 'consoleLink',
+    summary:
+      "returns the path of this peer's console. For a caller with a token, it logs a browser in once, with the caller's grants",
+    output: ({ reply }) => {
+      const ttlMs = z.number().nullable().describe('how long the link is valid, or null if it has no login');
+      return reply(z.strictObject({ path: z.string(), ttlMs }));
+    },
+    access: 'read',
+    resource: 'everything',
+    uses: ['console'],
+    handler: ({ auth, services }) => {
+      const { path, loginLinks } = services.console;
+      const { authorizer, identity } = auth;
+      // A caller that may read everything without a token needs no login.
+      if (!loginLinks || !authorizer || identity.name === null) return { value: { path, ttlMs: null } };
+      const { secret, ttlMs } = loginLinks.create(authorizer.principal);
+      authorizer.record('logins', { act: 'createLoginLink' });
+      return { value: { path: path + LOGIN_FRAGMENT + secret, ttlMs } };
+    },
   }),
   defineOperation({
     name: 'whoami',

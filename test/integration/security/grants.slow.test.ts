@@ -144,6 +144,7 @@ const MATRIX: readonly Row[] = [
   ['', ['createToken', 'x', { grants: ['read locks:*'] }], 'POST /tokens/x?grants=read,write+locks:*'],
   ['', ['tokens'], 'GET /tokens'],
   ['', ['revokeToken', 'x'], 'DELETE /tokens/x'],
+  ['R', ['consoleLink']],
   [ALL, ['whoami'], 'GET /whoami'],
   [ALL, ['buckets'], 'GET /buckets'],
   [ALL, ['lostKeys']],

@@ -160,8 +160,11 @@ export class HttpAuthPlugin {
     }
   }
 
+  /** Begins a console login. The request has a token, or its body is the secret of a login link. */
   #login(request: FastifyRequest, reply: FastifyReply): FastifyReply {
-    const auth = this.getAuthContext(request);
+    const caller = this.getAuthContext(request);
+    const secret = caller.isAnonymous ? ((request.body as Buffer | undefined)?.toString() ?? '') : '';
+    const auth = secret === '' ? caller : this.#redeemLink(caller, secret);
     if (auth.isAnonymous) throw auth.reject({ act: 'login' }, unauthenticatedError('login requires a token'));
     // The peer would have to remember a login for each subject.
     if (auth.principal.jwt) throw auth.reject({ act: 'login' }, JWT_LOGIN);
@@ -169,6 +172,14 @@ export class HttpAuthPlugin {
     auth.record('logins', { act: 'login' });
     this.#setCookie(reply, cookie);
     return sendJson(reply, { proof });
+  }
+
+  #redeemLink(caller: Authorizer, secret: string): Authorizer {
+    const { loginLinks, secureListener } = this.#authenticator;
+    const principal = loginLinks.redeem(secret);
+    if (principal) return this.#authenticator.createAuthorizer(caller.address, principal);
+    secureListener.rateLimiter.recordFailure(caller.address);
+    throw caller.reject({ act: 'login' }, INVALID_LINK);
   }
 
   /** Ends a console login. The request body is the `proof` that `/login` returned. */
@@ -203,8 +214,14 @@ const UNEXPECTED_BODY = new RumeurError(
 );
 
 const JWT_LOGIN = new RumeurError('FORBIDDEN', 'a JWT cannot log in to the console', {
-  hint: 'use a token from `rumeur token create`',
+  hint: 'get a login link with the command `console`',
 });
+
+const INVALID_LINK = new RumeurError(
+  'UNAUTHENTICATED',
+  'this login link was already used, has expired, or belongs to another peer',
+  { hint: 'get a new link with the command `console`' },
+);
 
 const OVER_QUOTA = new RumeurError('RATE_LIMITED', 'the caller has far exceeded its rate limits', {
   hint: 'stop sending requests for a while',

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
 import { findFreePorts } from '../../../tools/ports.js';
+import { Cluster } from '../../../tools/test-peer.js';
 import { expectAccessible, inBrowser } from './visit.js';
 
 inBrowser('the console of a secure peer', (visit) => {
@@ -63,6 +64,44 @@ inBrowser('the console of a secure peer', (visit) => {
     } finally {
       await peers.close();
       server.close().closeAllConnections();
+    }
+  }, 60_000);
+
+  test('logs in once with the link of the command, and keeps its secret out of URLs and headers', async () => {
+    const cluster = new Cluster();
+    try {
+      const [port = 0] = await findFreePorts(1);
+      const peer = await cluster.start('host1', { port, security: { mode: 'required' } });
+      const createLink = async (): Promise<string> => (await peer.cli('console')).stdout.trim();
+      const link = await createLink();
+      const [address = '', secret = ''] = link.split('#login=');
+      const page = await visit(link);
+      await page.getByRole('button', { name: 'Log out' }).waitFor();
+      expect(page.url()).toBe(address);
+      await page.goBack();
+      expect(page.url()).toBe('about:blank');
+
+      const other = await visit(address);
+      await other.getByRole('heading', { name: 'Log in to Rumeur' }).waitFor();
+      // The browser logs the status 401 of the used link as an error.
+      other.removeAllListeners('console');
+      const sent: Promise<unknown>[] = [];
+      other.on('request', (request) => sent.push(request.allHeaders().then((all) => [request.url(), all])));
+      await other.goto(link);
+      await other.getByRole('alert').getByText('this login link was already used').waitFor();
+      expect(other.url()).toBe(address);
+      await expectAccessible(other);
+      expect(sent).not.toHaveLength(0);
+      expect(JSON.stringify(await Promise.all(sent))).not.toContain(secret);
+      other.removeAllListeners('request');
+
+      await other.goto(await createLink());
+      await other.getByRole('navigation', { name: 'Pages' }).waitFor();
+      await other.goto(link);
+      await other.getByRole('link', { name: 'Continue with your earlier login' }).click();
+      await other.getByRole('navigation', { name: 'Pages' }).waitFor();
+    } finally {
+      await cluster.stop();
     }
   }, 60_000);
 });

@@ -1,0 +1,50 @@
+import { basename } from 'node:path';
+import type { Config } from '../../src/config/config.js';
+import { loadConfig } from '../../src/config/load-config.js';
+import { isSecure } from '../../src/config/security-mode.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { quoteArgument } from '../../src/model/base/quote-argument.js';
+import { resolveCommand } from '../command-registry.js';
+import { findDefaultConfig } from '../find-default-config.js';
+import { PROGRAM_NAME } from '../program-name.js';
+import { findConfig } from '../target-peer.js';
+
+/**
+ * Returns the command line that prints a login link for a secure peer, such as `node cli.js host1 console`.
+ * Returns `undefined` if the config file alone does not lead to the peer, because another terminal may lack the
+ * environment variables of this one.
+ * @param argument the config as the user typed it
+ */
+export async function findLoginCommand(argument: string | undefined, running: Config): Promise<string | undefined> {
+  const file = argument ?? findDefaultConfig();
+  if (file === undefined || running.port === 0) return undefined;
+  const path = findConfig(file);
+  if (!(await describesPeer(path, running))) return undefined;
+  if (argument === undefined) return `${PROGRAM_NAME} console`;
+  // The login page shows the command only if it contains no path.
+  const name = basename(path, '.json');
+  const shortest = [name, basename(path)].find((candidate) => selects(candidate, path)) ?? argument;
+  return `${PROGRAM_NAME} ${quoteArgument(shortest)} console`;
+}
+
+async function describesPeer(path: string, running: Config): Promise<boolean> {
+  try {
+    const config = await loadConfig(path);
+    const fields = ['host', 'port', 'dataDir'] as const;
+    return isSecure(config) && fields.every((field) => config[field] === running[field]);
+  } catch (error) {
+    if (error instanceof RumeurError) return false;
+    throw error;
+  }
+}
+
+function selects(name: string, path: string): boolean {
+  // The command line would take a config such as `status` for the command.
+  if (resolveCommand(name) !== undefined) return false;
+  try {
+    return findConfig(name) === path;
+  } catch (error) {
+    if (error instanceof RumeurError) return false;
+    throw error;
+  }
+}
