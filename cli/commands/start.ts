@@ -28,7 +28,7 @@ export const command: CommandModule = {
         'with --restore-from: a new name separates this rebuild from earlier ones (default: $RUMEUR_GENERATION)',
       ],
     ],
-    details: `Prints "ready <name> <url> <peer id>" and runs until Ctrl-C or SIGTERM. It then flushes its data
+    details: `Prints a line that starts with "ready <name> <url> <peer id>", and runs until Ctrl-C or SIGTERM. It then flushes its data
       and notifies the other peers. A second Ctrl-C exits immediately. Logs go to stderr. RUMEUR_* environment
       variables override the config. You can omit the config if they set a port, or if the working directory
       contains rumeur.json. --restore-from needs an empty data directory. It may stay set: a restart, or a new
@@ -70,8 +70,11 @@ export const command: CommandModule = {
     if (isSecure(config)) {
       const { logStartupBanner } = await import('../security/startup-banner.js');
       await logStartupBanner(config, peer.port, cliSession.self);
+    } else if (!config.log.writes) {
+      await suggestWriteLog(config);
     }
-    await printResult(cliSession, { ready: true, name, url, id }, `ready ${name} ${url} ${id}\n`);
+    const note = isSecure(config) ? '' : ' (open the address for the console)';
+    await printResult(cliSession, { ready: true, name, url, id }, `ready ${name} ${url} ${id}${note}\n`);
     await stopped;
     await peer.close();
     return undefined;
@@ -81,4 +84,10 @@ export const command: CommandModule = {
 async function describeCommandLine({ configArgument }: CliSession, config: Config): Promise<CommandLine> {
   const { findLoginCommand } = await import('../security/find-login-command.js');
   return { program: PROGRAM_NAME, loginCommand: await findLoginCommand(configArgument, config) };
+}
+
+async function suggestWriteLog({ name, log }: Config): Promise<void> {
+  const { createLogger } = await import('../../src/runtime/logger.js');
+  const logger = await createLogger(name, log);
+  logger.info('to see each write here, add "log": { "writes": true } to the config');
 }

@@ -5,8 +5,8 @@
 import { type ChildProcess, type SerializationType, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
-/** What `start` prints when the peer listens: `ready <name> <url> <peer id>`. */
-const READY_LINE = /^ready .+ (\S+) (\S+)$/;
+/** What `start` prints when the peer listens: `ready <name> <url> <peer id>`, and maybe a note in brackets. */
+const READY_LINE = /^ready .+ (https?:\S+) (\S+)( \(.*\))?$/;
 
 export interface ReadyPeer {
   readonly url: string;

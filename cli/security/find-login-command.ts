@@ -15,7 +15,10 @@ import { findConfig } from '../target-peer.js';
  * environment variables of this one.
  * @param argument the config as the user typed it
  */
-export async function findLoginCommand(argument: string | undefined, running: Config): Promise<string | undefined> {
+export async function findLoginCommand(
+  argument: string | undefined,
+  running: Config,
+): Promise<string | undefined> {
   const file = argument ?? findDefaultConfig();
   if (file === undefined || running.port === 0) return undefined;
   const path = findConfig(file);

@@ -142,6 +142,8 @@ async function draftConfig(url: string): Promise<ConfigInput> {
     // Use a fixed directory instead of one named after the peer. The peer's name may change, and another
     // config on this machine may use the same name.
     dataDir: '.rumeur/rumeur',
+    // As in the sample configs, so that a student who joins a class sees the writes arrive.
+    log: { writes: true },
   }) as ConfigInput;
 }
 

@@ -298,6 +298,9 @@ const log = section(
       LOG_FORMATS,
       'The log format. Default: pretty on a terminal, otherwise json.',
     ).optional(),
+    writes: booleanField(
+      'Whether to log the key of each write, the peer that made it and the neighbour that sent it, at a limited rate. Values are never logged.',
+    ).default(false),
     slowCallMs: integerField(
       1,
       HOUR_MS,

@@ -246,6 +246,7 @@ export class PeerNode {
       security = await openSecurityModule(config, ownAddress, { clock, onLog });
     }
     const dns = await createDnsDiscovery(config, clock, onLog);
+    const writeLog = config.log.writes ? await import('../services/diagnostics/write-logger.js') : undefined;
     const options = buildHttpOptions(config, security, logger);
     const http = server ? new AttachedHttpServer(server, options) : new StandaloneHttpServer(options);
     try {
@@ -269,6 +270,7 @@ export class PeerNode {
         clock,
         environment,
       );
+      if (writeLog) node.#engine.addListener(new writeLog.WriteLogger(node.#engine, onLog));
       const refusal = node.#engine.writeRefusal;
       if (refusal) logger.warn({ event: 'decommissioned', hint: refusal.hint }, refusal.message);
       security?.reportConsoleLogin(logger, server ? undefined : ownAddress.port, environment.commandLine);

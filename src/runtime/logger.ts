@@ -3,22 +3,30 @@ import type { LogConfig } from '../config/config.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 
 const STDERR_FD = 2;
+const NEVER_PRETTY = ['pid', 'hostname', 'name', 'event'];
+/** The message says in plain words what these fields encode. The pretty format shows them only for debugging. */
+const DETAILS = ['provenance', 'peer', 'number', 'direction', 'witnesses'];
 
 /**
  * Creates a peer's logger. It writes to stderr, because stdout is for results. The default format is pretty
  * on a terminal, and JSON lines elsewhere.
  */
-export async function createLogger(name: string, config: Omit<LogConfig, 'slowCallMs'>): Promise<Logger> {
+export async function createLogger(
+  name: string,
+  config: Pick<LogConfig, 'level' | 'format'>,
+): Promise<Logger> {
   const { isTTY } = process.stderr;
   const options = { name, level: config.level };
   const isPretty = config.format === undefined ? isTTY : config.format === 'pretty';
   if (!isPretty) return pino(options, pino.destination({ dest: STDERR_FD, sync: true }));
   const { default: pretty } = await import('pino-pretty');
+  const isDebugging = config.level === 'debug' || config.level === 'trace';
+  const ignored = isDebugging ? NEVER_PRETTY : [...NEVER_PRETTY, ...DETAILS];
   const stream = pretty({
     destination: STDERR_FD,
     sync: true,
     colorize: isTTY,
-    ignore: 'pid,hostname,name,event',
+    ignore: ignored.join(','),
   });
   return pino(options, stream);
 }

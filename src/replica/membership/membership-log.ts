@@ -54,23 +54,13 @@ export class MembershipLog {
     const fields = { peer: next.peer, number: stampMillis(next.number) };
     const pickWarningLevel = (): 'warn' | 'debug' => this.#logThrottle.level(next.peer, after, turn.now);
     if (after === 'evicted') {
-      turn.log(
-        pickWarningLevel(),
-        'member-evicted',
-        `${name} was evicted: tombstone collection no longer waits for it`,
-        fields,
-      );
+      turn.log(pickWarningLevel(), 'member-evicted', `${name} was evicted`, fields);
     } else if (!before) {
-      turn.log('info', 'member-joined', `${name} has joined: tombstone collection waits for it`, fields);
+      turn.log('info', 'member-joined', `${name} has joined`, fields);
     } else if (before === 'evicted') {
-      turn.log('info', 'member-returned', `${name} is back: tombstone collection waits for it again`, fields);
+      turn.log('info', 'member-returned', `${name} is back`, fields);
     } else if (after === 'down') {
-      turn.log(
-        pickWarningLevel(),
-        'member-down',
-        `${name} is down: tombstone collection waits for it`,
-        fields,
-      );
+      turn.log(pickWarningLevel(), 'member-down', `${name} is down`, fields);
     } else {
       turn.log('info', 'member-up', `${name} is up again`, fields);
     }

@@ -338,8 +338,7 @@ export class FailureDetector implements Liveness {
     } else if (isConfirmed) {
       // The `down` event has just marked the peer's member record, if it has one.
       const isMember = members.isDown(peer);
-      const waiting = isMember ? '; tombstone collection waits for it' : '';
-      const why = `${describeConfirmation(witnesses)}${waiting}`;
+      const why = describeConfirmation(witnesses);
       turn.log(isMember ? 'warn' : 'info', 'peer-down', `${message}, ${why}`, fields);
     } else if (result.kind === 'unanswered') {
       turn.log('info', 'peer-down', `${message}, and no neighbour is available to confirm it`, fields);

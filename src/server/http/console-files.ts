@@ -84,7 +84,9 @@ export class ConsoleFiles {
     try {
       // Without its script, the page would stay blank.
       await this.#load(SCRIPT);
-      response.writeHead(200, { ...this.#headers, 'content-type': 'text/html; charset=utf-8' }).end(this.#page);
+      response
+        .writeHead(200, { ...this.#headers, 'content-type': 'text/html; charset=utf-8' })
+        .end(this.#page);
     } catch (thrown) {
       this.#sendMissing(thrown, response);
     }

@@ -74,7 +74,7 @@ test('a peer whose config has no fixed port names a command that works', async (
 
 test('an embedded peer logs a command that works, and no log contains the secret', async () => {
   const [port = 0] = await findFreePorts(1);
-  const library = pathToFileURL(join(dirname(CLI), 'dist/src/index.js')).href;
+  const library = pathToFileURL(join(dirname(CLI), 'dist/lib/index.js')).href;
   const program = `import { Peer } from ${JSON.stringify(library)};
     await Peer.open(${JSON.stringify({ ...SECURE, port, dataDir: 'my data' })});
     console.log('ready now');`;
@@ -83,7 +83,9 @@ test('an embedded peer logs a command that works, and no log contains the secret
   const secret = await follow(findLoggedCommand(peer));
   const folder = join(fixture.folder, 'my data', 'audit');
   const audit = await eventually('the audit log has the link and the refused login', () => {
-    const text = readdirSync(folder).map((file) => readFileSync(join(folder, file), 'utf8')).join('');
+    const text = readdirSync(folder)
+      .map((file) => readFileSync(join(folder, file), 'utf8'))
+      .join('');
     return text.includes('createLoginLink') && text.includes('UNAUTHENTICATED') && text;
   });
   expect(audit).not.toContain(secret);

@@ -60,19 +60,22 @@ test('a link expires after five minutes', async () => {
   expect(await response.text()).toContain('already used, has expired');
 });
 
-test.each(['revoked', 'expired'])('the login has the grants of its token, and ends when that is %s', async (how) => {
-  const peer = await openPeer();
-  const ada = await connectAs(peer, 'ada', 'read *:*', 100_000);
-  const unused = await createSecret(ada);
-  const login = await logIn(peer, await createSecret(ada));
-  expect(await callForValue(login, 'whoami')).toMatchObject({ name: 'ada', grants: ['read *:*'] });
-  expect((await callForError(login, 'set', 'k', 1)).code).toBe('FORBIDDEN');
-  const ended = disconnected(login);
-  if (how === 'revoked') await peer.revokeToken('ada');
-  else aheadMs = 100_000;
-  await ended;
-  expect((await redeem(peer, unused)).status).toBe(401);
-});
+test.each(['revoked', 'expired'])(
+  'the login has the grants of its token, and ends when that is %s',
+  async (how) => {
+    const peer = await openPeer();
+    const ada = await connectAs(peer, 'ada', 'read *:*', 100_000);
+    const unused = await createSecret(ada);
+    const login = await logIn(peer, await createSecret(ada));
+    expect(await callForValue(login, 'whoami')).toMatchObject({ name: 'ada', grants: ['read *:*'] });
+    expect((await callForError(login, 'set', 'k', 1)).code).toBe('FORBIDDEN');
+    const ended = disconnected(login);
+    if (how === 'revoked') await peer.revokeToken('ada');
+    else aheadMs = 100_000;
+    await ended;
+    expect((await redeem(peer, unused)).status).toBe(401);
+  },
+);
 
 test('a login cannot prolong itself with a link', async () => {
   const peer = await openPeer();

@@ -88,7 +88,7 @@ describe('defaults', () => {
         siblings: 64,
         idempotencyBytes: 134217728,
       },
-      log: { level: 'info', format: undefined, slowCallMs: 100 },
+      log: { level: 'info', format: undefined, writes: false, slowCallMs: 100 },
     });
   });
 

@@ -136,7 +136,7 @@ describe('logs a down peer exactly once', () => {
     fixture.disconnectX();
     fixture.advance(20_000, () => 14_000);
     expect(getDownMessages(fixture)).toEqual([
-      'X is down: silent for 15 s, confirmed by its other neighbours; tombstone collection waits for it',
+      'X is down: silent for 15 s, confirmed by its other neighbours',
     ]);
   });
 
@@ -150,7 +150,7 @@ describe('logs a down peer exactly once', () => {
     fixture.advance(6_000, () => null);
     expect(fixture.isSuspect).toBe(false);
     expect(fixture.isDown).toBe(true);
-    expect(getDownMessages(fixture)).toEqual(['member X is down: tombstone collection waits for it']);
+    expect(getDownMessages(fixture)).toEqual(['member X is down']);
   });
 });
 
