@@ -4,7 +4,6 @@ import { loadConfig } from '../../src/config/load-config.js';
 import { isSecure } from '../../src/config/security-mode.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { quoteArgument } from '../../src/model/base/quote-argument.js';
-import { resolveCommand } from '../command-registry.js';
 import { findDefaultConfig } from '../find-default-config.js';
 import { PROGRAM_NAME } from '../program-name.js';
 import { findConfig } from '../target-peer.js';
@@ -25,8 +24,8 @@ export async function findLoginCommand(
   if (!(await describesPeer(path, running))) return undefined;
   if (argument === undefined) return `${PROGRAM_NAME} console`;
   // The login page shows the command only if it contains no path.
-  const name = basename(path, '.json');
-  const shortest = [name, basename(path)].find((candidate) => selects(candidate, path)) ?? argument;
+  const name = basename(argument);
+  const shortest = name.endsWith('.json') && selects(name, path) ? name : argument;
   return `${PROGRAM_NAME} ${quoteArgument(shortest)} console`;
 }
 
@@ -42,8 +41,6 @@ async function describesPeer(path: string, running: Config): Promise<boolean> {
 }
 
 function selects(name: string, path: string): boolean {
-  // The command line would take a config such as `status` for the command.
-  if (resolveCommand(name) !== undefined) return false;
   try {
     return findConfig(name) === path;
   } catch (error) {

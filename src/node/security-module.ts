@@ -26,7 +26,6 @@ export interface SecurityModule {
   readonly secureChannels: SecureChannelProvider;
   readonly admissions: Admissions;
   readonly tokens: Tokens;
-  readonly loginLinks: Authenticator['loginLinks'];
   /** Present if the config has `security.jwt`. */
   readonly jwtKeys: JwtModule['keys'] | undefined;
   readonly refusalCounts: ReadonlyMap<string, number>;
@@ -87,7 +86,6 @@ export async function openSecurityModule(
     secureChannels: peerAuthenticator,
     admissions: new Admissions(keyring, ownAddress),
     tokens: new Tokens(keyring),
-    loginLinks: authenticator.loginLinks,
     jwtKeys: jwt?.keys,
     refusalCounts: audit.refusalCounts,
     throttled: authenticator.throttled,

@@ -1,5 +1,4 @@
 /** The parties of a call: its caller, its router and its operation. */
-import type { Principal } from './auth/principal-store.js';
 import type { AccessRequest, Permission } from './auth/required-permissions.js';
 import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
@@ -20,7 +19,6 @@ import type { WaitingCaller } from './call-waits.js';
 
 /** The part of `Authorizer` that the stages of a call use. */
 export interface CallAuthorizer {
-  readonly principal: Principal;
   authorize(request: AccessRequest, args: readonly unknown[], services: Services): readonly Permission[];
   restrictOptions(options: Options): Options;
   isAudited(operation: Operation): boolean;
@@ -29,7 +27,7 @@ export interface CallAuthorizer {
     permissions: readonly Permission[],
     outcome: string,
   ): void;
-  record(kind: 'logins', event: { act: string }): void;
+  createLoginLink(): { secret: string; ttlMs: number } | undefined;
   reject(event: { act: string }, rejection: RumeurError): RumeurError;
 }
 

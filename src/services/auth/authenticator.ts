@@ -162,7 +162,7 @@ export class Authenticator {
     address: string,
     principal: Principal = this.#principals.getAnonymous(address),
   ): Authorizer {
-    return new Authorizer(principal, address, this.#audit, this.throttled);
+    return new Authorizer(principal, address, this.#audit, this.throttled, this.loginLinks);
   }
 
   /**

@@ -10,6 +10,7 @@ import type { Services } from '../services.js';
 import { ANONYMOUS_CALLER, type QuotaResource } from './caller-quota.js';
 import { countItems, findEndUserRefusal, limitTimeout } from './end-user-rules.js';
 import type { AuditLog, AuditEvent, AuditCategory } from './audit-log.js';
+import type { LoginLinks } from './login-links.js';
 import type { Principal } from './principal-store.js';
 import {
   changesTrust,
@@ -66,14 +67,22 @@ export class Authorizer implements AuthContext {
   hasPerformed = false;
   readonly #audit: AuditLog;
   readonly #throttled: ThrottledCallers;
+  readonly #loginLinks: LoginLinks;
 
-  constructor(principal: Principal, address: string, audit: AuditLog, throttled: ThrottledCallers) {
+  constructor(
+    principal: Principal,
+    address: string,
+    audit: AuditLog,
+    throttled: ThrottledCallers,
+    loginLinks: LoginLinks,
+  ) {
     this.principal = principal;
     this.address = address;
     this.subjectGrants =
       principal.jwt && principal.grants.filter(({ accesses }) => accesses.includes('write'));
     this.#audit = audit;
     this.#throttled = throttled;
+    this.#loginLinks = loginLinks;
   }
 
   get identity(): Identity {
@@ -252,6 +261,13 @@ export class Authorizer implements AuthContext {
       });
     }
     return error;
+  }
+
+  /** Creates a link that logs a browser in as this caller. An anonymous caller has no login to share. */
+  createLoginLink(): ReturnType<LoginLinks['create']> | undefined {
+    if (this.isAnonymous) return undefined;
+    this.record('logins', { act: 'createLoginLink' });
+    return this.#loginLinks.create(this.principal);
   }
 
   /** Charges a rejection to the quota, audits it, and returns the error. */

@@ -61,15 +61,11 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     },
     access: 'read',
     resource: 'everything',
-    uses: ['console'],
-    handler: ({ auth, services }) => {
-      const { path, loginLinks } = services.console;
-      const { authorizer, identity } = auth;
-      // A caller that may read everything without a token needs no login.
-      if (!loginLinks || !authorizer || identity.name === null) return { value: { path, ttlMs: null } };
-      const { secret, ttlMs } = loginLinks.create(authorizer.principal);
-      authorizer.record('logins', { act: 'createLoginLink' });
-      return { value: { path: path + LOGIN_FRAGMENT + secret, ttlMs } };
+    uses: ['consolePath'],
+    handler: ({ auth, services: { consolePath } }) => {
+      const link = auth.authorizer?.createLoginLink();
+      if (!link) return { value: { path: consolePath, ttlMs: null } };
+      return { value: { path: consolePath + LOGIN_FRAGMENT + link.secret, ttlMs: link.ttlMs } };
     },
   }),
   defineOperation({

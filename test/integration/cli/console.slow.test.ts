@@ -55,7 +55,7 @@ async function fetchPageCommand(port: number): Promise<string | undefined> {
 
 test.each([
   ['configs/host1.json', ['host1'], 'rumeur host1 console', true],
-  ['configs/host1.json', ['configs/host1.json'], 'rumeur host1 console', true],
+  ['configs/host1.json', ['configs/host1.json'], 'rumeur host1.json console', true],
   ['rumeur.json', [], 'rumeur console', true],
   ['my secrets/host1.json', ['my secrets/host1.json'], 'rumeur "my secrets/host1.json" console', false],
 ])('the peer of %s, started with %j, names a command that works', async (file, args, command, isPublic) => {
