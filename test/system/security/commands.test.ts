@@ -101,7 +101,8 @@ afterAll(async () => {
 describe("on the peer's machine", () => {
   test('commands need only the config or the environment, and ignore RUMEUR_FINGERPRINT', async () => {
     expect(await expectSuccess(first.cli('status'))).toContain(`fingerprint ${fingerprint}`);
-    expect(first.log).toContain(`the console connect to https://127.0.0.1:${port}`);
+    expect(first.log).toContain(`clients connect to https://127.0.0.1:${port}`);
+    expect(first.log).toContain('to log in to the console, run: ');
     const env = {
       RUMEUR_SECURITY_MODE: 'required',
       RUMEUR_DATA_DIR: first.dataDir,
