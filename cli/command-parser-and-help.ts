@@ -32,7 +32,7 @@ export const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
 ];
 
 const OVERVIEW_FOOTER = `
-The config is a path or a name in configs/ (default: rumeur.json, or RUMEUR_*).
+The config is a path, or a name in configs/. Default: rumeur.json, or RUMEUR_*.
 To reach a peer without its config, pass --url <peer> or set RUMEUR_URL.
 Exit codes: 0 done, 1 not found, 2 bad input, 3 no peer, 4 refused, 5 timed out.
 Run ${PROGRAM_NAME} help <command> for a command's options and examples.
@@ -43,6 +43,7 @@ const WITHOUT_BUCKET: ReadonlySet<CommandName> = new Set([
   'invite',
   'join',
   'token',
+  'console',
   'whoami',
   'addPeer',
   'removePeer',
@@ -247,6 +248,7 @@ const WITHOUT_DATA_ARGUMENTS: ReadonlySet<CommandName> = new Set([
   'invite',
   'join',
   'fingerprint',
+  'console',
   'whoami',
   'addPeer',
   'getPeers',

@@ -3,6 +3,9 @@ import { formatFix } from '../format/link-failure.js';
 import { allowHandover, waitForShutdown } from '../shutdown.js';
 import { printDiagnostic, printResult } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
+import type { CommandLine } from '../../src/node/report-console-login.js';
+import type { CliSession } from '../cli-session.js';
+import { PROGRAM_NAME } from '../program-name.js';
 import type { CopyAnswer } from '../../src/model/copy-answers.js';
 import type { Config } from '../../src/config/config.js';
 import { STOP_DEMO_HINT } from '../../src/model/base/demo-cluster.js';
@@ -32,7 +35,7 @@ export const command: CommandModule = {
         'with --restore-from: a new name separates this rebuild from earlier ones (default: $RUMEUR_GENERATION)',
       ],
     ],
-    details: `Prints "ready <name> <url> <peer id>" and runs until Ctrl-C or SIGTERM. It then flushes its data
+    details: `Prints a line that starts with "ready <name> <url> <peer id>", and runs until Ctrl-C or SIGTERM. It then flushes its data
       and notifies the other peers. A second Ctrl-C exits immediately. Logs go to stderr. RUMEUR_* environment
       variables override the config. You can omit the config if they set a port, or if the working directory
       contains rumeur.json. --restore-from needs an empty data directory. It may stay set: a restart, or a new
@@ -65,10 +68,9 @@ export const command: CommandModule = {
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
     // `Peer.open` validates the answer.
     const ifCopied = (getTextOption(context, 'ifCopied') as CopyAnswer | undefined) ?? config.ifCopied;
-    const peer = await Peer.open(
-      { ...config, ifCopied },
-      { restoreFrom: source === '' ? undefined : source, generation },
-    ).catch(async (error: unknown) => {
+    const commandLine = isSecure(config) ? await describeCommandLine(cliSession, config) : undefined;
+    const options = { restoreFrom: source === '' ? undefined : source, generation, commandLine };
+    const peer = await Peer.open({ ...config, ifCopied }, options).catch(async (error: unknown) => {
       throw await blameDemo(error, config);
     });
     const { leaveRoomForBuffers } = await import('../heap-growth.js');
@@ -79,8 +81,11 @@ export const command: CommandModule = {
     if (isSecure(config)) {
       const { logStartupBanner } = await import('../security/startup-banner.js');
       await logStartupBanner(config, peer.port, cliSession.self);
+    } else if (!config.log.writes) {
+      await suggestWriteLog(config);
     }
-    await printResult(cliSession, { ready: true, name, url, id }, `ready ${name} ${url} ${id}\n`);
+    const note = isSecure(config) ? '' : ' (open the address for the console)';
+    await printResult(cliSession, { ready: true, name, url, id }, `ready ${name} ${url} ${id}${note}\n`);
     await stopped;
     await peer.close();
     return undefined;
@@ -97,4 +102,15 @@ async function blameDemo(error: unknown, { host, port }: Config): Promise<unknow
   connection.close();
   if (demoPeer === undefined) return error;
   return new RumeurError('IN_USE', error.message, { hint: STOP_DEMO_HINT, cause: error });
+}
+
+async function describeCommandLine({ configArgument }: CliSession, config: Config): Promise<CommandLine> {
+  const { findLoginCommand } = await import('../security/find-login-command.js');
+  return { program: PROGRAM_NAME, loginCommand: await findLoginCommand(configArgument, config) };
+}
+
+async function suggestWriteLog({ name, log }: Config): Promise<void> {
+  const { createLogger } = await import('../../src/runtime/logger.js');
+  const logger = await createLogger(name, log);
+  logger.info('to see each write here, add "log": { "writes": true } to the config');
 }

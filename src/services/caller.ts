@@ -27,6 +27,7 @@ export interface CallAuthorizer {
     permissions: readonly Permission[],
     outcome: string,
   ): void;
+  createLoginLink(): { secret: string; ttlMs: number } | undefined;
   reject(event: { act: string }, rejection: RumeurError): RumeurError;
 }
 
