@@ -133,6 +133,9 @@ export class Overlay implements Component {
       removePeer: withReply((turn, { target }) => {
         for (const link of removePeer(core, turn, target)) {
           this.#refuse(turn, link, 'PEER_REFUSED', 'this peer was removed with removePeer', 'debug');
+          // The transport reports the close later. Until then, the link would keep `addPeer` from dialling,
+          // and its close would give the added address the longest backoff.
+          this.#onClosed(turn, link.id, 'removed');
         }
       }),
       leave: (turn) => {
