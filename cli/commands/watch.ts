@@ -72,8 +72,8 @@ export function formatChange(change: Change): string {
 
 /** Embeds the stored JSON text of the value unchanged, so that numbers keep their precision. */
 export function formatChangeJson(change: Change): string {
-  const { bucket, key, version, timestamp, cursor } = change;
-  return renderJson({ bucket, key, ...toContentFields(change), version, timestamp, cursor });
+  const { bucket, key, version, timestamp, writtenAt, cursor } = change;
+  return renderJson({ bucket, key, ...toContentFields(change), version, timestamp, writtenAt, cursor });
 }
 
 function toContentFields(change: Change): object {

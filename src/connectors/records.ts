@@ -172,11 +172,11 @@ function readContent(stored: string | undefined): Pick<PreparedRecord, 'value' |
 }
 
 async function applyTransform(transform: ConnectorTransform, state: SourceState): Promise<SourceState> {
-  const { bucket, key, value: stored, version, timestamp, expiresAt, tags } = state;
+  const { bucket, key, value: stored, version, timestamp, writtenAt, expiresAt, tags } = state;
   if (stored === undefined) return state;
   try {
     const value = decodeExact(stored);
-    const result: unknown = await transform({ bucket, key, value, version, timestamp, expiresAt });
+    const result: unknown = await transform({ bucket, key, value, version, timestamp, writtenAt, expiresAt });
     if (result === undefined || result === null) return { bucket, key, version, timestamp, tags };
     const record = { bucket, key, expiresAt, ...(result as Partial<TransformedRecord>) };
     if (record.value === undefined) return failTransform(state, 'returned no field "value"', RESULT_HINT);

@@ -134,8 +134,10 @@ export function formatChange(
   change: RowChange,
   formatValue: (value: string) => object,
 ): Record<string, unknown> {
-  const { bucket, key, version, timestamp } = change;
-  return { bucket, key, ...formatChangeContent(change, formatValue), version, timestamp };
+  const { bucket, key, version, timestamp, writtenAt } = change;
+  const content = formatChangeContent(change, formatValue);
+  if (writtenAt === undefined) return { bucket, key, ...content, version, timestamp };
+  return { bucket, key, ...content, version, timestamp, writtenAt };
 }
 
 /** Returns the fields that describe a change: the set member, the new value, or `deleted`. */

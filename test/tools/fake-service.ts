@@ -326,11 +326,12 @@ export class FakeService {
     if (value === null && !found) return { found };
     const seq = ++this.#seq;
     const written = { version: `${WRITER_ID}.${seq}`, timestamp: seq.toString(16).padStart(16, '0') };
+    const dated = value === null ? written : { ...written, writtenAt: Date.now() };
     if (value === null) rows.delete(key);
-    else rows.set(key, { key, value, ...written });
+    else rows.set(key, { key, value, ...dated });
     for (const watch of [...this.watches]) {
       if (watch.bucket === bucket && key.startsWith(watch.prefix)) {
-        watch.listener({ bucket, key, value, ...written });
+        watch.listener({ bucket, key, value, ...dated });
       }
     }
     return { found, ...written };

@@ -27,10 +27,16 @@ export const ackedBy = z
   .exactOptional()
   .describe('returned if `acks` was set, except to `visible`: the peers that have the write on disk');
 
+const writtenAt = z
+  .number()
+  .exactOptional()
+  .describe('when the value was written, in milliseconds since 1970; absent in a leader bucket');
+
 export const row = z.strictObject({
   key,
   ...valueFields,
   ...written,
+  writtenAt,
   siblings: count.exactOptional(),
   expiresAt: z.number().exactOptional(),
   tags,
@@ -52,7 +58,7 @@ export const keySize = z.strictObject({
 export type KeySize = Infer<typeof keySize>;
 export const siblings = z.strictObject({
   key,
-  values: z.array(z.strictObject({ ...valueFields, ...written })),
+  values: z.array(z.strictObject({ ...valueFields, ...written, writtenAt })),
 });
 
 export const change = z.strictObject({

@@ -54,7 +54,7 @@ export interface Lock {
   readonly signal: AbortSignal;
 }
 
-/** A lock from `locks.acquire`, which the caller must release. */
+/** A lock from `locks.acquire`, which the caller must release, or declare with `await using`. */
 export interface AcquiredLock extends Lock {
   /**
    * Releases the lock. It never rejects, and a second call does nothing. If there is no leader, it resolves after

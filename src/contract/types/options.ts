@@ -247,6 +247,11 @@ export interface IncrementResult {
 export interface KeyValue<T = Json> extends SetResult {
   readonly key: string;
   readonly value: T;
+  /**
+   * When the value was written, in milliseconds since 1970 by the writing peer's clock. `touch` does not change it.
+   * For `getOrSet`, it is the start of the load. Absent in a leader bucket, which stores no time.
+   */
+  readonly writtenAt?: number;
   /** The number of concurrent values; present only if there are several. */
   readonly siblings?: number;
   /** When the value expires, in milliseconds since 1970; absent without a TTL. */
@@ -259,7 +264,7 @@ export interface KeyValue<T = Json> extends SetResult {
 
 /** The concurrent values of a key, oldest timestamp first. */
 export interface SiblingValues<T = Json> {
-  readonly values: readonly (SetResult & { readonly value: T })[];
+  readonly values: readonly (SetResult & Pick<KeyValue<T>, 'value' | 'writtenAt'>)[];
   /**
    * Pass this causal context to a write to replace exactly these values. `undefined` if the key was never
    * written.
@@ -275,6 +280,8 @@ export interface SiblingValues<T = Json> {
 export type PeerChange<T = Json, OfSet = IfSet<T, SetMemberChange>> = SetResult & {
   readonly bucket: string;
   readonly key: string;
+  /** As in `KeyValue`. Absent if the change removes a value or a member. */
+  readonly writtenAt?: number;
 } & (
     | {
         readonly value: T;

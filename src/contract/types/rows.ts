@@ -18,7 +18,7 @@ export interface Row extends Omit<KeyValue, 'value' | 'ackedBy'> {
 }
 
 /** One of the concurrent values of a key. */
-type Sibling = Pick<Row, 'value' | 'version' | 'timestamp'>;
+type Sibling = Pick<Row, 'value' | 'version' | 'timestamp' | 'writtenAt'>;
 
 /** All concurrent values of a key, oldest timestamp first, with their causal context. */
 export interface Siblings {

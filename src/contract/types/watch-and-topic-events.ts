@@ -4,7 +4,7 @@ import type { Row } from './rows.js';
 /** A change to a key, with the version and timestamp of the write that caused it. */
 export interface RowChange extends Pick<
   Row,
-  'key' | 'version' | 'timestamp' | 'siblings' | 'tags' | 'ephemeral'
+  'key' | 'version' | 'timestamp' | 'writtenAt' | 'siblings' | 'tags' | 'ephemeral'
 > {
   readonly bucket: string;
   /** The value, as in `Row`. `null` if the key no longer has a value, and for changes to sets. */

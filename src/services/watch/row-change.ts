@@ -9,7 +9,7 @@ import { splitSetMemberKey } from '../../model/policies/set.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
-import { addMetadata, formatWriteId, measureTags, readVisibleValue } from '../kv/reads/rows.js';
+import { addMetadata, addWrittenAt, formatWriteId, measureTags, readVisibleValue } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { toUserName } from '../../model/placement/stored-names.js';
@@ -38,13 +38,9 @@ export function toRowChange(
   if (policy.storesSetMembers) {
     const { key, member: setMember } = splitSetMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;
-    return {
-      bucket,
-      key,
-      value: null,
-      ...formatWriteId(entry),
-      member: { name: setMember, added: hasLive(cell) },
-    };
+    const added = hasLive(cell);
+    const change = { bucket, key, value: null, ...formatWriteId(entry), member: { name: setMember, added } };
+    return added ? addWrittenAt(change, policy, entry) : change;
   }
   const { key } = entry;
   if (!key.startsWith(prefix)) return undefined;
@@ -62,10 +58,12 @@ export function toRowChange(
   if (!visible) return { bucket, key, value: null, version, timestamp };
   const { value, siblings, expiresAt } = visible;
   if (expiresAt < EPHEMERAL_EXPIRY) {
-    return addMetadata({ bucket, key, value, version, timestamp, expiresAt }, visible.entry);
+    return addMetadata({ bucket, key, value, version, timestamp, expiresAt }, policy, visible.entry);
   }
-  if (siblings > 1) return { bucket, key, value, version, timestamp, siblings };
-  return addMetadata({ bucket, key, value, version, timestamp }, visible.entry);
+  if (siblings > 1) {
+    return addWrittenAt({ bucket, key, value, version, timestamp, siblings }, policy, visible.entry);
+  }
+  return addMetadata({ bucket, key, value, version, timestamp }, policy, visible.entry);
 }
 
 /** Returns the state of a key after a removal. @param cell the current writes of the key */

@@ -73,7 +73,7 @@ test('export and import reproduce every bucket with its metadata, even if the im
   const target = await open();
   const read = async (peer: Peer, bucket: string): Promise<object[]> => {
     const rows = await peer.entries({ bucket }).toArray();
-    return rows.map((row) => ({ ...row, version: '', timestamp: '' }));
+    return rows.map((row) => ({ ...row, version: '', timestamp: '', writtenAt: 0 }));
   };
   // The import must remove the expiry from the counter `home` and add an expiry to the counter `window`.
   await target.incr('home', 1, { bucket: 'visits', ttlMs: 60_000 });

@@ -75,6 +75,7 @@ test('reconnects when the peer restarts, and reports the reconnect', async () =>
     value: 2,
     version: expect.stringMatching(/\.\d+$/),
     timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),
+    writtenAt: expect.any(Number),
     cursor: expect.any(String),
   });
 });

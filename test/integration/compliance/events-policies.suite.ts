@@ -36,6 +36,7 @@ export function describePolicies(title: string, open: Open): void {
     const request = (event: string, ...args: unknown[]) => call(socket, event, ...args);
     const value = (event: string, ...args: unknown[]) => callForValue(socket, event, ...args);
     const error = (event: string, ...args: unknown[]) => callForError(socket, event, ...args);
+    const writtenAt = expect.any(Number);
     const written = {
       version: expect.stringMatching(/^[\w-]{21}\.\d+$/),
       timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),
@@ -150,8 +151,8 @@ export function describePolicies(title: string, open: Open): void {
           await value('delete', 'c4', { bucket });
         });
         expect(changes).toEqual([
-          { key: 'c4', value: 2 },
-          { key: 'c4', value: 3, siblings: 2 },
+          { key: 'c4', value: 2, writtenAt },
+          { key: 'c4', value: 3, siblings: 2, writtenAt },
           { key: 'c4', deleted: true },
         ]);
       });
@@ -196,7 +197,7 @@ export function describePolicies(title: string, open: Open): void {
         expect(await value('decr', 'page', 50, { bucket })).toMatchObject({ value: -9 });
         expect(await request('get', 'page', { bucket })).toEqual({ ok: true, value: -9, found: true });
         expect(await value('entries', { bucket, prefix: 'pa' })).toEqual([
-          { key: 'page', value: -9, by: expect.any(String), ...written },
+          { key: 'page', value: -9, by: expect.any(String), writtenAt, ...written },
         ]);
         expect(await value('keys', { bucket })).toEqual(['page']);
       });
@@ -214,10 +215,10 @@ export function describePolicies(title: string, open: Open): void {
           await value('incr', 'reset', { bucket });
         });
         expect(changes).toEqual([
-          { key: 'reset', value: 5 },
-          { key: 'reset', value: 7 },
+          { key: 'reset', value: 5, writtenAt },
+          { key: 'reset', value: 7, writtenAt },
           { key: 'reset', deleted: true },
-          { key: 'reset', value: 1 },
+          { key: 'reset', value: 1, writtenAt },
         ]);
       });
 
@@ -302,7 +303,13 @@ export function describePolicies(title: string, open: Open): void {
           more: true,
           after: keys[1],
         });
-        const rows = keys.map((key) => ({ key, value: ['x', 'y'], by: expect.any(String), ...written }));
+        const rows = keys.map((key) => ({
+          key,
+          value: ['x', 'y'],
+          by: expect.any(String),
+          writtenAt,
+          ...written,
+        }));
         expect(await value('entries', { bucket, prefix: 'k/' })).toEqual(rows);
         for (const [i, after] of keys.entries()) {
           expect(await value('entries', { bucket, prefix: 'k/', after })).toEqual(rows.slice(i + 1));
@@ -321,8 +328,8 @@ export function describePolicies(title: string, open: Open): void {
           await value('srem', 'w', 'x', { bucket });
         });
         expect(changes).toEqual([
-          { key: 'w', member: 'x', added: true },
-          { key: 'w', member: 'y', added: true },
+          { key: 'w', member: 'x', added: true, writtenAt },
+          { key: 'w', member: 'y', added: true, writtenAt },
           { key: 'w', member: 'x', added: false },
         ]);
       });

@@ -103,6 +103,7 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
         key,
         value: { i },
         by: expect.any(String),
+        writtenAt: expect.any(Number),
         version: expect.any(String),
         timestamp: expect.any(String),
       });
@@ -128,6 +129,7 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
       };
       await value('set', 'other', 2);
       await value('delete', 'w/1');
+      const writtenAt = expect.any(Number);
       const commonFields = { bucket: 'default', version: expect.any(String), timestamp: expect.any(String) };
       await value('unwatch', wide);
       await value('set', 'w/2', 3);
@@ -136,14 +138,14 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
       const changesByWatch = (id: string): unknown[] =>
         seen.filter((change) => (change as { id: string }).id === id);
       expect(changesByWatch(wide)).toEqual([
-        { id: wide, ...commonFields, key: 'w/1', value: [1], version, timestamp },
-        { id: wide, ...commonFields, key: 'other', value: 2 },
+        { id: wide, ...commonFields, key: 'w/1', value: [1], version, timestamp, writtenAt },
+        { id: wide, ...commonFields, key: 'other', value: 2, writtenAt },
         { id: wide, ...commonFields, key: 'w/1', deleted: true },
       ]);
       expect(changesByWatch(narrow)).toEqual([
-        { id: narrow, ...commonFields, key: 'w/1', value: [1], version, timestamp },
+        { id: narrow, ...commonFields, key: 'w/1', value: [1], version, timestamp, writtenAt },
         { id: narrow, ...commonFields, key: 'w/1', deleted: true },
-        { id: narrow, ...commonFields, key: 'w/2', value: 3 },
+        { id: narrow, ...commonFields, key: 'w/2', value: 3, writtenAt },
       ]);
       socket.off('change');
       expect(await callForError(socket, 'unwatch', narrow)).toMatchObject({ code: 'NOT_FOUND' });
@@ -168,6 +170,7 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
           bucket: 'default',
           key: 'raw/2',
           value: '1.0',
+          writtenAt: expect.any(Number),
           version: expect.any(String),
           timestamp: expect.any(String),
         },

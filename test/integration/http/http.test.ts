@@ -87,7 +87,12 @@ describe('a key', () => {
     const put = await send('PUT', '/key/city', { name: 'Lyon' });
     expect(put.body).toEqual({ success: true, key: 'city', value: { name: 'Lyon' }, ...written });
     const got = await send('GET', '/key/city');
-    expect(got.body).toEqual({ key: 'city', value: { name: 'Lyon' }, ...written });
+    expect(got.body).toEqual({
+      key: 'city',
+      value: { name: 'Lyon' },
+      writtenAt: expect.any(Number),
+      ...written,
+    });
     const { version } = put.body as { version: string };
     expect(got.headers.get('etag')).toBe(`"${version}"`);
     expect(await sendForStatus('HEAD', '/key/city')).toBe(200);

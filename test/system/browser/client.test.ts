@@ -102,7 +102,9 @@ describe('a client in a browser', () => {
     });
     expect(await call('entries', { prefix: 'page/', after: 'page/b' })).toEqual({
       ok: true,
-      value: [{ key: 'page/c', value: 'x', by: expect.any(String), ...written }],
+      value: [
+        { key: 'page/c', value: 'x', by: expect.any(String), writtenAt: expect.any(Number), ...written },
+      ],
     });
   });
 
@@ -125,7 +127,7 @@ describe('a client in a browser', () => {
     await call('delete', 'w/1');
     const about = { id, bucket: 'default', key: 'w/1', ...written };
     expect(await received(2)).toEqual([
-      { ...about, value: [true] },
+      { ...about, value: [true], writtenAt: expect.any(Number) },
       { ...about, deleted: true },
     ]);
     expect(await call('unwatch', id)).toEqual({ ok: true, value: null });

@@ -19,6 +19,7 @@ import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 import {
   addMetadata,
+  addWrittenAt,
   formatWriteId,
   measureCell,
   measureEntries,
@@ -214,7 +215,7 @@ export class Reader {
   entry(bucket: BucketState, key: string): MaybePromise<Row | undefined> {
     if (bucket.policy.storesSetMembers) return this.#readSet(bucket, key);
     const visible = this.#readWithMetadata(bucket, key);
-    return visible && addMetadata(toVisibleRow(key, visible), visible.entry);
+    return visible && addMetadata(toVisibleRow(key, visible), bucket.policy, visible.entry);
   }
 
   #readWithMetadata(bucket: BucketState, key: string): VisibleValue | undefined {
@@ -291,7 +292,10 @@ export class Reader {
     const cell = this.cell(bucket, key);
     this.#budget?.spend(measureEntries(cell));
     const current = withoutRestoredCopies(cell.filter(({ value }) => value !== null));
-    const values = current.map((entry) => ({ value: entry.value as string, ...formatWriteId(entry) }));
+    const values = current.map((entry) => {
+      const sibling = { value: entry.value as string, ...formatWriteId(entry) };
+      return addWrittenAt(sibling, bucket.policy, entry);
+    });
     return { values, context: encodeReadContext(bucket, cell) };
   }
 
@@ -394,11 +398,11 @@ export class Reader {
       const omitted = measureOversizedValue(policy, metadata.entry, maxValueBytes);
       if (omitted !== undefined) {
         const row = { ...toVisibleRow(key, metadata), omitted };
-        return addMetadata(row, metadata.entry);
+        return addMetadata(row, policy, metadata.entry);
       }
     }
     const visible = readVisibleValue(policy, cell, this.#now);
-    return visible && addMetadata(toVisibleRow(key, visible), visible.entry);
+    return visible && addMetadata(toVisibleRow(key, visible), policy, visible.entry);
   }
 
   #buildKeyRow(policy: Policy, cell: Cell, withExpired: boolean): Row | undefined {

@@ -8,7 +8,8 @@ import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import { measureValueBytes } from '../../../model/base/stored-value.js';
 import type { RawPutOp } from '../../../model/write-op.js';
-import { stampToText } from '../../../model/timestamp.js';
+import { getVersion } from '../../../model/renewals-and-invalidations.js';
+import { stampMillis, stampToText } from '../../../model/timestamp.js';
 import type { OpResult } from '../../../replica/core/inputs-and-effects.js';
 import type { Row, WriteResult } from '../../../contract/types/rows.js';
 
@@ -87,11 +88,31 @@ export const toRow = (key: string, value: string, entry: Entry): Row => ({
 });
 
 /**
- * Adds a copy of the entry's tags, and marks an ephemeral value. This may read the entry's frame from the
- * disk.
+ * Sets `writtenAt` in a new row, and returns that row. A renewal keeps the time of the write that it renews. This
+ * may read the entry's frame from the disk.
  */
-export function addMetadata<T extends object>(row: T, { meta }: Entry): T & Pick<Row, 'tags' | 'ephemeral'> {
-  const tagged = meta?.tags ? { ...row, tags: [...meta.tags] } : row;
+export function addWrittenAt<T extends object>(
+  row: T,
+  policy: Policy,
+  entry: Entry,
+): T & Pick<Row, 'writtenAt'> {
+  // The timestamps of a leader bucket are log positions.
+  if (policy.usesConsensus) return row;
+  const { stamp } = policy.hasAmendments ? getVersion(entry) : entry;
+  const dated: T & { writtenAt?: number } = row;
+  dated.writtenAt = stampMillis(stamp);
+  return dated;
+}
+
+/** Like `addWrittenAt`. It also adds a copy of the entry's tags, and marks an ephemeral value. */
+export function addMetadata<T extends object>(
+  row: T,
+  policy: Policy,
+  entry: Entry,
+): T & Pick<Row, 'writtenAt' | 'tags' | 'ephemeral'> {
+  const { meta } = entry;
+  const dated = addWrittenAt(row, policy, entry);
+  const tagged = meta?.tags ? { ...dated, tags: [...meta.tags] } : dated;
   return meta?.owner ? { ...tagged, ephemeral: true } : tagged;
 }
 

@@ -3,6 +3,7 @@ import { FairShare } from '../../../model/base/fair-share.js';
 import { type Cell, isLive, getCellKey } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
 import { toSetMemberKey, splitSetMemberKey } from '../../../model/policies/set.js';
+import { stampMillis } from '../../../model/timestamp.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { IndexRange } from '../../../model/base/key-range.js';
 import { PageBuilder } from './page-builder.js';
@@ -236,10 +237,11 @@ class SetRow {
   /** `undefined` for an empty set. */
   get row(): Row | undefined {
     if (!this.#greatest) return undefined;
+    const writtenAt = stampMillis(this.#greatest.stamp);
     if (this.isOmitted) {
-      return { ...toRow(this.key, '', this.#greatest), omitted: this.#bytes };
+      return { ...toRow(this.key, '', this.#greatest), writtenAt, omitted: this.#bytes };
     }
-    return toRow(this.key, `[${this.#members.join(',')}]`, this.#greatest);
+    return { ...toRow(this.key, `[${this.#members.join(',')}]`, this.#greatest), writtenAt };
   }
 }
 
