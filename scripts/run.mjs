@@ -77,7 +77,7 @@ const PROGRAMS = {
   generate: {
     'api-docs': ['node_modules/typedoc/bin/typedoc', 'the API reference, in docs/api'],
     reference: ['scripts/reference.mjs', 'the generated sections of docs/reference'],
-    'config-schema': ['scripts/config-schema.mjs', 'docs/config.schema.json'],
+    'config-schema': ['scripts/config-schema.mjs', 'docs/config.schema.json and the type ConfigInput'],
     golden: ['dist/test/compatibility/regenerate.js', 'the golden files of the unreleased formats'],
     pictures: ['scripts/pictures.mjs', 'the screenshots in docs/console'],
     sbom: ['scripts/supply-chain/sbom.mjs', 'the software bill of materials, in CycloneDX on stdout'],

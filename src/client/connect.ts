@@ -17,6 +17,7 @@ import { Lifetime } from './lifetime.js';
 import { BROWSER_PLATFORM } from './platform/browser-platform.js';
 import type { ClientPlatform } from './platform/client-platform.js';
 import { NODE_PLATFORM } from './platform/node-platform.js';
+import { checkNoCallback, refuseCallbacks } from './refuse-callbacks.js';
 import { TokenSource } from './token-source.js';
 import { isRecord } from '../model/base/is-json.js';
 
@@ -68,7 +69,9 @@ export function connect(options: EndpointOptions & ConnectOptions): Promise<Clus
 export async function connect(
   target: string | (EndpointOptions & ConnectOptions),
   options: ConnectOptions = {},
+  ...rest: unknown[]
 ): Promise<ClusterDatabase> {
+  checkNoCallback('connect', [target, options, ...rest]);
   if (isRecord(target)) {
     const { endpoints, balance, discover, zone, ...others } = { ...options, ...(target as EndpointOptions) };
     const timeoutMs = checkOptions(others, 'endpoints, balance, discover, zone, ');
@@ -99,7 +102,8 @@ async function openDatabase(
   const cacheSettings = { cache: parseCacheRules(options.cache), timeoutMs, onWarning: session.onWarning };
   const cached = await addCache(new EphemeralKeys(invoker, session.onWarning), cacheSettings);
   const guard = new CallGuard(cached, new Lifetime(undefined, session));
-  return { ...createDatabase(guard), endpoints: () => Promise.resolve(pool.describe()) };
+  const ownMethods = refuseCallbacks({ endpoints: () => Promise.resolve(pool.describe()) });
+  return { ...createDatabase(guard), ...ownMethods };
 }
 
 /**

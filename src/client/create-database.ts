@@ -17,6 +17,7 @@ import { CallGuard } from './call-guard.js';
 import { Lifetime } from './lifetime.js';
 import { createKeyValueStore } from './key-value-store.js';
 import { createLocks } from './locks/locks.js';
+import { refuseCallbacks } from './refuse-callbacks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
 import type { BucketDefaults, StreamOptions, Message } from '../contract/types/options.js';
@@ -32,10 +33,10 @@ export function createDatabase(guard: CallGuard): Database {
     closed ??= invoker.close(pendingCalls);
     return closed;
   };
-  return {
+  return refuseCallbacks<Database>({
     ...createKeyValueStore(guard),
     ...createAdmin(guard),
-    locks: createLocks(guard),
+    locks: refuseCallbacks(createLocks(guard)),
     atomic: () => createAtomicOperation(guard),
     async transaction(callback, options) {
       const { runTransaction } = await import('./transactions/run-transaction.js');
@@ -48,7 +49,7 @@ export function createDatabase(guard: CallGuard): Database {
       if (schema !== undefined) checkSchema(schema);
       const defaults = parseDefaults(options);
       const bucketGuard = new CallGuard(invoker, lifetime, name, defaults);
-      return { name, defaults, ...createKeyValueStore(bucketGuard, schema) } as Bucket<T>;
+      return refuseCallbacks({ name, defaults, ...createKeyValueStore(bucketGuard, schema) }) as Bucket<T>;
     },
     buckets: (options) => guard.call('buckets', [], options),
     publish: (topic, message) =>
@@ -69,7 +70,7 @@ export function createDatabase(guard: CallGuard): Database {
     cacheStats: () => invoker.cacheStats?.() ?? [],
     close,
     [Symbol.asyncDispose]: close,
-  };
+  });
 }
 
 function issueToken(state: SessionState, { onWarning }: Lifetime): string {

@@ -28,6 +28,9 @@ function formatPath(path: readonly PropertyKey[]): string {
 /** Marks a custom issue whose message already says what was found and what was expected. */
 export const WHOLE_SENTENCE = 'wholeSentence';
 
+const PORT_HINT =
+  'set a port, such as 3001, at which other peers and the command line find this peer after each restart';
+
 const MAX_SHOWN_CHARS = 60;
 
 /** Formats a value as it appears in the file, without the credentials of a URL, and truncated if it is long. */
@@ -64,6 +67,7 @@ export function toProblems(issues: readonly z.core.$ZodIssue[], schema: z.ZodTyp
     if (issue.path[0] === 'connectors') return [{ path: issue.path, text: `expected ${issue.message}` }];
     const found = issue.input === undefined ? 'missing' : `found ${formatValue(issue.input)}`;
     const problem = { path: issue.path, text: `${found}, expected ${issue.message}` };
+    if (issue.path[0] === 'port' && issue.input === undefined) return [{ ...problem, hint: PORT_HINT }];
     return [issue.path[0] === 'ifCopied' ? { ...problem, hint: COPY_HINT } : problem];
   });
 }

@@ -1,4 +1,4 @@
-import * as z from 'zod';
+import type * as z from 'zod';
 import { isSameAddress } from '../model/base/address-checks.js';
 import { parsePeerUrl } from '../model/base/addresses.js';
 import { DEFAULT_BUCKET, SYSTEM_BUCKETS } from '../model/base/ids.js';
@@ -15,8 +15,7 @@ import {
 import { getPolicy } from '../model/policies/get-policy.js';
 import { isRecord } from '../model/base/is-json.js';
 
-/** The config as written in a file or passed to `Peer.open`. Only `port` is required. */
-export type ConfigInput = ReadonlyDeep<z.input<typeof configSchema>>;
+export type { ConfigInput } from './config-input.js';
 
 /** Like `Readonly`, but also for nested objects and arrays. */
 type ReadonlyDeep<T> = T extends object ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> } : T;
@@ -216,8 +215,3 @@ const DIALS_PER_PING_TIMEOUT = 3;
 /** The time limit for connecting to a peer and completing the handshake. A slow link needs a longer one. */
 export const getDialTimeoutMs = ({ pingTimeoutMs }: Config['gossip']): number =>
   Math.max(MIN_DIAL_TIMEOUT_MS, Math.floor(pingTimeoutMs / DIALS_PER_PING_TIMEOUT));
-
-/** The JSON schema of config files, as in `docs/config.schema.json`. */
-export function configJsonSchema(): Record<string, unknown> {
-  return { ...z.toJSONSchema(configSchema, { io: 'input' }) };
-}

@@ -3,6 +3,7 @@ import { basename, dirname, resolve, sep } from 'node:path';
 import type { ConnectorDefinition } from '../contract/connectors/definition.js';
 import { isUrl } from '../model/base/address-checks.js';
 import { RumeurError } from '../model/base/errors.js';
+import { isRecord } from '../model/base/is-json.js';
 import { parseConfig, type Config, type ConfigInput } from './config.js';
 import { EnvironmentOverrides, type EnvironmentVariables } from './environment.js';
 import { checkPath } from './check-path.js';
@@ -24,7 +25,7 @@ const SYNTAX_ERROR_MESSAGE = /^(?<problem>.*) at position (?<position>\d+)$/s;
  * @throws RumeurError `CONFIG_INVALID` if the file is unreadable, is not JSON or has invalid fields
  */
 export async function loadConfig(
-  from: string | Partial<ConfigInput>,
+  from: string | ConfigInput,
   cwd: string = process.cwd(),
   variables: EnvironmentVariables = {},
   addDefaults = (fields: unknown): unknown => fields,
@@ -43,6 +44,22 @@ export async function loadConfig(
   const environment = new EnvironmentOverrides(variables, { isOnlySource: false });
   const config = parseConfig(addDefaults(input), from, toPeerName(path), environment);
   return resolvePaths(config, isInstalled(path) ? cwd : dirname(path));
+}
+
+/**
+ * Lets an embedded peer omit its port. The system then chooses one, and the data stays on disk.
+ *
+ * The port stays required if other peers must find this one again after a restart, because it would change.
+ */
+export function addPortDefault(input: unknown): unknown {
+  if (!isRecord(input)) return input;
+  const { port, storage = 'disk', peers = [], host, advertise, temporary } = input;
+  if (port !== undefined) return input;
+  if (host !== undefined || advertise !== undefined) return input;
+  const isAlone = Array.isArray(peers) && peers.length === 0;
+  const staysMember = storage === 'disk' && temporary !== true;
+  if (!isAlone && staysMember) return input;
+  return { ...input, storage, port: 0 };
 }
 
 /**

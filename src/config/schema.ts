@@ -315,9 +315,13 @@ export const configSchema = z
       name: stringField(
         NAME,
         '1 to 64 characters without whitespace, slashes or colons',
-        "The name of this peer. It selects the default dataDir, so set dataDir before you change it. Default: the config file's name without .json.",
+        "The name of this peer. It selects the default dataDir, so set dataDir before you change it. Default: the config file's name without .json. Without a file, peer-<port>, or peer without a fixed port.",
       ).optional(),
-      port: integerField(0, MAX_PORT, 'The TCP port to listen on; 0 lets the system choose.'),
+      port: integerField(
+        0,
+        MAX_PORT,
+        'The TCP port to listen on; 0 lets the system choose. The command line requires it. In the library, the default is a free port, unless host or advertise is set, or a permanent peer on disk has peers.',
+      ),
       host: host
         .default('127.0.0.1')
         .describe(

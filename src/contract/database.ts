@@ -52,8 +52,8 @@ export interface Subscription<T> extends AsyncStream<Message<T>> {
 
 /**
  * A stream of items to read with `for await`. The stream ends when you exit the loop, or at the end of an
- * `await using` block. Methods that return a stream never throw. Instead, the first read rejects with the
- * error.
+ * `await using` block. A method that returns a stream throws only if you pass it a callback. Any other error
+ * rejects the first read.
  */
 export interface AsyncStream<T> extends AsyncIterableIterator<T> {
   /** Collects all items. Do not use it on an endless stream, such as a watch. */
@@ -80,7 +80,7 @@ export interface KeyReader {
    */
   get<T = Json>(key: string, options?: ReadOptions): Promise<AfterJson<T> | undefined>;
   /**
-   * Returns a value with the version and timestamp of its write, or `undefined`.
+   * Returns a value with the version and the time of its write, or `undefined`.
    * @throws the errors of `get`
    */
   entry<T = Json>(key: string, options?: EntryOptions): Promise<KeyValue<AfterJson<T>> | undefined>;
@@ -249,7 +249,7 @@ export interface KeyValueStore extends KeyReader {
    * flags.get('flag:dark-mode');
    * ```
    *
-   * It never throws. `ready` and the snapshot report `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `FORBIDDEN`,
+   * It throws only if you pass it a callback. `ready` and the snapshot report `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `FORBIDDEN`,
    * `LIMIT_REACHED`, and `UNSUPPORTED_BY_POLICY` for a bucket of sets.
    */
   view<T = Json>(options?: ViewOptions): LiveView<AfterJson<T>>;
@@ -349,13 +349,14 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
 /**
  * A Rumeur database: an embedded `Peer`, or a remote peer through `connect` of `rumeur/client`.
  *
- * Get one from `Peer.open`, `openShared` or `connect`, share it across your program, and call `close` when you are done.
+ * Get one from `Peer.open`, `openShared` or `connect`, share it across your program, and call `close` when you are done,
+ * or declare it with `await using`.
  * End each stream that you stop reading, by leaving its loop or calling `return`. Reads return the peer's
  * local data, which may be stale, unless you pass `consistency: 'linearizable'` in a leader bucket. A
  * remote client reads no data that is older than what it has written or read, unless those writes are lost.
  *
- * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument or
- * an unknown option, and `CLOSED` after `close`. An aborted call fails with the reason of its `signal`.
+ * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument,
+ * an unknown option or a callback that it would ignore, and `CLOSED` after `close`. An aborted call fails with the reason of its `signal`.
  *
  * Only a remote client retries calls. A write that was aborted, or that failed with `OUTCOME_UNKNOWN` or
  * `QUORUM_NOT_REACHED`, may still be applied. Pass an `idempotencyKey` if a retry must not apply it twice.

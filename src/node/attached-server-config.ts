@@ -10,4 +10,7 @@ export interface HttpServer {
 }
 
 /** The config of a peer that shares a program's HTTP server, and therefore its host and port. */
-export type AttachedServerConfig = Omit<ConfigInput, 'port' | 'host'> & { readonly server: HttpServer };
+export type AttachedServerConfig = Omit<ConfigInput, 'port' | 'host'> & {
+  /** The program's HTTP server. The peer handles only its paths under `/rumeur/`. */
+  readonly server: HttpServer;
+};

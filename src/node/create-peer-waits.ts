@@ -1,6 +1,7 @@
 /** Implements `whenReady` and `whenSynced`, for `Peer` and for `openShared`. */
 import type { CallGuard } from '../client/call-guard.js';
 import { createClosedError } from '../client/lifetime.js';
+import { refuseCallbacks } from '../client/refuse-callbacks.js';
 import { sleep, unlessAborted, waitAtMost, whenAborted } from '../contract/abort.js';
 import type { NotReady } from '../contract/schemas/status.js';
 import { pickOptions } from '../contract/shared-options.js';
@@ -49,10 +50,10 @@ export function createPeerWaits(guard: CallGuard, checkReady: Check<NotReady>): 
         end();
       }
     });
-  return {
+  return refuseCallbacks<PeerWaits>({
     whenReady: (options) => wait('whenReady', [checkReady], options),
     whenSynced: (options) => wait('whenSynced', [checkReady, checkSync], options),
-  };
+  });
 }
 
 /** Runs the check at least once. Returns the last obstacle if it has not succeeded by the deadline. */

@@ -3,8 +3,9 @@ import { traceCalls } from '../client/call-tracing.js';
 import { CallGuard } from '../client/call-guard.js';
 import { Lifetime } from '../client/lifetime.js';
 import { createKeyReader } from '../client/key-value-store.js';
+import { refuseCallbacks } from '../client/refuse-callbacks.js';
 import type { ConfigInput } from '../config/config.js';
-import { loadConfig } from '../config/load-config.js';
+import { addPortDefault, loadConfig } from '../config/load-config.js';
 import type { Database, KeyReader } from '../contract/database.js';
 import type { AbortOption, BackupOptions, OpenOptions } from '../contract/types/options.js';
 import type { PeerWaits } from '../contract/types/peer-waits.js';
@@ -65,7 +66,7 @@ export interface Peer extends Database, PeerWaits {
   backup(options?: BackupOptions): AsyncIterable<Uint8Array>;
 }
 
-/** A read-only view of all buckets at one point in time. */
+/** A read-only view of all buckets at one point in time. It also closes at the end of a `using` block. */
 export interface Snapshot extends KeyReader {
   /** Frees the old values that the snapshot has retained. Reads after `close` may return newer data. */
   close(): void;
@@ -73,10 +74,14 @@ export interface Snapshot extends KeyReader {
   [Symbol.dispose](): void;
 }
 
+// A union of the two configs would hide the hover text of each field that both have.
 /** Opens embedded peers. */
-export const Peer = {
+export const Peer = refuseCallbacks({
   /**
    * Opens the store, listens on the port and starts dialling the configured peers.
+   *
+   * Without a config, the peer keeps its data in `.rumeur/peer`, and listens on a free port of this machine. It
+   * ignores environment variables such as `PORT`: see `configFromEnv`.
    *
    * With a `server` instead of a port, the peer shares the program's HTTP server and handles only paths under
    * `/rumeur/`. The server may start listening before or after this call, and `close` leaves it open. Plain
@@ -87,15 +92,18 @@ export const Peer = {
    *   `restoreFrom`: `NOT_FOUND`, `BACKUP_INVALID`, `INVALID_STATE` (the data directory has other data),
    *   `CLUSTER_MISMATCH`, `BUCKET_UNKNOWN`, `CLOCK_DRIFT`, `PEER_UNREACHABLE` (DNS failed)
    */
-  async open(config: string | ConfigInput | AttachedServerConfig, options: OpenOptions = {}): Promise<Peer> {
+  async open(
+    config: string | (ConfigInput & Partial<Pick<AttachedServerConfig, 'server'>>) = {},
+    options: OpenOptions = {},
+  ): Promise<Peer> {
     const { config: plainConfig, server } = extractServer(config);
     // Fake timers replace `Date`, so the default must look it up on each call.
     const { clock = () => Date.now(), restoreFrom, generation } = options;
-    const loadedConfig = await loadConfig(plainConfig);
+    const loadedConfig = await loadConfig(plainConfig, undefined, undefined, addPortDefault);
     const node = await PeerNode.open(loadedConfig, clock, { server, restoreFrom, generation });
     return createPeer(node);
   },
-};
+});
 
 function logWarning({ logger, services }: PeerNode, warning: RumeurError): void {
   const { code, message, hint, details } = warning;
@@ -122,20 +130,8 @@ function createPeer(node: PeerNode): Peer {
       validateOptions(signature, options, signal);
       return action().catch((thrown: unknown) => Promise.reject(toRumeurError(thrown)));
     });
-  return traceCalls<Peer>({
-    ...createDatabase(guard),
-    get id() {
-      return services.cluster.peerId;
-    },
-    name: node.config.name,
+  const ownMethods = refuseCallbacks<Pick<Peer, 'sessionToken' | 'backup' | 'snapshot'>>({
     sessionToken: () => services.sessions.getPeerToken(),
-    get port() {
-      return node.ownAddress.port;
-    },
-    get url() {
-      return node.ownAddress.url;
-    },
-    ...createPeerWaits(guard, (timeoutMs) => services.status.checkReady(timeoutMs)),
     backup: (options) => services.backupStreams.create(options),
     snapshot: (options) =>
       run('snapshot', options, async () => {
@@ -147,7 +143,22 @@ function createPeer(node: PeerNode): Peer {
         const invoker = createLocalInvoker(dispatcher, close, snapshotServices);
         const observed = observeCalls(invoker, services, node.config.name);
         const reader = createKeyReader(new CallGuard(observed, guard.lifetime));
-        return traceCalls({ ...reader, close: end, [Symbol.dispose]: end });
+        return traceCalls({ ...refuseCallbacks(reader), close: end, [Symbol.dispose]: end });
       }),
+  });
+  return traceCalls<Peer>({
+    ...createDatabase(guard),
+    get id() {
+      return services.cluster.peerId;
+    },
+    name: node.config.name,
+    get port() {
+      return node.ownAddress.port;
+    },
+    get url() {
+      return node.ownAddress.url;
+    },
+    ...createPeerWaits(guard, (timeoutMs) => services.status.checkReady(timeoutMs)),
+    ...ownMethods,
   });
 }

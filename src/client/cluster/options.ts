@@ -13,9 +13,17 @@ export type BalanceRule = 'latency' | 'round-robin' | 'weighted';
 export interface EndpointOptions {
   /**
    * The addresses of 1 to 64 peers of one cluster, in the same form as the URL of a single peer. A `weight`
-   * is a positive number, by default 1, and applies only with `balance: 'weighted'`.
+   * applies only with `balance: 'weighted'`.
    */
-  readonly endpoints: readonly (string | { readonly url: string; readonly weight?: number | undefined })[];
+  readonly endpoints: readonly (
+    | string
+    | {
+        /** The address of the peer. */
+        readonly url: string;
+        /** Its share of the calls, relative to the other weights. Default 1. */
+        readonly weight?: number | undefined;
+      }
+  )[];
   /**
    * - `latency` (default): stays with one random endpoint within 15 ms of the fastest, and chooses again
    *   every minute.

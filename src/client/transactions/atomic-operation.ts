@@ -3,6 +3,7 @@ import type { AtomicOperation } from '../../contract/types/transaction-builders.
 import { RumeurError } from '../../model/base/errors.js';
 import { type CallGuard, copyItem } from '../call-guard.js';
 import { discardLoads } from '../get-or-set.js';
+import { checkNoCallback } from '../refuse-callbacks.js';
 import type { TransactionItem } from '../../contract/types/transactions.js';
 
 /** Collects the items of one `txn` call. The operation validates their keys and options. */
@@ -22,7 +23,8 @@ export function createAtomicOperation(guard: CallGuard): AtomicOperation {
     set: (key, value, options) => add({ ...options, key, value: encodeValue(value, guard.invoker.limits) }),
     delete: (key, options) => add({ ...options, key, deleted: true }),
     incr: (key, incr = 1, options) => add({ ...options, key, incr }),
-    async commit(options) {
+    async commit(options, ...rest: unknown[]) {
+      checkNoCallback('commit', [options, ...rest]);
       const list = getItems();
       items = undefined;
       for (const item of list) {

@@ -15,21 +15,24 @@ function integer(min: number, max: number, fallback: number, description: string
 }
 
 export const connectorDefinition = z.strictObject({
-  from: z.strictObject({
-    bucket: z
-      .string({ error: 'a bucket name' })
-      .regex(/^[a-z0-9_*-]{1,64}$/, { error: 'a bucket name, or a pattern with *' })
-      .refine((name) => name !== CONNECTORS_BUCKET, { error: 'a bucket other than "connectors"' })
-      .describe('The source bucket, or a pattern in which * matches any characters.'),
-    prefix: z.string({ error: 'a string' }).default('').describe('Only keys that start with this text.'),
-  }),
+  from: z
+    .strictObject({
+      bucket: z
+        .string({ error: 'a bucket name' })
+        .regex(/^[a-z0-9_*-]{1,64}$/, { error: 'a bucket name, or a pattern with *' })
+        .refine((name) => name !== CONNECTORS_BUCKET, { error: 'a bucket other than "connectors"' })
+        .describe('The source bucket, or a pattern in which * matches any characters.'),
+      prefix: z.string({ error: 'a string' }).default('').describe('Only keys that start with this text.'),
+    })
+    .describe('The keys to replicate.'),
   transform: z.string().min(1).optional().describe('A module whose default export changes each record.'),
-  to: sinkOptions,
+  to: sinkOptions.describe('The target.'),
   batch: z
     .strictObject({
       maxRecords: integer(1, 100_000, 2000, 'The number of records at which a batch is full.'),
       maxDelayMs: integer(0, HOUR_MS, 0, 'How long a batch may wait for more records, in milliseconds.'),
     })
+    .describe('How the connector groups records for the target.')
     .prefault({}),
   retentionMs: integer(
     1000,
@@ -54,6 +57,8 @@ export interface SourceRecord extends RecordKey {
   readonly value: ExactJson | Uint8Array;
   readonly version: string;
   readonly timestamp: string;
+  /** When the value was written, in milliseconds since 1970. A leader bucket stores no time. */
+  readonly writtenAt?: number | undefined;
   /** When the value expires, in milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
 }

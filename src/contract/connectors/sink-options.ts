@@ -1,6 +1,9 @@
 /** The `to` field of a connector's definition. This file must import no sink and no driver. */
 import * as z from 'zod';
 
+const typeField = <T extends string>(type: T) =>
+  z.literal(type).describe('The kind of target: postgres, redis, nats, webhook, rumeur or module.');
+
 const serverUrl = {
   url: z.string().min(1).optional().describe('The URL of the server. Use urlFile if it has a password.'),
   urlFile: z.string().min(1).optional().describe('A file that contains the URL of the server.'),
@@ -28,14 +31,14 @@ const certWithKey = z.refine<SinkTlsFiles>(
 );
 
 const moduleOptions = z.strictObject({
-  type: z.literal('module'),
+  type: typeField('module'),
   module: z.string().min(1).describe('A module whose default export is a function that returns a sink.'),
   options: z.record(z.string(), z.unknown()).default({}).describe('The argument of that function.'),
 });
 
 const postgresOptions = z
   .strictObject({
-    type: z.literal('postgres'),
+    type: typeField('postgres'),
     ...serverUrl,
     ...tlsFiles.shape,
     table: z
@@ -53,7 +56,7 @@ export type PostgresSinkOptions = z.output<typeof postgresOptions>;
 
 const redisOptions = z
   .strictObject({
-    type: z.literal('redis'),
+    type: typeField('redis'),
     ...serverUrl,
     ...tlsFiles.shape,
     keyPrefix: z.string().optional().describe('The text before <bucket>:<key>. Defaults to <connector>:.'),
@@ -63,7 +66,7 @@ export type RedisSinkOptions = z.output<typeof redisOptions>;
 
 const natsOptions = z
   .strictObject({
-    type: z.literal('nats'),
+    type: typeField('nats'),
     ...serverUrl,
     ...tlsFiles.shape,
     subject: z
@@ -78,7 +81,7 @@ export type NatsSinkOptions = z.output<typeof natsOptions>;
 
 const webhookOptions = z
   .strictObject({
-    type: z.literal('webhook'),
+    type: typeField('webhook'),
     ...serverUrl,
     ...tlsFiles.shape,
     secretFile: z.string().min(1).describe('A file with the signing secrets ("whsec_..."), one per line.'),
@@ -90,7 +93,7 @@ export type WebhookSinkOptions = z.output<typeof webhookOptions>;
 
 const rumeurOptions = z
   .strictObject({
-    type: z.literal('rumeur'),
+    type: typeField('rumeur'),
     endpoints: z.array(z.string()).min(1).optional().describe('Peers of the target. Default: this cluster.'),
     bucket: z.string().min(1).describe('The target bucket, with the policy lww or leader.'),
     keyPrefix: z.string().default('').describe('Text to put before each key.'),

@@ -21,5 +21,6 @@ function encodeCharacter(character: string): string {
  * escapeSubject('urn:shop:zoé'); // 'urn%3Ashop%3Azo%C3%A9'
  * ```
  */
-export const escapeSubject = (subject: string): string =>
-  subject.replace(new RegExp(`^\\.|[^${PLAIN_CHARACTERS}]`, 'gu'), encodeCharacter);
+export function escapeSubject(subject: string): string {
+  return subject.replace(new RegExp(`^\\.|[^${PLAIN_CHARACTERS}]`, 'gu'), encodeCharacter);
+}

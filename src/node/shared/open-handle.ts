@@ -41,7 +41,7 @@ interface ClientEntry {
 
 /** Implements `openShared`. @param clients the open clients of this process */
 export async function openHandle(
-  input: string | Partial<ConfigInput>,
+  input: string | ConfigInput,
   options: OpenSharedOptions,
   clients = getProcessClients(),
 ): Promise<SharedDatabase> {

@@ -1,4 +1,5 @@
 import { traceCalls } from '../../client/call-tracing.js';
+import { checkNoCallback } from '../../client/refuse-callbacks.js';
 import type { ConfigInput } from '../../config/config.js';
 import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/open-shared-options.js';
 
@@ -17,15 +18,20 @@ import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/ope
  * Further calls in one process share the connection of the first, until each result has been closed. See
  * docs/guides/embed.md.
  *
- * @param config as for `Peer.open`, but without `server` and with storage on disk. `port` is optional,
- *   unless the config has `peers`, `host` or `advertise`.
+ * @param config as for `Peer.open`, but without `server` and with storage on disk.
  * @throws the errors of `Peer.open`; `CONFIG_INVALID` naming the fields that differ from the owner's config;
  *   `PEER_UNREACHABLE` if no owner responds for `timeoutMs`; `ARGUMENT_INVALID`
  */
+export function openShared(
+  config?: string | ConfigInput,
+  options?: OpenSharedOptions,
+): Promise<SharedDatabase>;
 export async function openShared(
-  config: string | Partial<ConfigInput> = {},
+  config: string | ConfigInput = {},
   options: OpenSharedOptions = {},
+  ...rest: unknown[]
 ): Promise<SharedDatabase> {
+  checkNoCallback('openShared', [config, options, ...rest]);
   const { openHandle } = await import('./open-handle.js');
   return traceCalls(await openHandle(config, options));
 }

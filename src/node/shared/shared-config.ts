@@ -1,7 +1,7 @@
 /** Decides which configs several processes can share, and whether two processes have the same one. */
 import { configError } from '../../config/config-errors.js';
 import { type Config, type ConfigInput, parseConfig } from '../../config/config.js';
-import { loadConfig } from '../../config/load-config.js';
+import { addPortDefault, loadConfig } from '../../config/load-config.js';
 import { isSink } from '../../contract/connectors/definition.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isRecord } from '../../model/base/is-json.js';
@@ -11,7 +11,7 @@ import { hashText } from '../../model/idempotency-record-keys.js';
 export type ConfigDigest = Readonly<Record<string, string>>;
 
 /** @throws RumeurError `CONFIG_INVALID` */
-export async function loadSharedConfig(input: string | Partial<ConfigInput>): Promise<Config> {
+export async function loadSharedConfig(input: string | ConfigInput): Promise<Config> {
   const source = typeof input === 'string' ? input : 'the config';
   if ('server' in (Object(input) as object)) {
     const text = 'not allowed with openShared, because only one of the processes runs the peer';
@@ -26,14 +26,11 @@ export async function loadSharedConfig(input: string | Partial<ConfigInput>): Pr
   return config;
 }
 
-/** The processes of one host find their peer through its data directory. Only other peers need a fixed port. */
+/** Port 0 would otherwise default to memory storage. */
 function addSharedDefaults(input: unknown): unknown {
   if (!isRecord(input)) return input;
-  const { port, storage = 'disk', peers = [], host, advertise } = input;
-  const hasNoPeers = Array.isArray(peers) && peers.length === 0;
-  const isAlone = hasNoPeers && host === undefined && advertise === undefined;
-  if (port === undefined && isAlone) return { ...input, storage, port: 0 };
-  return { ...input, storage };
+  const { storage = 'disk' } = input;
+  return addPortDefault({ ...input, storage });
 }
 
 /** Omits the default values, so that a release with new defaults can replace the processes one by one. */

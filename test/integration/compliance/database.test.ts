@@ -16,9 +16,11 @@ import {
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
+import { describeCallbacks } from './callbacks.suite.js';
 import { BAD_INPUT, LIMITS } from './database.bad-input.js';
 import { describeFlowControl } from './flow-control.suite.js';
 import { describeGetOrSet } from './get-or-set.suite.js';
+import { describeWrittenAt } from './written-at.suite.js';
 
 const fixture = new PeerFixture();
 afterAll(() => fixture.close());
@@ -69,6 +71,7 @@ const IMPLEMENTATIONS: [string, (config: ConfigInput) => Promise<Subject>][] = [
 ];
 
 const WRITTEN = { version: expect.any(String), timestamp: expect.stringMatching(/^[0-9a-f]{16}$/) };
+const DATED = { writtenAt: expect.any(Number) };
 const BYTES = Uint8Array.from([0, 255, 128, 34]);
 const toPlain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
@@ -113,9 +116,11 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     expect(written).toEqual(WRITTEN);
     expect(await db.get('value')).toEqual(value);
     expect(await db.has('value')).toBe(true);
-    expect(await db.entry('value')).toEqual({ key: 'value', value, ...written });
+    expect(await db.entry('value')).toEqual({ key: 'value', value, ...written, ...DATED });
     expect(await db.getMany(new Set(['missing', 'value']))).toEqual([undefined, value]);
-    expect(await db.entries({ prefix: 'value' }).toArray()).toEqual([{ key: 'value', value, ...written }]);
+    expect(await db.entries({ prefix: 'value' }).toArray()).toEqual([
+      { key: 'value', value, ...written, ...DATED },
+    ]);
     expect((await db.explain('value')).writes).toMatchObject([{ value, ...written }]);
   });
 
@@ -226,8 +231,8 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     await carts.set('c', 2, { context });
     await db.set('c', BYTES, { bucket: 'carts', context });
     expect((await carts.siblings('c')).values).toEqual([
-      { value: 2, ...WRITTEN },
-      { value: BYTES, ...WRITTEN },
+      { value: 2, ...WRITTEN, ...DATED },
+      { value: BYTES, ...WRITTEN, ...DATED },
     ]);
     await db.set('seat', 'Ada', { bucket: 'locks' });
     expect(await db.bucket('locks').get('seat', { consistency: 'linearizable' })).toBe('Ada');
@@ -248,7 +253,7 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     const changes = db.watch({ prefix: 'w:' });
     const [written] = await Promise.all([db.set('w:1', BYTES), db.set('other', 1), db.delete('w:1')]);
     expect(await take(changes, (_, count) => count === 2)).toEqual([
-      { bucket: 'default', key: 'w:1', value: BYTES, ...written },
+      { bucket: 'default', key: 'w:1', value: BYTES, ...written, ...DATED },
       { bucket: 'default', key: 'w:1', deleted: true, ...WRITTEN },
     ]);
     expect(await changes.next()).toEqual({ done: true, value: undefined });
@@ -309,6 +314,8 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   });
 
   describeFlowControl(() => db);
+  describeCallbacks(() => db);
+  describeWrittenAt(() => db);
   describeGetOrSet(
     () => db,
     () => connect(peer.url),
@@ -344,4 +351,11 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     await expect(result).rejects.toMatchObject({ name: 'RumeurError', code });
     expect(await db.buckets()).toEqual(before);
   });
+});
+
+test('connect, openShared and Peer.open refuse a callback', async () => {
+  const callback = (() => undefined) as never;
+  await expect(connect('localhost:1', callback)).rejects.toThrow('await connect(');
+  await expect(openShared({}, callback)).rejects.toThrow('await openShared(');
+  await expect(fixture.openWith({}, callback)).rejects.toThrow('await open(');
 });

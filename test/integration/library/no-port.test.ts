@@ -1,0 +1,83 @@
+import { afterEach, expect, jest, test } from '@jest/globals';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { loadConfig } from '../../../src/config/load-config.js';
+import { type ConfigInput, Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const QUIET = { log: { level: 'silent' } } as const;
+
+const fixture = new PeerFixture();
+afterEach(async () => {
+  jest.restoreAllMocks();
+  await fixture.close();
+});
+
+async function open(config?: ConfigInput | string): Promise<Peer> {
+  jest.spyOn(process, 'cwd').mockReturnValue(fixture.folder);
+  // eslint-disable-next-line no-restricted-properties -- opening is the subject
+  return fixture.track(await Peer.open(config));
+}
+
+test('a peer without a config finds its data and its id after a restart', async () => {
+  const first = await open();
+  await first.set('city', 'Lyon');
+  const { id } = first;
+  await first.close();
+  const second = await open(QUIET);
+  expect(await second.get('city')).toBe('Lyon');
+  expect(second.id).toBe(id);
+  expect(existsSync(join(fixture.folder, '.rumeur/peer'))).toBe(true);
+});
+
+test('a leader bucket stays writable after a restart on another port', async () => {
+  const config = { ...QUIET, dataDir: 'data', buckets: { stock: { policy: 'leader', voters: 1 } } } as const;
+  const first = await open(config);
+  await first.incr('mug', 2, { bucket: 'stock' });
+  await first.close();
+  const second = await open(config);
+  expect(await second.incr('mug', 1, { bucket: 'stock' })).toMatchObject({ value: 3 });
+});
+
+test('two data directories get two ports, and neither is PORT', async () => {
+  const one = await open({ ...QUIET, dataDir: 'one' });
+  jest.replaceProperty(process, 'env', { ...process.env, PORT: String(one.port) });
+  const two = await open({ ...QUIET, dataDir: 'two' });
+  expect(two.port).not.toBe(one.port);
+});
+
+test('a second open of one directory names it, and offers openShared', async () => {
+  await open(QUIET);
+  await expect(open(QUIET)).rejects.toMatchObject({
+    code: 'IN_USE',
+    message: expect.stringContaining(join('.rumeur', 'peer')),
+    hint: expect.stringContaining('openShared'),
+  });
+});
+
+test.each([{ peers: [3001] }, { host: '0.0.0.0' }, { advertise: 'http://shop.example:3001' }])(
+  'a peer that others must find again needs a port: %j',
+  async (config) => {
+    await expect(open(config)).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+      hint: expect.stringContaining('set a port'),
+    });
+  },
+);
+
+test.each([{ temporary: true }, { storage: 'memory' }] as const)(
+  'a peer that does not stay a member links without a port: %j',
+  async (config) => {
+    const seed = await fixture.open('seed');
+    await seed.set('city', 'Lyon');
+    const peer = await open({ ...QUIET, ...config, peers: [seed.url] });
+    await peer.whenSynced();
+    expect(await peer.get('city')).toBe('Lyon');
+  },
+);
+
+test('a file without a port suits the library, but not the command line', async () => {
+  const file = fixture.write('shop.json', JSON.stringify(QUIET));
+  expect((await open(file)).name).toBe('shop');
+  await expect(loadConfig(file)).rejects.toMatchObject({ hint: expect.stringContaining('command line') });
+});
