@@ -1,37 +1,21 @@
 /* Renders the generated sections of docs/reference as Markdown. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import ts from 'typescript';
 import { COMMIT_FLAGS, CONSISTENCY } from '../../cli/command.js';
 import { type CommandName, COMMANDS, listCommands } from '../../cli/command-registry.js';
 import { getExitCode } from '../../cli/exit-codes.js';
 import { buildHelp, GLOBAL_OPTIONS, listOptions, loadTexts } from '../../cli/command-parser-and-help.js';
 import { PROGRAM_NAME } from '../../cli/program-name.js';
-import { configJsonSchema } from '../../src/config/config.js';
 import type { Resource } from '../../src/contract/operation.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { CAPACITIES } from '../../src/model/base/table-definitions.js';
 import { COUNTERS, GAUGES } from '../../src/server/http/monitoring/metrics.js';
 import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.js';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
-import { type MarkdownPage, readPages, ROOT, parseTableRows } from './markdown.js';
+import { buildJsonSchema, type Field } from './config-fields.js';
+import { LIBRARY_SECTIONS } from './library-reference.js';
+import { code, escapeProse, fence, table, toSentence } from './markdown-builders.js';
+import { type MarkdownPage, readPages, parseTableRows } from './markdown.js';
 import { ERROR_STATUSES, ERROR_TABLE } from '../../src/model/base/error-table.js';
-
-const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
-const fence = (language: string, text: string): string => `\`\`\`${language}\n${text.trim()}\n\`\`\``;
-const toSentence = (text: string): string =>
-  text.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.');
-
-/** Escapes `<` and `*` outside of code, where Markdown would read them as a tag or as emphasis. */
-const escapeProse = (text: string): string =>
-  text.replace(/```[^]*?```|`[^`]*`|\*\*|[<*]/g, (match) => (match.length === 1 ? `\\${match}` : match));
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string =>
-    `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;
-  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
-}
 
 async function readHelp(name?: CommandName): Promise<string> {
   // Commander wraps help text to the terminal width. Hide the terminal so that the page is the same
@@ -76,18 +60,6 @@ async function renderCommands(): Promise<string> {
   return parts.join('\n\n');
 }
 
-interface Field {
-  readonly description?: string;
-  readonly default?: unknown;
-  readonly type?: string;
-  readonly enum?: readonly unknown[];
-  readonly minimum?: number;
-  readonly maximum?: number;
-  readonly anyOf?: readonly Field[];
-  readonly properties?: Readonly<Record<string, Field>>;
-  readonly additionalProperties?: Field | false;
-}
-
 function describeType({ enum: values, anyOf, type = '', minimum, maximum }: Field): string {
   if (values) return values.map((value) => code(JSON.stringify(value))).join(', ');
   if (anyOf) return anyOf.map(describeType).join(' or ');
@@ -103,9 +75,9 @@ function listFields(path: string, field: Field): string[][] {
   const children = [field, ...(field.anyOf ?? [])].flatMap(({ properties = {} }) =>
     Object.entries(properties),
   );
-  const perName = field.additionalProperties
-    ? Object.entries(field.additionalProperties.properties ?? {})
-    : [];
+  // docs/guides/connectors.md lists the fields of a connector.
+  const item = path === 'connectors' ? undefined : field.additionalProperties;
+  const perName = item ? Object.entries(item.properties ?? {}) : [];
   return [
     [code(path), shown, describeType(field), escapeProse(field.description ?? '')],
     ...children.flatMap(([name, child]) => listFields(`${path}.${name}`, child)),
@@ -115,7 +87,7 @@ function listFields(path: string, field: Field): string[][] {
 
 function renderConfig(): string {
   const head = ['Field', 'Default', 'Values', 'Description'];
-  const fields = Object.entries((configJsonSchema() as Field).properties ?? {}).map(([name, field]) => ({
+  const fields = Object.entries(buildJsonSchema().properties ?? {}).map(([name, field]) => ({
     name,
     rows: listFields(name, field),
   }));
@@ -256,89 +228,6 @@ function renderPermissions(): string {
   );
 }
 
-function readDocstring(node: ts.Node): string {
-  const comment = ts.getJSDocCommentsAndTags(node).filter(ts.isJSDoc).at(-1)?.getText() ?? '';
-  // Remove the comment markers, turn links into code, and start a paragraph at each tag.
-  const text = comment
-    .replace(/^\/\*\*\s*|\s*\*\/$/g, '')
-    .replace(/^ *\* ?/gm, '')
-    .replace(/\{@link ([^}]+)\}/g, '`$1`')
-    .replace(/\s*@param (\w+)/g, '\n\n`$1`:')
-    .replace(
-      /\s*@(throws|returns|example)/g,
-      (_match, tag: string) => `\n\n${toSentence(tag).slice(0, -1)}:`,
-    );
-  return escapeProse(text.trim());
-}
-
-/** Returns the source text of a declaration, without its body or initialiser. */
-function readSignature(node: ts.Node): string {
-  const { body, initializer } = node as { body?: ts.Node; initializer?: ts.Node };
-  const implementation = body ?? initializer;
-  const end = implementation?.getStart() ?? node.getEnd();
-  const text = node.getText().slice(0, end - node.getStart());
-  // Remove the modifiers, one level of indentation, and the trailing punctuation.
-  return text
-    .replace(/^export |\basync /g, '')
-    .replace(/\n {2}/g, '\n')
-    .replace(/[\s;=]+$/, '');
-}
-
-const isPublic = (member: ts.ClassElement | ts.TypeElement): boolean =>
-  member.name !== undefined &&
-  !ts.isPrivateIdentifier(member.name) &&
-  !(ts.getCombinedModifierFlags(member) & ts.ModifierFlags.NonPublicAccessibilityModifier) &&
-  !ts.getJSDocTags(member).some(({ tagName }) => tagName.text === 'internal');
-
-/** Whether a docstring only refers to the same method of another interface, as most of those of `Bucket` do. */
-const isCrossReference = (member: ts.Node): boolean => /^See `[\w.]+`\.$/.test(readDocstring(member));
-
-function renderDeclaration(node: ts.Statement): string[] {
-  const isExported = node.getText().startsWith('export ');
-  if (!isExported) return [];
-  // The implementation of an overloaded function has no docstring, and callers cannot use its signature.
-  if (ts.isFunctionDeclaration(node) && readDocstring(node) === '') return [];
-  if (ts.isFunctionDeclaration(node) || ts.isTypeAliasDeclaration(node)) {
-    return [`### ${node.name?.text ?? ''}`, readDocstring(node), fence('ts', readSignature(node))];
-  }
-  if (!ts.isInterfaceDeclaration(node) && !ts.isClassDeclaration(node)) return [];
-  const members = [...node.members].filter((member) => isPublic(member) && !isCrossReference(member));
-  const heritage = (node.heritageClauses ?? []).map((clause) => code(clause.getText().replace(/\s+/g, ' ')));
-  const head = [`### ${node.name?.text ?? ''}`, heritage.join(' '), readDocstring(node)];
-  if (members.length === 0) return head;
-  if (members.every(ts.isPropertySignature)) {
-    const rows = members.map((member) => [
-      code(
-        readSignature(member)
-          .replace(/^readonly | \| undefined$/g, '')
-          .replace(/\s+/g, ' '),
-      ),
-      readDocstring(member),
-    ]);
-    return [...head, table(['Field', 'Description'], rows)];
-  }
-  return [
-    ...head,
-    ...members.flatMap((member, i) => {
-      const name = member.name?.getText() ?? '';
-      const isOverload = members[i - 1]?.name?.getText() === name;
-      return [
-        isOverload ? '' : `#### ${code(name)}`,
-        fence('ts', readSignature(member)),
-        readDocstring(member),
-      ];
-    }),
-  ];
-}
-
-const renderModules = (...files: string[]): string =>
-  files
-    .map((file) => readFileSync(join(ROOT, 'src', file), 'utf8'))
-    .flatMap((text) => [...ts.createSourceFile('module.ts', text, ts.ScriptTarget.Latest, true).statements])
-    .flatMap(renderDeclaration)
-    .filter((part) => part !== '')
-    .join('\n\n');
-
 const FOLDERS = { 'Start here': '', Guides: 'guides/', Reference: 'reference/', Internals: 'internals/' };
 
 function formatPageLink({ path, text }: MarkdownPage): string {
@@ -366,25 +255,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
   index: { contents: renderContents },
   'reference/cli': { options: renderCommonOptions, commands: renderCommands },
   'reference/config': { fields: renderConfig },
-  'reference/library': {
-    peer: () =>
-      renderModules(
-        'node/peer.ts',
-        'contract/types/peer-waits.ts',
-        'node/shared/open-shared.ts',
-        'contract/types/open-shared-options.ts',
-      ),
-    client: () => renderModules('client/connect.ts'),
-    database: () => renderModules('contract/database.ts'),
-    options: () =>
-      renderModules(
-        'contract/types/values.ts',
-        'contract/types/options.ts',
-        'contract/types/locks.ts',
-        'contract/types/transaction-builders.ts',
-        'contract/types/transactions.ts',
-      ),
-  },
+  'reference/library': LIBRARY_SECTIONS,
   'reference/http': { routes: () => renderCalls('HTTP'), parameters: renderParameters },
   'reference/events': { events: () => renderCalls('event') },
   'reference/errors': { codes: renderErrors },
