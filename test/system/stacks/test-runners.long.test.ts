@@ -11,7 +11,7 @@ const RUN_TIMEOUT_MS = 120_000;
 const JEST = ['node_modules/jest/bin/jest.js', '--testTimeout=30000', '--runInBand'];
 const VITEST = ['node_modules/vitest/vitest.mjs', 'run', '--testTimeout=30000'];
 /** The file for each code block of the guide, in order. */
-const GUIDE_FILES = ['guide.spec.mjs', 'guide.spec.cjs', 'guide-timers.mjs', 'guide-clock.mjs'];
+const GUIDE_FILES = ['guide.spec.mjs', 'guide-two-peers.mjs'];
 
 let project: UserProject;
 
@@ -32,9 +32,9 @@ const run = (args: readonly string[]) =>
   spawnSync(NODE, args, { cwd: project.directory, encoding: 'utf8', timeout: RUN_TIMEOUT_MS });
 
 test.each([
-  ['Jest', [...JEST, 'guide.spec.cjs', 'jest.spec.cjs']],
+  ['Jest', [...JEST, 'jest.spec.cjs']],
   ['Vitest', [...VITEST, 'guide.spec.mjs', 'vitest.spec.mjs']],
-  ['node:test', ['--test', 'guide-timers.mjs', 'guide-clock.mjs', 'node.spec.cjs']],
+  ['node:test', ['--test', 'guide-two-peers.mjs', 'node.spec.cjs']],
 ])(
   'the tests pass under %s, and the runner exits',
   (_runner, args) => {
