@@ -18,6 +18,7 @@ import { CallGuard } from './call-guard.js';
 import { Lifetime } from './lifetime.js';
 import { createKeyValueStore } from './key-value-store.js';
 import { createLocks } from './locks/locks.js';
+import { refuseCallbacks } from './refuse-callbacks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
 import type { BucketDefaults, StreamOptions, Message } from '../contract/types/options.js';
@@ -34,11 +35,11 @@ export function createDatabase(guard: CallGuard): Database {
     return closed;
   };
   const hooks = { [BEFORE_CLOSE]: lifetime.beforeClose };
-  return {
+  return refuseCallbacks<Database>({
     ...hooks,
     ...createKeyValueStore(guard),
     ...createAdmin(guard),
-    locks: createLocks(guard),
+    locks: refuseCallbacks(createLocks(guard)),
     atomic: () => createAtomicOperation(guard),
     async transaction(callback, options) {
       const { runTransaction } = await import('./transactions/run-transaction.js');
@@ -51,7 +52,8 @@ export function createDatabase(guard: CallGuard): Database {
       if (schema !== undefined) checkSchema(schema);
       const defaults = parseDefaults(options);
       const bucketGuard = new CallGuard(invoker, lifetime, name, defaults);
-      return { name, defaults, ...hooks, ...createKeyValueStore(bucketGuard, schema) } as Bucket<T>;
+      const store = refuseCallbacks(createKeyValueStore(bucketGuard, schema));
+      return { name, defaults, ...hooks, ...store } as Bucket<T>;
     },
     buckets: (options) => guard.call('buckets', [], options),
     publish: (topic, message) =>
@@ -72,7 +74,7 @@ export function createDatabase(guard: CallGuard): Database {
     cacheStats: () => invoker.cacheStats?.() ?? [],
     close,
     [Symbol.asyncDispose]: close,
-  };
+  });
 }
 
 function issueToken(state: SessionState, { onWarning }: Lifetime): string {
