@@ -120,7 +120,7 @@ function formatProvenance(write: ExplainedWrite): string[] {
 }
 
 function formatOrigin({ time, peer, writerId }: ExplainedWrite): string {
-  if (time === null) return 'by the leader (leader buckets do not record the time)';
+  if (time === null) return 'by the leader';
   const writer = peer ? formatPeer(peer) : `an unknown peer (writer id ${writerId})`;
   return `${formatTime(time)} by ${writer}`;
 }

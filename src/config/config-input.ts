@@ -384,6 +384,8 @@ export interface ConfigInput {
         readonly level?: 'silent' | 'fatal' | 'error' | 'warn' | 'info' | 'debug' | 'trace' | undefined;
         /** The log format. Default: pretty on a terminal, otherwise json. */
         readonly format?: 'pretty' | 'json' | undefined;
+        /** Whether to log the key of each write, the peer that made it and the neighbour that sent it, at a limited rate. Values are never logged. Default: `false`. */
+        readonly writes?: boolean | undefined;
         /** A call that takes this many milliseconds is logged as `slow-call`, at a limited rate. Default: `100`. */
         readonly slowCallMs?: number | undefined;
       }

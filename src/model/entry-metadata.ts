@@ -25,6 +25,11 @@ export interface EntryMeta {
   readonly expiresAt?: number;
   /** The tags by which the value can be invalidated. Never empty. */
   readonly tags?: readonly string[];
+  /**
+   * When a value of a leader bucket was written, in whole milliseconds since 1970. The timestamps of such a
+   * bucket are log positions.
+   */
+  readonly writtenAt?: number;
   /** The version that this renewal or invalidation applies to. See `renewals-and-invalidations.ts`. */
   readonly amends?: VersionRef;
   /** Marks the renewal of a value that an atomic batch wrote. */
@@ -63,6 +68,10 @@ export function buildMeta(expiresAt: number | undefined, tags?: readonly string[
   if (expiresAt === undefined) return hasTags ? { tags } : undefined;
   return { expiresAt: Math.ceil(expiresAt), ...(hasTags && { tags }) };
 }
+
+/** Returns the metadata of a value in a leader bucket. */
+export const withWrittenAt = (meta: EntryMeta | undefined, writtenAt: number | undefined): EntryMeta | undefined =>
+  writtenAt === undefined ? meta : { ...meta, writtenAt };
 
 /** Consecutive writes often share one metadata object, so the last result is cached. */
 let last: { readonly meta: EntryMeta; readonly text: string } | undefined;

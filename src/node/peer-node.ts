@@ -361,9 +361,12 @@ export class PeerNode {
 
   /** A temporary peer may never return, so a member must have its writes on disk. Returns the error, if any. */
   async #handOver(): Promise<RumeurError | undefined> {
-    const { temporary, handoverTimeoutMs } = this.config;
+    const { temporary, peers, handoverTimeoutMs } = this.config;
     if (temporary) this.#refuseWrites();
-    const onDisk = temporary ? ({ members: 'all', withinMs: handoverTimeoutMs } as const) : undefined;
+    // No peer dials a temporary one, so without an address to dial, waiting cannot help.
+    const isAlone = peers.length === 0 && this.#engine.inspector.peers().length === 0;
+    const withinMs = isAlone ? 0 : handoverTimeoutMs;
+    const onDisk = temporary ? ({ members: 'all', withinMs } as const) : undefined;
     try {
       await handOver(this.#engine, onDisk);
       return undefined;

@@ -57,7 +57,7 @@ export interface SourceRecord extends RecordKey {
   readonly value: ExactJson | Uint8Array;
   readonly version: string;
   readonly timestamp: string;
-  /** When the value was written, in milliseconds since 1970. A leader bucket stores no time. */
+  /** When the value was written, in milliseconds since 1970. */
   readonly writtenAt?: number | undefined;
   /** When the value expires, in milliseconds since 1970. */
   readonly expiresAt?: number | undefined;

@@ -30,7 +30,7 @@ export const ackedBy = z
 const writtenAt = z
   .number()
   .exactOptional()
-  .describe('when the value was written, in milliseconds since 1970; absent in a leader bucket');
+  .describe('when the value was written, in milliseconds since 1970');
 
 export const row = z.strictObject({
   key,

@@ -249,7 +249,7 @@ export interface KeyValue<T = Json> extends SetResult {
   readonly value: T;
   /**
    * When the value was written, in milliseconds since 1970 by the writing peer's clock. `touch` does not change it.
-   * For `getOrSet`, it is the start of the load. Absent in a leader bucket, which stores no time.
+   * For `getOrSet`, it is the start of the load. In a leader bucket, the clock is the leader's.
    */
   readonly writtenAt?: number;
   /** The number of concurrent values; present only if there are several. */

@@ -32,6 +32,7 @@ const VERSION_REF_LENGTH = 3;
 /** A validator for each known field. Unknown fields are accepted, so that later versions can add fields. */
 const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>> = {
   expiresAt: isPositiveInteger,
+  writtenAt: Number.isSafeInteger,
   renewsBatch: (value) => value === true,
   tags: (value) => Array.isArray(value) && value.length > 0 && value.every((tag) => typeof tag === 'string'),
   amends: isVersionRef,

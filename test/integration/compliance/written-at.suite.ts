@@ -49,10 +49,25 @@ export function describeWrittenAt(getDb: () => Database): void {
       }
     });
 
-    test('is absent in a leader bucket, whose timestamps are no times', async () => {
-      const bucket = getDb().bucket('locks');
-      await bucket.set('dated', 1);
-      expect(await bucket.entry('dated')).not.toHaveProperty('writtenAt');
+    test('is set in a leader bucket, by each kind of write except a renewal', async () => {
+      const db = getDb();
+      const bucket = db.bucket('locks');
+      const readTime = async (): Promise<number> => (await bucket.entry('dated'))?.writtenAt ?? NaN;
+      const writes = [
+        () => bucket.set('dated', 1),
+        () => bucket.incr('dated'),
+        () => db.atomic().set('dated', 5, { bucket: 'locks' }).commit(),
+      ];
+      for (const write of writes) {
+        const before = Date.now();
+        await write();
+        const writtenAt = await readTime();
+        expect(writtenAt).toBeGreaterThanOrEqual(before);
+        expect(writtenAt).toBeLessThanOrEqual(Date.now());
+        await waitUntilAfter(writtenAt);
+        await bucket.touch('dated', { ttlMs: 60_000 });
+        expect(await readTime()).toBe(writtenAt);
+      }
       await bucket.delete('dated');
     });
   });

@@ -150,3 +150,9 @@ test('a temporary peer that has only read stops without a member', async () => {
   await eventually('the reader has the write', () => reader.get('key'));
   await expect(reader.close()).resolves.toBeUndefined();
 });
+
+test('a temporary peer that knows no other peer reports its writes without waiting', async () => {
+  const alone = await fixture.open('alone', { temporary: true, handoverTimeoutMs: 600_000 });
+  await alone.set('city', 'Lyon');
+  await expect(alone.close()).rejects.toMatchObject({ code: 'QUORUM_NOT_REACHED', details: { atRisk: 1 } });
+});

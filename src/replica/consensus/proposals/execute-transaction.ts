@@ -6,7 +6,7 @@ import type { OpResultRow, LeaderOp, SetMembersOp } from '../../../model/consens
 import { dotToText } from '../../../model/vector/dot.js';
 import type { Entry } from '../../../model/entry.js';
 import { toRecordId } from '../../../model/idempotency-record-keys.js';
-import { buildMeta } from '../../../model/entry-metadata.js';
+import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.js';
 import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.js';
 import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.js';
 import { stampToText } from '../../../model/timestamp.js';
@@ -98,7 +98,10 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
     if (typeof value === 'string') pending.checkMemory(turn, op.key);
     let entry: Entry | undefined;
     if (value !== undefined) {
-      entry = pending.createEntry(entries.length, op.key, { value, meta });
+      // A renewal is not a write of the value.
+      const writtenAt = 'touch' in op ? visible[0]?.meta?.writtenAt : turn.wall;
+      const datedMeta = value === null ? meta : withWrittenAt(meta, writtenAt);
+      entry = pending.createEntry(entries.length, op.key, { value, meta: datedMeta });
       entries.push(entry);
       written.set(op.key, entry);
     }

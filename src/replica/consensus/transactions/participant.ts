@@ -1,6 +1,6 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Entry } from '../../../model/entry.js';
-import { buildMeta } from '../../../model/entry-metadata.js';
+import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.js';
 import { toRecordId } from '../../../model/idempotency-record-keys.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 import type {
@@ -134,6 +134,7 @@ export class Participant {
       value,
       expiresAt: meta?.expiresAt,
       tags: meta?.tags,
+      writtenAt: meta?.writtenAt,
     }));
     const record: TransactionRecord = {
       header,
@@ -264,9 +265,10 @@ export class Participant {
   }
 
   #createEntries({ writes }: TransactionRecord): Entry[] {
-    return writes.map(({ key, value, expiresAt, tags }, offset) =>
-      this.#pending.createEntry(offset, key, { value, meta: buildMeta(expiresAt, tags) }),
-    );
+    return writes.map(({ key, value, expiresAt, tags, writtenAt }, offset) => {
+      const meta = withWrittenAt(buildMeta(expiresAt, tags), writtenAt);
+      return this.#pending.createEntry(offset, key, { value, meta });
+    });
   }
 
   #readFence(turn: Turn): TransactionFence {

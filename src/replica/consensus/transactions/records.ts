@@ -25,6 +25,7 @@ interface PreparedWrite {
   readonly value: string | null;
   readonly expiresAt?: number | undefined;
   readonly tags?: readonly string[] | undefined;
+  readonly writtenAt?: number | undefined;
 }
 
 /** A prepare record, or the decision to commit that replaces it at the decider. A decision locks no keys. */
@@ -49,6 +50,7 @@ const parseRecord = createParser<TransactionRecord>(() => {
     value: z.string().nullable(),
     expiresAt: z.number().optional(),
     tags: z.array(z.string()).optional(),
+    writtenAt: z.number().optional(),
   });
   return z.object({
     header: createHeaderSchema(),

@@ -96,12 +96,17 @@ export function addWrittenAt<T extends object>(
   policy: Policy,
   entry: Entry,
 ): T & Pick<Row, 'writtenAt'> {
-  // The timestamps of a leader bucket are log positions.
-  if (policy.usesConsensus) return row;
-  const { stamp } = policy.hasAmendments ? getVersion(entry) : entry;
   const dated: T & { writtenAt?: number } = row;
-  dated.writtenAt = stampMillis(stamp);
+  const writtenAt = getWrittenAt(policy, entry);
+  if (writtenAt !== undefined) dated.writtenAt = writtenAt;
   return dated;
+}
+
+function getWrittenAt(policy: Policy, entry: Entry): number | undefined {
+  // The timestamps of a leader bucket are log positions.
+  if (policy.usesConsensus) return entry.meta?.writtenAt;
+  const { stamp } = policy.hasAmendments ? getVersion(entry) : entry;
+  return stampMillis(stamp);
 }
 
 /** Like `addWrittenAt`. It also adds a copy of the entry's tags, and marks an ephemeral value. */
