@@ -152,7 +152,7 @@ test('a temporary peer that has only read stops without a member', async () => {
 });
 
 test('a temporary peer that knows no other peer reports its writes without waiting', async () => {
-  const alone = await fixture.open('alone', { temporary: true, handoverTimeoutMs: 600_000 });
+  const alone = await peers.open('alone', { ...insecure, temporary: true, handoverTimeoutMs: 600_000 });
   await alone.set('city', 'Lyon');
   await expect(alone.close()).rejects.toMatchObject({ code: 'QUORUM_NOT_REACHED', details: { atRisk: 1 } });
 });
