@@ -3,7 +3,7 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import { compactJson } from '../../src/contract/json-text.js';
 import { indentJson, mergeJsonLists, toPlainText } from './json-format.js';
 import type { DataRouteState } from './route-state.js';
-import { buildWriteCondition, type KeyState, fetchFullValue, type KeyWrite } from './key-state.js';
+import { buildWriteCondition, type KeyState, fetchFullValue, fetchTags, type KeyWrite } from './key-state.js';
 
 /** The value to write. */
 export interface DraftContent {
@@ -27,7 +27,6 @@ export interface EditorDraft extends DraftContent {
   readonly chosen?: string | undefined;
   /** The TTL in seconds, as the user typed it. If absent, the new value keeps the old value's expiry. */
   readonly seconds?: string;
-  readonly tags?: string;
 }
 
 export interface DraftProps {
@@ -61,12 +60,6 @@ export function createDraft(keyState: KeyState): EditorDraft {
 export const describeKind = ({ kind, text }: DraftContent): string =>
   kind ?? (isJson(text) ? 'JSON' : 'text');
 
-export const parseTags = ({ tags = '' }: EditorDraft): string[] =>
-  tags
-    .split(',')
-    .map((tag) => tag.trim())
-    .filter(Boolean);
-
 export function getTtlMs({ seconds, keyState }: EditorDraft): number | undefined {
   if (seconds === '') return undefined;
   if (seconds !== undefined) return 1_000 * Number(seconds);
@@ -87,10 +80,10 @@ function toJson(content: DraftContent): string {
 export async function save(routeState: DataRouteState, draft: EditorDraft): Promise<void> {
   const { keyState, unloaded } = draft;
   const value = unloaded ? await fetchFullValue(routeState, keyState, unloaded) : toJson(draft);
-  const tags = parseTags(draft);
+  const tags = await fetchTags(routeState, keyState);
   await routeState.client.call('set', [routeState.name, value], {
     ...buildWriteCondition(keyState),
     ttlMs: getTtlMs(draft),
-    ...(tags.length > 0 && { tags }),
+    ...(tags && { tags }),
   });
 }

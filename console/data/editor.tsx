@@ -8,7 +8,6 @@ import {
   type DraftProps,
   describeKind,
   save,
-  parseTags,
   getTtlMs,
 } from './editor-draft.js';
 import { Form, VERBATIM } from './form.js';
@@ -113,13 +112,8 @@ function describeSaveCondition({ values, policy }: KeyState): string {
   return `Saves only if ${checker} has no newer value.`;
 }
 
-function getSaveLabel(draft: EditorDraft): string {
-  const { values } = draft.keyState;
-  if (values.length > 1) return 'Save and resolve';
-  const storedTagCount = values[0]?.tags ?? 0;
-  const lost = storedTagCount - parseTags(draft).length;
-  return lost > 0 ? `Save and drop ${pluralize(lost, 'tag')}` : 'Save';
-}
+const getSaveLabel = ({ keyState }: EditorDraft): string =>
+  keyState.values.length > 1 ? 'Save and resolve' : 'Save';
 
 const ConcurrentChange = ({
   keyState,
@@ -154,11 +148,11 @@ const ConcurrentChange = ({
   </div>
 );
 
-/** Inputs for the value's type, TTL and tags. */
+/** Inputs for the value's type and TTL, and what saving does to its other metadata. */
 function MetadataFields({ draft, change }: DraftProps): VNode {
   const { policy, values } = draft.keyState;
   const ttlMs = getTtlMs(draft);
-  const tags = values[0]?.tags;
+  const { tags, ephemeral } = values[0] ?? {};
   // Freeze the TTL countdown while the field has focus, so that the user can type.
   const [frozen, setFrozen] = useState<string | undefined>(undefined);
   const countdown = ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000));
@@ -194,18 +188,11 @@ function MetadataFields({ draft, change }: DraftProps): VNode {
           />
         </label>
       )}
-      {(tags !== undefined || draft.tags !== undefined) && (
-        <label class="whole-line">
-          <small>
-            The value has {pluralize(tags ?? 0, 'tag')}. Peers do not store tag names, so enter the tags to
-            keep, separated by commas.
-          </small>
-          <input
-            {...VERBATIM}
-            value={draft.tags ?? ''}
-            onInput={({ currentTarget }) => change({ tags: currentTarget.value })}
-          />
-        </label>
+      {tags !== undefined && <small class="whole-line">The value keeps its {pluralize(tags, 'tag')}.</small>}
+      {ephemeral && (
+        <small class="whole-line warning">
+          This key is ephemeral. Once you save it, it no longer disappears with its writer.
+        </small>
       )}
     </div>
   );

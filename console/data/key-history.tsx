@@ -1,9 +1,10 @@
 import type { VNode } from 'preact';
 import type { ReplacedWrite } from '../../src/contract/schemas/kv-replies.js';
 import { formatWriteId } from '../network/use-selected-write.js';
+import { formatExactTime } from '../base/format-time.js';
 import { href } from '../base/route.js';
 import { formatDuration } from '../../src/reporting/format.js';
-import { formatPreview, formatTime, type KeyState, type KeyWrite, formatWriter } from './key-state.js';
+import { formatPreview, type KeyState, type KeyWrite, formatWriter } from './key-state.js';
 
 const MAX_HISTORY_ROWS = 12;
 /** The length of the preview that a peer returns for a superseded value. */
@@ -25,7 +26,7 @@ export function KeyHistory({ keyState }: { readonly keyState: KeyState }): VNode
           const at = received?.at ?? time;
           return (
             <li key={version} class={values.includes(step) ? currentClass : undefined}>
-              <small>{at !== null && formatTime(at)}</small>
+              <small>{at !== null && formatExactTime(at)}</small>
               <div>
                 <code>{formatContent(step)}</code>
                 <small>

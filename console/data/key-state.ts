@@ -80,10 +80,27 @@ export async function fetchFullValue(
     const { value: entry } = await client.request('entry', [name], { bucket });
     if (entry?.version === write.version) return entry.value;
   }
-  throw new RumeurError('PRECONDITION_FAILED', 'the value has changed', {
+  throw createChangedError();
+}
+
+/**
+ * Fetches the tags of a key's value. Its state has only their number.
+ * @throws RumeurError `PRECONDITION_FAILED` if the value has changed
+ */
+export async function fetchTags(
+  { client, bucket, name }: DataRouteState,
+  { values: [write] }: KeyState,
+): Promise<readonly string[] | undefined> {
+  if (!write?.tags) return undefined;
+  const { value: entry } = await client.request('entry', [name], { bucket });
+  if (entry?.version !== write.version) throw createChangedError();
+  return entry.tags;
+}
+
+const createChangedError = (): RumeurError =>
+  new RumeurError('PRECONDITION_FAILED', 'the value has changed', {
     hint: 'review the new value and try again',
   });
-}
 
 /** Formats a short preview of a value. */
 export function formatPreview({
@@ -102,19 +119,4 @@ export function formatWriter({ peer, time }: ExplainedWrite): string {
   // Only the writes of a leader bucket have no time.
   const fallback = time === null ? 'the leader' : 'an unknown peer';
   return peer?.name ?? fallback;
-}
-
-const HOUR = new Intl.DateTimeFormat('en-GB', {
-  hour: '2-digit',
-  minute: '2-digit',
-  second: '2-digit',
-  fractionalSecondDigits: 3,
-});
-const DAY = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium' });
-
-/** Formats a time, with the date unless it is today. */
-export function formatTime(at: number): string {
-  const day = DAY.format(at);
-  const today = DAY.format();
-  return day === today ? HOUR.format(at) : `${day} ${HOUR.format(at)}`;
 }

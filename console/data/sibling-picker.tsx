@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { formatExactTime } from '../base/format-time.js';
 import { StatusIcon } from '../base/status-icon.js';
 import {
   type DraftContent,
@@ -7,7 +8,7 @@ import {
   toEditable,
   mergeSiblings,
 } from './editor-draft.js';
-import { formatPreview, type ValueContent, formatTime, formatWriter } from './key-state.js';
+import { formatPreview, type ValueContent, formatWriter } from './key-state.js';
 
 /**
  * Lets the user choose which sibling (concurrent value of the key) to use as the initial content of the
@@ -40,7 +41,7 @@ export function SiblingPicker({ draft, change }: DraftProps): VNode {
         {values.length} concurrent values. Choose one to keep.
       </legend>
       {values.map((write) => {
-        const caption = `${formatWriter(write)}, ${formatTime(write.time as number)}`;
+        const caption = `${formatWriter(write)}, ${formatExactTime(write.time as number)}`;
         return choice(write.version, write, caption, () => toDraftContent(write));
       })}
       {union !== undefined &&

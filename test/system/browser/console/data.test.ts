@@ -88,7 +88,7 @@ inBrowser('the data page', (visit) => {
       await here.set('price', 1);
       const page = await visit(at('default/price'));
       await field(page).fill(mine);
-      await there.set('price', 2, { ttlMs: 600_000, tags: ['shop'] });
+      await there.set('price', 2, { ttlMs: 600_000, tags: ['shop', 'a, b'] });
       await link(page, 'Network').click();
       await page.locator('.map').waitFor();
       await page.goBack();
@@ -99,8 +99,7 @@ inBrowser('the data page', (visit) => {
       await page.keyboard.press('Escape');
       await expectAccessible(page);
       await button(page, 'Keep my version').click();
-      await button(page, 'Save and drop 1 tag').waitFor();
-      await page.getByLabel('The value has 1 tag').fill('shop');
+      await page.getByText('The value keeps its 2 tags').waitFor();
       await button(page, 'Save').click();
       await waitForText(page, '.current', mine);
       expect(await field(page).inputValue()).toContain(
@@ -108,7 +107,8 @@ inBrowser('the data page', (visit) => {
       );
       const [write] = (await here.explain('price')).writes;
       // A precision of -5 digits allows a difference of 50 seconds.
-      expect(write).toMatchObject({ tags: 1, ttlMs: expect.closeTo(600_000, -5) });
+      expect(write).toMatchObject({ ttlMs: expect.closeTo(600_000, -5) });
+      expect((await here.entry('price'))?.tags?.toSorted()).toEqual(['a, b', 'shop']);
       expect(await link(page, 'Trace').first().getAttribute('href')).toBe(
         `#/network?write=default.${write?.version}`,
       );
@@ -121,6 +121,21 @@ inBrowser('the data page', (visit) => {
       await button(page, 'Delete…').click();
       await button(page, 'Delete on all peers').click();
       await waitForValue(() => there.has('price'), false);
+    },
+    SLOW_MS,
+  );
+
+  test(
+    'a new TTL keeps the bytes and the tags of a renewed value',
+    async () => {
+      const bytes = Buffer.from([0, 255, 16]);
+      await here.set('renewed', bytes, { tags: ['user:7'], ttlMs: 60_000 });
+      await here.touch('renewed', { ttlMs: 600_000 });
+      const page = await visit(at('default/renewed'));
+      await page.getByLabel('TTL in seconds').fill('');
+      await button(page, 'Save').click();
+      await waitForValue(async () => (await here.entry('renewed'))?.expiresAt, undefined);
+      expect(await here.entry('renewed')).toMatchObject({ value: bytes, tags: ['user:7'] });
     },
     SLOW_MS,
   );
