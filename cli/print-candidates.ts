@@ -62,7 +62,9 @@ function addOptions(
   for (const [flags, text = ''] of options) {
     const option = new Option(flags);
     const handler = option.required ? offer(choices[`--${option.name()}`]) : undefined;
-    target.option(option.name(), text, handler);
+    // The shell reads one candidate from each line.
+    const [firstLine = ''] = text.split('\n');
+    target.option(option.name(), firstLine, handler);
   }
   target.option('help', 'show the help');
 }

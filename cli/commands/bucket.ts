@@ -1,6 +1,7 @@
 import { POLICIES } from '../../src/model/policies/policy.js';
 import type { Connection } from '../../src/client/connection.js';
 import { toQualifiedName } from '../../src/model/placement/stored-names.js';
+import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.js';
 import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatBucketDetails, formatDeletePlan, formatWarning } from '../format/placement.js';
@@ -19,6 +20,12 @@ const OPTIONS = new Map([
 const ALL_OPTIONS = [...new Set([...OPTIONS.values()].flat())];
 const NUMERIC_OPTIONS = ['shards', 'replicas', 'voters'];
 
+const POLICY_HELP = POLICIES.map((policy) => {
+  const { name, sentence } = POLICY_DESCRIPTIONS[policy];
+  const isRenamed = name.toLowerCase() !== policy;
+  return isRenamed ? `- ${policy}: ${name}. ${sentence}` : `- ${policy}: ${sentence}`;
+}).join('\n');
+
 export const command: CommandModule = {
   usage: {
     arguments: [
@@ -26,7 +33,7 @@ export const command: CommandModule = {
       ['<name>', "the bucket's name; <name>@<id> selects one of several definitions"],
     ],
     options: [
-      ['--policy <policy>', 'create: lww, fww, siblings, counter, set or leader (default: lww)'],
+      ['--policy <policy>', `create: how concurrent writes resolve (default: lww)\n${POLICY_HELP}`],
       [
         '--on <selector>',
         'create, update: place the bucket on the peers with this label, such as shop=lyon; may be repeated (default: every peer)',

@@ -9,6 +9,7 @@ import { Dialog } from '../base/dialog.js';
 import { formatNumber, formatSize } from '../../src/reporting/format.js';
 import { usePoll } from '../base/hooks.js';
 import { describePlacement, listHolderRows } from '../../src/reporting/describe-placement.js';
+import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.js';
 import { href, type PageProps } from '../base/route.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Form, VERBATIM } from './form.js';
@@ -40,6 +41,21 @@ const SelectorsField = ({ on = [] }: { readonly on?: readonly string[] }): VNode
   </label>
 );
 
+const PolicyField = (): VNode => (
+  <fieldset class="choices policies">
+    <legend>Policy</legend>
+    {POLICIES.map((policy) => (
+      <label key={policy}>
+        <input type="radio" name="policy" value={policy} defaultChecked={policy === 'lww'} />
+        <span>
+          <b>{POLICY_DESCRIPTIONS[policy].name}</b> <code>{policy}</code>
+        </span>
+        <small>{POLICY_DESCRIPTIONS[policy].sentence}</small>
+      </label>
+    ))}
+  </fieldset>
+);
+
 export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
   const { run, isBusy, error } = useAction();
   const create = ({ name = '', policy, ...fields }: Fields): void =>
@@ -56,14 +72,7 @@ export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
         Name
         <input name="name" required {...VERBATIM} />
       </label>
-      <label>
-        Policy
-        <select name="policy">
-          {POLICIES.map((policy) => (
-            <option key={policy}>{policy}</option>
-          ))}
-        </select>
-      </label>
+      <PolicyField />
       <SelectorsField />
       <label>
         Shards

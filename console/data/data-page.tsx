@@ -1,26 +1,17 @@
 import type { VNode } from 'preact';
-import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
 import type { BucketSummary } from '../../src/contract/schemas/diagnostics.js';
 import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { href, type PageProps } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatNumber, pluralize } from '../../src/reporting/format.js';
 import { listOwnBuckets } from '../../src/reporting/health/bucket-checks.js';
+import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.js';
 import { BucketPlacement, CreateBucket } from './bucket-admin.js';
 import { KeyList } from './key-list.js';
 import { KeyDetails } from './key-details.js';
 import type { DataRouteState } from './route-state.js';
 import { Search } from './search.js';
 import { SpaceUsage } from './space-usage.js';
-
-const POLICY_LABELS: Readonly<Record<BucketPolicy, string>> = {
-  lww: 'Last write wins',
-  fww: 'First write wins',
-  siblings: 'Keeps concurrent values',
-  counter: 'Counter',
-  set: 'Set',
-  leader: 'No leader at the moment',
-};
 
 export function DataPage(props: PageProps): VNode {
   const { client, clusterStatus, route } = props;
@@ -91,7 +82,11 @@ function formatHeading(view: string | undefined, bucket: string): string {
   return view === 'placement' ? `Placement of ${bucket}` : `This peer has no bucket ${bucket}`;
 }
 
-function Title({ bucket, route, summary: { policy, keys, conflicts } }: DataRouteState): VNode {
+function Title({ bucket, clusterStatus, route, summary }: DataRouteState): VNode {
+  const { policy, keys, conflicts } = summary;
+  const { shards, shardSizes = [] } = clusterStatus.placement?.[bucket] ?? {};
+  // The count omits the shards of which no holder responded.
+  const bound = shardSizes.length < (shards ?? 0) ? 'At least ' : '';
   const unit = policy === 'set' ? 'member' : 'key';
   const showsOnlyConflicts = Boolean(route.query['conflicts']);
   const verb = conflicts === 1 ? 'has' : 'have';
@@ -100,7 +95,7 @@ function Title({ bucket, route, summary: { policy, keys, conflicts } }: DataRout
       <h1>
         {conflicts
           ? `${pluralize(conflicts, 'key')} in ${bucket} ${verb} more than one value`
-          : `${pluralize(keys, unit)} in ${bucket}`}
+          : `${bound}${pluralize(keys, unit)} in ${bucket}`}
       </h1>
       {showsOnlyConflicts && (
         <a class="btn" href={href(['data', bucket])}>
@@ -125,7 +120,8 @@ interface BucketProps {
 
 function describeBucket(name: string, { policy, leadership }: BucketSummary): string {
   if (isConnectorsBucket(name)) return 'Internal state of connectors';
-  return leadership?.leader ? `${leadership.leader.name} leads` : POLICY_LABELS[policy];
+  if (policy !== 'leader') return POLICY_DESCRIPTIONS[policy].name;
+  return leadership?.leader ? `${leadership.leader.name} leads` : 'No leader at the moment';
 }
 
 const Bucket = ({ name, isCurrent, shards, summary }: BucketProps): VNode => (

@@ -12,7 +12,7 @@ inBrowser('the bucket forms', (visit) => {
       const page = await visit(`${peer.url}/#/data`);
       await page.getByRole('link', { name: 'New bucket…' }).click();
       await page.getByLabel('Name').fill('likes');
-      await page.getByLabel('Policy').selectOption('counter');
+      await page.getByRole('radio', { name: /^Counter counter Each key is a number/ }).check();
       await expectAccessible(page);
       await page.getByRole('button', { name: 'Create bucket' }).click();
       await page.getByRole('cell', { name: 'serving' }).waitFor();
