@@ -13,12 +13,14 @@ import type { ClusterStatus, LinkSummary } from '../src/contract/schemas/diagnos
 import { LAG_THRESHOLD_MS } from '../src/contract/limits.js';
 import type { Connection } from '../src/client/connection.js';
 import { formatName } from './output.js';
+import { pc } from './format/colors.js';
 import { formatTable } from './format/table.js';
 import type { OptionsOf } from '../src/contract/operations/operation-map.js';
 import { chooseShownUrl } from '../src/model/base/address-checks.js';
 
 /** In a larger cluster, the table omits the peers that are in sync. */
 const MAX_HEALTHY_ROWS = 16;
+const SEVERITY_COLORS = { error: pc.red, warning: pc.yellow };
 
 /**
  * Fetches the status of all peers. If a peer is missing writes that may simply be in transit, waits one
@@ -68,8 +70,9 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
     peer.status ? formatLinks(peer.status.links) : '-',
   ]);
   let report = '';
-  for (const { sentence, hint } of runHealthChecks(clusterStatus)) {
-    report += `${formatName(sentence)}\n`;
+  for (const { severity, sentence, hint } of runHealthChecks(clusterStatus)) {
+    const label = severity ? `${SEVERITY_COLORS[severity](severity)}: ` : '';
+    report += `${label}${formatName(sentence)}\n`;
     if (hint !== undefined) report += `  ${formatName(hint)}\n`;
   }
   const head = ['name', ...zoneColumn('zone'), 'url', 'state', 'links'];

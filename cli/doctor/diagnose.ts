@@ -137,7 +137,9 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
   const { cluster, status: own } = running;
   for (const code of Object.keys(HEALTH_FIXES) as (keyof typeof HEALTH_FIXES)[]) {
     const found = runHealthCheck(code, cluster);
-    if (found) yield report(code, `${found.sentence}. ${found.detail}`, found.hint ?? HEALTH_FIXES[code]);
+    if (!found) continue;
+    const finding = report(code, `${found.sentence}. ${found.detail}`, found.hint ?? HEALTH_FIXES[code]);
+    yield { ...finding, severity: found.severity ?? finding.severity };
   }
   for (const { code, message, hint } of listBucketWarnings(cluster)) {
     yield report(WARNING_CODES[code] ?? 'BUCKET_PLACEMENT', message, hint);

@@ -24,11 +24,8 @@ import { BackupAge } from './backup-age.js';
 import { isKnownTarget } from '../../src/reporting/health/bucket-checks.js';
 import { ConnectorList } from './connector-list.js';
 import { DemoChecklist } from './demo-checklist.js';
-import {
-  type HealthFinding,
-  runHealthChecks,
-  type Remedy,
-} from '../../src/reporting/health/health-checks.js';
+import { runHealthChecks } from '../../src/reporting/health/health-checks.js';
+import type { HealthFinding, Remedy } from '../../src/reporting/health/health-finding.js';
 import { LeaderStatus } from './leader-status.js';
 import { listLinks } from './links.js';
 import { PeerList } from './peer-list.js';
@@ -156,6 +153,12 @@ function pickFaultClient(fault: Fault, { client, clusterStatus }: PageProps): Co
   return standIn ? ConsoleClient.at(standIn.url) : client;
 }
 
+const SEVERITY_LABELS = { error: 'Error', warning: 'Warning' };
+
+/** Names the severity, for readers who do not see its colour. */
+const Severity = ({ finding: { severity } }: { readonly finding: HealthFinding }): VNode | null =>
+  severity ? <b class="severity">{SEVERITY_LABELS[severity]}: </b> : null;
+
 function Headline({
   findings,
   injectFault,
@@ -166,17 +169,23 @@ function Headline({
   const [worst, ...others] = findings;
   return (
     <>
-      <div class="headline">
+      <div class="headline" data-severity={worst.severity}>
         <StatusIcon state={worst.state} size={28} />
         <div>
           <h1>{worst.sentence}</h1>
-          <p>{worst.detail}</p>
+          <p>
+            <Severity finding={worst} />
+            {worst.detail}
+          </p>
           {worst.hint !== undefined && <p>What to do: {worst.hint}</p>}
           <ul class="other-findings">
-            {others.map(({ state, sentence }, i) => (
-              <li key={i}>
-                <StatusIcon state={state} size={14} />
-                {sentence}
+            {others.map((finding, i) => (
+              <li key={i} data-severity={finding.severity}>
+                <StatusIcon state={finding.state} size={14} />
+                <span>
+                  <Severity finding={finding} />
+                  {finding.sentence}
+                </span>
               </li>
             ))}
           </ul>
@@ -185,7 +194,7 @@ function Headline({
       </div>
       {/* Omit the duration, so that screen readers do not announce every update. */}
       <p class="visually-hidden" role="status">
-        {worst.sentence.replace(/, for .*/, '')}
+        {worst.sentence.replace(/,( \S+)? for .*/, '')}
       </p>
     </>
   );

@@ -26,7 +26,8 @@ function* findProblems({
   deadLetters,
 }: ConnectorStatus): Iterable<ConnectorProblem> {
   const command = (action: string): string => `\`rumeur <config> connector ${action} ${name}\``;
-  const lag = `Its target is ${formatElapsed(lagMs)} behind.`;
+  // A new runner does not know when the lag began.
+  const lag = `Its target is at least ${formatElapsed(lagMs)} behind.`;
   const create = (
     code: ConnectorProblem['code'],
     problem: string,

@@ -2,8 +2,9 @@ import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../con
 import type { ClusterStatus, ClusterPeer } from '../../contract/schemas/diagnostics.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
 import { describeProgress } from '../describe-placement.js';
-import type { HealthState } from './health-state.js';
-import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../format.js';
+import { getSeverity, type HealthFinding, type Remedy } from './health-finding.js';
+import { buildHealthyFinding } from './healthy-finding.js';
+import { formatNumber, formatElapsed, formatList, pluralize } from '../format.js';
 import { listBucketWarnings, listOwnBuckets } from './bucket-checks.js';
 import { listConnectorProblems } from './connector-checks.js';
 import { listNearLimits } from './limit-checks.js';
@@ -23,21 +24,6 @@ import {
   getDemoState,
 } from './peer-conditions.js';
 import { listSpeedProblems, type SpeedProblem } from './speed-checks.js';
-
-/** The action that the console offers for a finding. */
-export type Remedy =
-  | { readonly do: 'heal' }
-  | { readonly do: 'start' | 'inspect'; readonly peer: string }
-  | { readonly do: 'resolve' | 'place'; readonly bucket: string };
-
-export interface HealthFinding {
-  readonly state: HealthState;
-  readonly sentence: string;
-  readonly detail: string;
-  /** What the operator should do, including the command to run. */
-  readonly hint?: string | undefined;
-  readonly remedy?: Remedy | undefined;
-}
 
 interface CheckInput {
   readonly clusterStatus: ClusterStatus;
@@ -96,6 +82,7 @@ const checkMemory: Check = ({ up }) => {
     const problem = state === 'warning' ? 'low on memory' : 'out of memory';
     return {
       state: 'fault',
+      severity: state === 'warning' ? 'warning' : 'error',
       sentence: `${formatList(listNames(all))} ${pickForm(all, 'is', 'are')} ${problem}`,
       detail: `At ${first.name}, ${MEMORY_EFFECTS[state]}: ${MEMORY_HINT}.`,
       remedy: suggestInspecting(first),
@@ -119,7 +106,8 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
   const areStarting = all.every((peer) => stateOf(peer) === 'starting');
   const outage = areConfirmedDown ? 'down' : 'unreachable';
   const condition = areStarting ? 'starting' : outage;
-  const duration = areStarting ? '' : `, for ${formatElapsed(first.unresponsiveMs)}`;
+  const isDated = !areStarting && first.unresponsiveMs > 0;
+  const duration = isDated ? `, for ${formatElapsed(first.unresponsiveMs)}` : '';
   const recoveryNote = pickForm(
     all,
     'It will catch up when it is back.',
@@ -132,6 +120,7 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
     lost.length > 0 ? `No peer responds in ${pickForm(lost, 'zone', 'zones')} ${formatList(lost)}. ` : '';
   return {
     state: 'down',
+    severity: areStarting ? undefined : 'error',
     sentence: pickForm(
       all,
       `${first.name} is ${condition}${duration}`,
@@ -144,7 +133,8 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
   };
 };
 
-const checkLeaders: Check = ({ clusterStatus, groups }) => {
+const checkLeaders: Check = (cluster) => {
+  const { clusterStatus, groups } = cluster;
   const leaderBucket = listLeaderBuckets(clusterStatus, groups).find(({ leader }) => !leader);
   if (!leaderBucket) return undefined;
   const { bucket, latest, needed, sides } = leaderBucket;
@@ -159,11 +149,13 @@ const checkLeaders: Check = ({ clusterStatus, groups }) => {
   }
   // A peer that does not respond could be the leader. Only a demo can see across a partition.
   const seesAllPeers = clusterStatus.demo !== undefined || clusterStatus.peers.every(({ status }) => status);
+  const cause = checkPartitions(cluster) ?? checkFailedPeers(cluster) ?? checkUnresponsive(cluster);
   return {
-    state: 'conflict',
+    state: 'fault',
     sentence: `The bucket ${bucket} has no ${seesAllPeers ? 'leader' : 'reachable leader'}`,
     detail: `${why}. The bucket is read-only until it has a leader.`,
     hint: lacksQuorum ? latest.warning : undefined,
+    remedy: cause?.remedy,
   };
 };
 
@@ -244,6 +236,7 @@ const checkBucketWarnings =
       others.length > 0 ? ` Run doctor to list ${pluralize(others.length, 'similar problem')}.` : '';
     return {
       state: isBlocking ? 'fault' : 'behind',
+      severity: isBlocking ? 'error' : 'warning',
       sentence: message.charAt(0).toUpperCase() + message.slice(1),
       detail: `${isBlocking ? 'Requests fail at' : 'Reported by'} ${formatList([...peers])}.${more}`,
       hint,
@@ -257,6 +250,7 @@ const checkLimits: Check = ({ clusterStatus }) => {
   const more = others.length > 0 ? ` Run doctor to list ${pluralize(others.length, 'other limit')}.` : '';
   return {
     state: fullest.usage >= 1 ? 'fault' : 'behind',
+    severity: fullest.usage >= 1 ? 'error' : 'warning',
     sentence: fullest.message,
     detail: `Reported by ${formatList(fullest.peers)}.${more}`,
     hint: fullest.hint,
@@ -292,6 +286,7 @@ const checkBackups: Check = ({ up }) => {
     if (!backup.lastError && !isBackupOverdue(backup, uptimeMs)) continue;
     return {
       state: 'fault',
+      severity: 'error',
       sentence: backup.lastError ? 'The last scheduled backup failed' : 'The scheduled backup is overdue',
       detail:
         backup.ageMs === null
@@ -304,10 +299,11 @@ const checkBackups: Check = ({ up }) => {
 };
 
 const checkConnectors: Check = ({ clusterStatus }) => {
-  const problem = listConnectorProblems(clusterStatus).find(({ code }) => code !== 'CONNECTOR_PAUSED');
+  const problems = listConnectorProblems(clusterStatus);
+  const problem = problems.find(({ code }) => getSeverity(code) === 'error') ?? problems[0];
   if (!problem) return undefined;
-  const state = problem.code === 'CONNECTOR_LAGGING' ? 'behind' : 'fault';
-  return { ...problem, state };
+  const severity = getSeverity(problem.code);
+  return { ...problem, state: severity === 'error' ? 'fault' : 'behind', severity };
 };
 
 const checkRefusedBuckets: Check = ({ up }) => {
@@ -368,8 +364,8 @@ const checkLag: Check = ({ groups }) => {
     state: 'behind',
     sentence: pickForm(
       all,
-      `${first.name} is ${pluralize(countMissingWrites(first), 'write')} behind, for ${formatElapsed(first.behindMs)}`,
-      `${formatList(listNames(all))} are behind, for up to ${formatElapsed(first.behindMs)}`,
+      `${first.name} is ${pluralize(countMissingWrites(first), 'write')} behind, for at least ${formatElapsed(first.behindMs)}`,
+      `${formatList(listNames(all))} are behind, ${first.name} for at least ${formatElapsed(first.behindMs)}`,
     ),
     detail: `${first.name} is missing ${formatList(lag)}. It catches up automatically, as fast as its links and its disk allow.`,
     remedy: suggestInspecting(first),
@@ -399,6 +395,7 @@ const checkStarting: Check = ({ up }) => {
   if (all.length === 0 || up.length === 1) return undefined;
   return {
     state: 'idle',
+    severity: undefined,
     sentence: `${formatList(listNames(all))} ${pickForm(all, 'is', 'are')} starting`,
     detail: 'Links are being established.',
   };
@@ -444,62 +441,25 @@ const checkConflicts: Check = ({ clusterStatus }) => {
   const subject = keys === 1 ? 'One key has' : `${formatNumber(keys)} keys have`;
   return {
     state: 'conflict',
+    severity: undefined,
     sentence: `${subject} more than one value`,
     detail: `There were concurrent writes in ${formatList(names)}. All values are kept until you resolve the conflict.`,
     remedy: { do: 'resolve', bucket },
   };
 };
 
-function buildHealthyFinding(cluster: CheckInput): HealthFinding {
-  const { up, clusterStatus } = cluster;
-  const buckets = [...listOwnBuckets(clusterStatus)];
-  const keys = sum(buckets.map(([, bucket]) => bucket.keys));
-  const hasWritesInTransit = up.some((peer) => countMissingWrites(peer) > 0);
-  const contents = `${pluralize(keys, 'key')} in ${pluralize(buckets.length, 'bucket')}.`;
-  if (up.length === 1) {
-    return {
-      state: 'idle',
-      sentence: `${up[0]?.name} is running alone`,
-      detail: `${contents} To replicate them, add this peer's address to another peer's config. In a secure cluster, invite the other peer.`,
-    };
-  }
-  if (keys === 0 && !hasWritesInTransit && clusterStatus.writes.length === 0) {
-    return {
-      state: 'idle',
-      sentence: `${up.length} peers are running and have no data yet`,
-      detail: 'Write a value and watch it reach the other peers.',
-    };
-  }
-  const timedWrite = clusterStatus.writes.find((write) => write.replicas === up.length && write.ms !== null);
-  const ms = timedWrite?.ms ?? null;
-  const bucketLists = up.map(({ status }) => Object.keys(status.buckets).sort().join());
-  const isPartial = clusterStatus.placement !== undefined || new Set(bucketLists).size > 1;
-  const verdict = isPartial ? 'are in sync' : 'hold the same data';
-  const all = up.length === 2 ? 'Both peers' : `All ${up.length} peers`;
-  return {
-    state: 'sync',
-    // Check the write rate too. Under load, the peers occasionally have identical data
-    // for a moment. Without the rate check, the headline would flicker between the two sentences below.
-    sentence:
-      hasWritesInTransit || clusterStatus.writesPerSecond >= 2
-        ? `${all} are linked and keeping up with writes`
-        : `${all} ${verdict}`,
-    detail: ms === null ? contents : `${contents} A recent write reached all peers in ${formatDuration(ms)}.`,
-  };
-}
-
 /**
- * The checks, most severe first. A check that detects a root cause is listed before the checks that detect
- * its symptoms.
+ * The checks, in the order of findings that have the same severity. A bucket that rejects all writes comes first,
+ * because the rest of the cluster cannot make up for it. Otherwise, a cause comes before its symptoms.
  */
 const CHECKS = {
+  BUCKET_UNUSABLE: checkBucketWarnings({ isBlocking: true }),
+  NO_LEADER: checkLeaders,
   PARTITION: checkPartitions,
   PEER_READ_ONLY: checkFailedPeers,
   MEMORY_LOW: checkMemory,
   PEER_UNREACHABLE: checkUnresponsive,
   PEER_STARTING: checkStarting,
-  BUCKET_UNUSABLE: checkBucketWarnings({ isBlocking: true }),
-  NO_LEADER: checkLeaders,
   VOTER_MISSING: checkVoters,
   TRANSACTION_STUCK: checkTransactions,
   BUCKET_MISMATCH: checkRefusedBuckets,
@@ -531,16 +491,27 @@ const toCheckInput = (clusterStatus: ClusterStatus): CheckInput => ({
   groups: findPartitions(clusterStatus),
 });
 
+/** A finding has the severity of its code, unless the check has set that field. */
+function runCheck(code: HealthCode, cluster: CheckInput): HealthFinding | undefined {
+  const finding = CHECKS[code](cluster);
+  return finding && { severity: getSeverity(code), ...finding };
+}
+
+const SEVERITY_ORDER = ['error', 'warning', undefined];
+
 /** Runs one check. Returns `undefined` if it passes. */
 export const runHealthCheck = (code: HealthCode, clusterStatus: ClusterStatus): HealthFinding | undefined =>
-  CHECKS[code](toCheckInput(clusterStatus));
+  runCheck(code, toCheckInput(clusterStatus));
 
 /**
  * Returns one finding for each problem in the cluster. If there are no problems, returns a single finding
- * that reports a healthy cluster. The first finding is used as the headline.
+ * that reports a healthy cluster. The most severe finding comes first, and is used as the headline.
  */
 export function runHealthChecks(clusterStatus: ClusterStatus): [HealthFinding, ...HealthFinding[]] {
   const cluster = toCheckInput(clusterStatus);
-  const [worst, ...others] = Object.values(CHECKS).flatMap((check) => check(cluster) ?? []);
-  return worst ? [worst, ...others] : [buildHealthyFinding(cluster)];
+  const codes = Object.keys(CHECKS) as HealthCode[];
+  const findings = codes.flatMap((code) => runCheck(code, cluster) ?? []);
+  findings.sort((a, b) => SEVERITY_ORDER.indexOf(a.severity) - SEVERITY_ORDER.indexOf(b.severity));
+  const [worst, ...others] = findings;
+  return worst ? [worst, ...others] : [buildHealthyFinding(clusterStatus)];
 }

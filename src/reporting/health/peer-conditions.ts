@@ -135,7 +135,8 @@ export function getPeerCondition(
     const demoState = getDemoState(clusterStatus, peer);
     if (demoState !== 'running') return { state: 'down', note: demoState };
     const condition = isDown(peer) ? 'down' : 'unreachable';
-    return { state: 'down', note: `${condition} for ${formatElapsed(unresponsiveMs)}` };
+    const duration = unresponsiveMs > 0 ? ` for ${formatElapsed(unresponsiveMs)}` : '';
+    return { state: 'down', note: condition + duration };
   }
   if (status.failure) {
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'rejects writes' };

@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { formatClusterStatus } from '../../../cli/cluster-status.js';
+import { CODES } from '../../../cli/doctor/findings.js';
+import { getSeverity } from '../../../src/reporting/health/health-finding.js';
+import { HEALTH_FIXES } from '../../../src/reporting/health/health-fixes.js';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import type {
   PeerSummary,
@@ -7,6 +10,7 @@ import type {
   ClusterStatus,
   ClusterPeer,
 } from '../../../src/contract/schemas/diagnostics.js';
+import type { ConnectorStatus } from '../../../src/contract/schemas/connectors.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
 
@@ -164,7 +168,7 @@ test.each<[string, Change, ...string[]]>([
   [
     'a missing status in the middle of a chain of peers, without calling it a partition',
     combine(chain, changePeers([4], { status: null })),
-    'peer4 is unreachable, for 1 s',
+    'peer4 is unreachable',
   ],
   [
     'a peer that has just started, without calling it a partition',
@@ -179,8 +183,12 @@ test.each<[string, Change, ...string[]]>([
     combine(() => cluster(2), carts(2, { hash: 'b' })),
     'peer1 and peer2 hold different data in carts',
   ],
-  ['one lagging peer', behind(3), 'peer3 is 6 writes behind, for 4 s'],
-  ['two lagging peers', combine(behind(3), behind(5, 9_000)), 'peer5 and peer3 are behind, for up to 9 s'],
+  ['one lagging peer', behind(3), 'peer3 is 6 writes behind, for at least 4 s'],
+  [
+    'two lagging peers',
+    combine(behind(3), behind(5, 9_000)),
+    'peer5 and peer3 are behind, peer5 for at least 9 s',
+  ],
   ['a wrong clock', clockAhead(5, -299_990), 'The clock of peer5 is 5 min behind'],
   ['a full disk', diskFull(6), 'The disk of peer6 is full'],
   ['low memory', changeSummaries((_, n) => (n === 2 ? { memory: 'warning' } : {})), 'peer2 is low on memory'],
@@ -216,8 +224,8 @@ test.each<[string, Change, ...string[]]>([
   [
     'a leader without a majority',
     combine(down(2, 3), withLeaderBucket),
-    '2 of 8 peers are down: peer2 and peer3',
     'The bucket seats has no reachable leader',
+    '2 of 8 peers are down: peer2 and peer3',
   ],
   [
     'several problems, most severe first',
@@ -235,12 +243,62 @@ test.each<[string, Change, ...string[]]>([
     'peer4 is down, for 2 min',
     'peer2 has a different policy for the bucket carts',
     'The clock of peer5 is 60 s ahead',
-    'peer3 is 6 writes behind, for 4 s',
+    'peer3 is 6 writes behind, for at least 4 s',
     '3 keys have more than one value',
   ],
 ])('reports %s', (_what, event, ...sentences) => {
   const findings = runHealthChecks(event(cluster(8)));
   expect(findings.map(({ sentence }) => sentence)).toEqual(sentences);
+});
+
+const lowOnMemory = (memory: 'warning' | 'full'): Change =>
+  changeSummaries((_, n) => (n === 2 ? { memory } : {}));
+const notReady = changeSummaries((_, n) => (n === 2 ? { notReady: 'catching up' } : {}));
+const withConnectors =
+  (...states: ConnectorStatus['state'][]): Change =>
+  (clusterStatus) => ({
+    ...clusterStatus,
+    connectors: states.map(
+      (state) => ({ name: state, state, lagMs: 0, deadLetters: 0, lastError: null }) as ConnectorStatus,
+    ),
+  });
+
+test.each<[string, Change, string | undefined]>([
+  ['The bucket seats has no reachable leader', combine(down(2, 3), withLeaderBucket), 'error'],
+  ['The bucket seats has no leader', combine(cut(1), cut(2), withLeaderBucket), 'error'],
+  ['The disk of peer6 is full', diskFull(6), 'error'],
+  ['peer2 is out of memory', lowOnMemory('full'), 'error'],
+  ['peer2 is low on memory', lowOnMemory('warning'), 'warning'],
+  ['peer4 is down, for 2 min', combine(lowOnMemory('warning'), down(4)), 'error'],
+  ['peer2 is not ready', notReady, 'warning'],
+  ['Connector stopped has no runner', combine(notReady, withConnectors('paused', 'stopped')), 'error'],
+  ['Connector paused is paused', withConnectors('paused'), 'warning'],
+  ['One key has more than one value', carts(1, { conflicts: 1 }), undefined],
+])('the headline "%s" is the worst finding, with its severity', (sentence, change, severity) => {
+  const clusterStatus = change(cluster(8));
+  const [headline] = runHealthChecks(clusterStatus);
+  expect(headline.sentence).toBe(sentence);
+  expect(headline.severity).toBe(severity);
+  const [firstLine] = formatClusterStatus(clusterStatus).split('\n');
+  expect(firstLine).toBe(severity ? `${severity}: ${sentence}` : sentence);
+});
+
+test('the health checks have the severities of doctor', () => {
+  const otherChecks =
+    /^(CONNECTOR_.*|PEER_(UNREACHABLE|STALLED)|.*_SLOW|EVENT_LOOP_BLOCKED|HOLDER_.*|CALLER_.*)$/;
+  const shared = Object.entries(CODES).filter(([code]) => code in HEALTH_FIXES || otherChecks.test(code));
+  for (const [code, [, severity]] of shared)
+    expect(`${code} ${getSeverity(code)}`).toBe(`${code} ${severity}`);
+});
+
+test('counts set members apart from keys, and omits the state of connectors', () => {
+  const added = {
+    labels: { policy: 'set', keys: 3, hash: 'a' },
+    connectors: { policy: 'leader', keys: 5, hash: 'a' },
+  } as const;
+  const addBuckets = changeSummaries(({ buckets }) => ({ buckets: { ...buckets, ...added } }));
+  const [headline] = runHealthChecks(addBuckets(cluster(3)));
+  expect(headline.detail).toBe('2 keys and 3 set members in 2 buckets.');
 });
 
 test('offers to heal links and start peers only in a demo', () => {

@@ -1,0 +1,57 @@
+import type { BucketSummary, ClusterStatus } from '../../contract/schemas/diagnostics.js';
+import { isConnectorsBucket } from '../../model/placement/stored-names.js';
+import { formatDuration, pluralize, sum } from '../format.js';
+import { listOwnBuckets } from './bucket-checks.js';
+import type { HealthFinding } from './health-finding.js';
+import { countMissingWrites, listRespondingPeers } from './peer-conditions.js';
+
+/** A bucket of sets counts its members, and not its keys. */
+function describeContents(buckets: readonly BucketSummary[]): string {
+  const keys = sum(buckets.filter(({ policy }) => policy !== 'set').map((bucket) => bucket.keys));
+  const members = sum(buckets.filter(({ policy }) => policy === 'set').map((bucket) => bucket.keys));
+  const memberNote = members > 0 ? ` and ${pluralize(members, 'set member')}` : '';
+  return `${pluralize(keys, 'key')}${memberNote} in ${pluralize(buckets.length, 'bucket')}.`;
+}
+
+/** Returns the headline of a cluster in which no check has found anything. */
+export function buildHealthyFinding(clusterStatus: ClusterStatus): HealthFinding {
+  const up = listRespondingPeers(clusterStatus);
+  const ownBuckets = [...listOwnBuckets(clusterStatus)];
+  const buckets = ownBuckets.filter(([name]) => !isConnectorsBucket(name)).map(([, bucket]) => bucket);
+  const hasWritesInTransit = up.some((peer) => countMissingWrites(peer) > 0);
+  const contents = describeContents(buckets);
+  if (up.length === 1) {
+    return {
+      state: 'idle',
+      sentence: `${up[0]?.name} is running alone`,
+      detail: `${contents} To replicate them, add this peer's address to another peer's config. In a secure cluster, invite the other peer.`,
+    };
+  }
+  const isEmpty = buckets.every(({ keys }) => keys === 0);
+  if (isEmpty && !hasWritesInTransit && clusterStatus.writes.length === 0) {
+    return {
+      state: 'idle',
+      sentence: `${up.length} peers are running and have no data yet`,
+      detail: 'Write a value and watch it reach the other peers.',
+    };
+  }
+  const timedWrite = clusterStatus.writes.find((write) => write.replicas === up.length && write.ms !== null);
+  const ms = timedWrite?.ms ?? null;
+  const bucketLists = up.map(({ status }) => Object.keys(status.buckets).sort().join());
+  const isPartial = clusterStatus.placement !== undefined || new Set(bucketLists).size > 1;
+  const verdict = isPartial ? 'are in sync' : 'hold the same data';
+  const all = up.length === 2 ? 'Both peers' : `All ${up.length} peers`;
+  return {
+    state: 'sync',
+    // Check the write rate too. Under load, the peers occasionally have identical data
+    // for a moment. Without the rate check, the headline would flicker between the two sentences below.
+    sentence:
+      hasWritesInTransit || clusterStatus.writesPerSecond >= 2
+        ? `${all} are linked and keeping up with writes`
+        : `${all} ${verdict}`,
+    detail:
+      ms === null
+        ? contents
+        : `${contents} One of the latest writes reached all peers in ${formatDuration(ms)}.`,
+  };
+}
