@@ -4,8 +4,10 @@ import { SECOND_MS } from '../../src/model/base/time-units.js';
 import {
   CLEAR_COLUMNS,
   CLIENT_COLUMNS,
+  CLIENTS_LEGEND,
   type Columns,
   describeSilentPeers,
+  putCallerLast,
 } from '../../src/reporting/client-columns.js';
 import { formatNumber } from '../../src/reporting/format.js';
 import { type CommandModule, parseInteger } from '../command.js';
@@ -19,8 +21,8 @@ export const command: CommandModule = {
   usage: {
     arguments: [],
     options: [['--limit <count>', `list at most this many clients (default: ${DEFAULT_LISTED_CLIENTS})`]],
-    details: `Lists the clients of all peers, busiest first, and the latest calls of clear. HTTP requests and closed
-      connections are summed by token and address. A secure peer requires the grant "admin *:*".`,
+    details: `Lists the clients of all peers, busiest first, and the latest calls of clear. ${CLIENTS_LEGEND}
+      A secure peer requires the grant "admin *:*".`,
     examples: ['config1 clients', 'config1 clients --limit 1000 --json'],
   },
 
@@ -52,7 +54,7 @@ function formatRows<Row>(columns: Columns<Row>, rows: readonly Row[]): string {
 }
 
 function formatClients({ clients, total, clears }: ClientList): string {
-  let text = formatRows(CLIENT_COLUMNS, clients);
+  let text = formatRows(CLIENT_COLUMNS, putCallerLast(clients));
   const omitted = total - clients.length;
   if (omitted > 0) text += `and ${formatNumber(omitted)} more (see --limit)\n`;
   if (clears.length > 0) text += `\nLatest calls of clear:\n${formatRows(CLEAR_COLUMNS, clears)}`;

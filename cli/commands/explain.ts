@@ -103,11 +103,11 @@ const formatSubject = (member: string | undefined): string =>
   member === undefined ? '' : `${formatName(member)}: `;
 
 function formatProvenance(write: ExplainedWrite): string[] {
-  const { version, timestamp, expiresAt = Infinity, ephemeral } = write;
+  const { version, timestamp, expiresAt = Infinity, ttlMs, ephemeral } = write;
   const lines: string[] = [];
   if (ephemeral) lines.push(`  ephemeral  ${ephemeral.state}, hosted by ${formatPeer(ephemeral.host)}`);
   if (expiresAt < Infinity) {
-    const verb = expiresAt > Date.now() ? 'expires' : 'expired';
+    const verb = ttlMs === 0 ? 'expired' : 'expires';
     lines.push(`  ${verb}    ${formatTime(expiresAt)}`);
   }
   return [

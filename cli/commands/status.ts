@@ -1,5 +1,6 @@
 import { pc } from '../format/colors.js';
 import { listConnectorProblems } from '../../src/reporting/health/connector-checks.js';
+import { getSeverity } from '../../src/reporting/health/health-finding.js';
 import { formatLabels } from '../../src/model/placement/selectors.js';
 import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
@@ -53,12 +54,12 @@ export const command: CommandModule = {
     // The text report of a secure peer also lists its unencrypted and refused links.
     const needsMembers = status.fingerprint !== undefined && !cliSession.json;
     const members = needsMembers ? (await client.call('getPeers', {})).value : [];
-    await printResult(cliSession, status, () => formatStatus(status, Date.now(), members));
+    await printResult(cliSession, status, () => formatStatus(status, status.clock, members));
     return undefined;
   },
 };
 
-/** @param now milliseconds since the Unix epoch */
+/** @param now the time at the peer, in milliseconds since the Unix epoch */
 export function formatStatus(status: Status, now = Date.now(), members: readonly PeerInfo[] = []): string {
   const { id, name, url, version, cluster, storage, durability, uptimeMs } = status;
   const lines = [
@@ -109,7 +110,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
   ];
   if (remarks.length > 0) parts.push(remarks.join('\n'));
   const gossip = formatGossipStats(status.counters);
-  if (gossip.length > 0) parts.push(gossip.join('\n'));
+  if (gossip.length > 0) parts.push(['gossip since this peer started:', ...gossip].join('\n'));
   return `${parts.join('\n\n')}\n`;
 }
 
@@ -201,7 +202,7 @@ function formatConnectors({ connectors = [] }: Status): string[] {
     formatName(`connector ${name}: ${state} at ${runner}`),
   );
   const problems = listConnectorProblems({ connectors }).map(({ code, sentence, detail, hint }) => {
-    const paint = code === 'CONNECTOR_PAUSED' ? pc.yellow : pc.red;
+    const paint = getSeverity(code) === 'warning' ? pc.yellow : pc.red;
     const problem = formatName(`${sentence}. ${detail}`);
     return `${paint(problem)}\n  ${formatName(hint)}`;
   });

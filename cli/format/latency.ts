@@ -22,7 +22,7 @@ export function formatLatencyTable({ writes, replication }: LatencyStats): strin
     rows.push(['replicated writes', formatCount(replication), '', ...formatPercentiles(replication)]);
   }
   if (rows.length === 0) return '';
-  return formatTable(['last 5 minutes', 'count', 'succeeded', 'p50', 'p95', 'p99'], rows).trimEnd();
+  return formatTable(['last 4 to 5 minutes', 'count', 'succeeded', 'p50', 'p95', 'p99'], rows).trimEnd();
 }
 
 const formatCount = (times: Percentiles): string => times.count.toLocaleString('en-US');

@@ -72,11 +72,15 @@ function formatLagCells(peer: PeerSync): [missingHere: string, missingThere: str
 }
 
 /** Unconfirmed writes may or may not have arrived, so they turn the count into a range. */
-function formatMissingThere({ ahead, unconfirmed = 0 }: PeerSync): string {
-  if (unconfirmed === 0) return formatWrites(ahead);
+function formatMissingThere({ ahead, unconfirmed = 0, asOf }: PeerSync): string {
+  if (unconfirmed === 0) return formatAhead(ahead, asOf);
   if (ahead === 0) return formatUpperBound(unconfirmed);
   return `${formatNumber(ahead)} to ${formatWrites(ahead + unconfirmed)}`;
 }
+
+/** A peer announces its state rarely, so it may have received many writes since. */
+const formatAhead = (ahead: number, asOf: PeerSync['asOf']): string =>
+  asOf?.by === 'announcement' && ahead > 0 ? formatUpperBound(ahead) : formatWrites(ahead);
 
 const SYSTEM_LABELS = new Map<string, string>([
   [CATALOG_BUCKET, 'bucket definitions'],
@@ -93,7 +97,7 @@ export function formatLagLines({ peers }: Status, now: number): string[] {
     const name = peer.url ?? peer.id;
     const lags = Object.entries(peer.buckets).map(([bucket, lag]) => {
       const label = SYSTEM_LABELS.get(bucket) ?? `bucket ${bucket}`;
-      return `${name}, ${label}: ${formatLag(lag)}${formatAge(peer, lag, now)}`;
+      return `${name}, ${label}: ${formatLag(peer, lag)}${formatAge(peer, lag, now)}`;
     });
     const mismatches = Object.entries(peer.refused ?? {}).map(([bucket, why]) =>
       pc.yellow(`${name}, bucket ${bucket}: not replicated, ${why}`),
@@ -102,19 +106,20 @@ export function formatLagLines({ peers }: Status, now: number): string[] {
   });
 }
 
-function formatLag({ behind, ahead }: BucketLag): string {
+function formatLag({ asOf }: PeerSync, { behind, ahead }: BucketLag): string {
   const parts: string[] = [];
   if (behind > 0) parts.push(`${formatWrites(behind)} missing here`);
-  if (ahead > 0) parts.push(`${formatWrites(ahead)} missing there`);
+  if (ahead > 0) parts.push(`${formatAhead(ahead, asOf)} missing there`);
   return parts.join(', ');
 }
 
 function formatAge({ asOf }: PeerSync, { since }: BucketLag, now: number): string {
   if (asOf) {
     const ago = `${formatDuration(now - asOf.at)} ago`;
-    return asOf.by === 'link' ? `, when its link closed ${ago}` : `, as announced ${ago}`;
+    return asOf.by === 'link' ? `; its link closed ${ago}` : `; it announced its state ${ago}`;
   }
-  return since === null ? '' : `, for ${formatDuration(now - since)}`;
+  // The lag may have begun before the current link, or before the comparison that found it.
+  return since === null ? '' : `, for at least ${formatDuration(now - since)}`;
 }
 
 function formatUnresponsive(name: string, { unconfirmed = 0, asOf }: PeerSync): string[] {

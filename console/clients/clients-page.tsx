@@ -1,35 +1,44 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { DEFAULT_LISTED_CLIENTS } from '../../src/contract/limits.js';
+import type { ClientList } from '../../src/contract/schemas/clients.js';
 import {
   CLEAR_COLUMNS,
   CLIENT_COLUMNS,
+  CLIENTS_LEGEND,
   type Columns,
   describeSilentPeers,
+  putCallerLast,
 } from '../../src/reporting/client-columns.js';
 import { escapeKey, pluralize } from '../../src/reporting/format.js';
+import { formatTime } from '../base/format-time.js';
 import { usePoll } from '../base/hooks.js';
 import type { PageProps } from '../base/route.js';
 import { ErrorMessage } from '../base/use-action.js';
 
 const MAX_SHOWN_CLIENTS = 500;
 
+function formatCount({ total, clients }: ClientList): string {
+  const listsConsole = clients.some(({ isCaller }) => isCaller);
+  return listsConsole ? `${pluralize(total - 1, 'client')} besides this console` : pluralize(total, 'client');
+}
+
 export function ClientsPage({ client }: PageProps): VNode {
   const [limit, setLimit] = useState(DEFAULT_LISTED_CLIENTS);
+  const load = async (): Promise<ClientList & { readonly at: number }> => {
+    const loaded = await client.call('clients', [], { limit });
+    return { ...loaded, at: Date.now() };
+  };
   // Polling would reorder the rows while the user reads them, and fill the audit log.
-  const {
-    value: list,
-    error,
-    refresh,
-  } = usePoll(() => client.call('clients', [], { limit }), Infinity, [client, limit]);
+  const { value: list, error, refresh } = usePoll(load, Infinity, [client, limit]);
   const canShowMore = list !== undefined && list.total > limit && limit < MAX_SHOWN_CLIENTS;
   return (
     <div class="clients">
       <div class="headline">
         <div>
-          <h1>{list ? pluralize(list.total, 'client') : 'Clients'}</h1>
+          <h1>{list ? formatCount(list) : 'Clients'}</h1>
           <p>
-            The callers of all peers. HTTP requests and closed connections are summed by token and address.
+            The callers of all peers{list && `, as of ${formatTime(list.at)}`}. {CLIENTS_LEGEND}
           </p>
         </div>
         <button class="btn" onClick={refresh}>
@@ -39,7 +48,7 @@ export function ClientsPage({ client }: PageProps): VNode {
       <ErrorMessage error={error} />
       {!list && !error && <p role="status">Waiting for all peers to respond…</p>}
       {list && list.silentPeers.length > 0 && <p class="problem">{describeSilentPeers(list.silentPeers)}</p>}
-      {list && <Table title="Busiest clients" columns={CLIENT_COLUMNS} rows={list.clients} />}
+      {list && <Table title="Busiest clients" columns={CLIENT_COLUMNS} rows={putCallerLast(list.clients)} />}
       {canShowMore && (
         <button class="btn" onClick={() => setLimit(MAX_SHOWN_CLIENTS)}>
           Show up to {MAX_SHOWN_CLIENTS}

@@ -97,7 +97,9 @@ export function KeyList(routeState: DataRouteState): VNode {
 function explainEmptyList({ route: { query } }: DataRouteState, { before, after }: KeyPage): string {
   if (before !== undefined || after !== undefined) return 'The keys on this page no longer exist.';
   if (query['conflicts']) return 'No key has more than one value.';
-  return query['prefix'] ? 'No key has this prefix.' : 'This bucket is empty.';
+  return query['prefix']
+    ? 'No key has this prefix. The search matches only the start of a key.'
+    : 'This bucket is empty.';
 }
 
 function KeyRow({
@@ -108,6 +110,8 @@ function KeyRow({
   readonly row: ListedRow;
 }): VNode {
   const { key, siblings, expiresAt, omitted, by, ephemeral } = row;
+  // The browser's clock may differ from the peer's.
+  const { clock = Date.now() } = routeState.clusterStatus;
   const isLargeSet = routeState.summary.policy === 'set' && omitted !== undefined;
   return (
     <tr>
@@ -118,9 +122,7 @@ function KeyRow({
       </td>
       <td class="soft">
         {ephemeral && <small class="soft">ephemeral · </small>}
-        {expiresAt !== undefined && (
-          <small class="soft">{formatElapsed(expiresAt - Date.now())} left · </small>
-        )}
+        {expiresAt !== undefined && <small class="soft">{formatElapsed(expiresAt - clock)} left · </small>}
         {siblings ? (
           <b class="conflict">{siblings} values</b>
         ) : (

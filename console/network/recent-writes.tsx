@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Propagation, WriteId } from '../../src/contract/schemas/diagnostics.js';
+import type { ClusterStatus, Propagation, WriteId } from '../../src/contract/schemas/diagnostics.js';
 import { isJson } from '../../src/model/base/is-json.js';
 import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
@@ -18,6 +18,13 @@ interface Props extends PageProps {
   readonly onWritten: (write: WriteId) => void;
 }
 
+/** A peer that does not respond may have received the write earlier. */
+function formatSpread({ bucket, replicas }: Propagation, clusterStatus: ClusterStatus): string {
+  const holders = countHolders(clusterStatus, bucket);
+  const mayBeMore = replicas < holders && clusterStatus.peers.some(({ status }) => !status);
+  return `${replicas}${mayBeMore ? '+' : ''} of ${holders}`;
+}
+
 export function RecentWrites(props: Props): VNode {
   const { clusterStatus, route, selected } = props;
   const pinned = route.query['write'];
@@ -32,7 +39,9 @@ export function RecentWrites(props: Props): VNode {
     <section aria-label="Writes">
       <h2>
         Writes{' '}
-        <span>{isBusy && `${formatNumber(Math.round(clusterStatus.writesPerSecond))} per second`}</span>
+        <span>
+          {isBusy && `${formatNumber(Math.round(clusterStatus.writesPerSecond))} per second at this peer`}
+        </span>
       </h2>
       <WriteForm {...props} />
       <ul onPointerEnter={freeze} onPointerLeave={release} onFocusIn={freeze} onFocusOut={release}>
@@ -45,7 +54,7 @@ export function RecentWrites(props: Props): VNode {
             >
               <code>{escapeKey(write.key ?? write.version)}</code>
               <span class="soft">
-                {write.replicas} of {countHolders(clusterStatus, write.bucket)}
+                {formatSpread(write, clusterStatus)}
                 {write.ms !== null && write.replicas > 1 && ` · ${formatDuration(write.ms)}`}
               </span>
             </button>

@@ -14,7 +14,8 @@ function formatAddress({ address, port }: Client): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-function formatTransport({ transport, isGroup }: Client): string {
+function formatTransport({ transport, isGroup, isCaller }: Client): string {
+  if (isCaller) return `${transport} (you)`;
   if (transport === 'http') return isGroup ? 'http' : 'http stream';
   return isGroup ? `${transport} (closed)` : transport;
 }
@@ -47,6 +48,14 @@ export const CLEAR_COLUMNS: Columns<Clear> = {
   deleted: ({ count, outcome }) =>
     outcome === 'ok' ? formatNumber(count) : `at least ${formatNumber(count)} (${outcome})`,
 };
+
+/** Moves the connection that asked for the list to the end, because its only load is the monitoring. */
+export const putCallerLast = (clients: readonly Client[]): Client[] =>
+  clients.toSorted((a, b) => Number(a.isCaller ?? false) - Number(b.isCaller ?? false));
+
+export const CLIENTS_LEGEND =
+  'HTTP requests and closed connections are summed by token and address, until they have been idle for 10 minutes. ' +
+  'calls/s covers the last 2 to 4 seconds, and the other numbers cover the whole age.';
 
 export const describeSilentPeers = (names: readonly string[]): string =>
   `the list is incomplete, because ${formatList(names)} did not respond`;

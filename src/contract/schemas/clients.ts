@@ -43,9 +43,11 @@ export type PeerClients = Infer<typeof peerClients>;
 
 const peer = z.string().describe('the name of the peer that the client called');
 
+const isCaller = z.literal(true).exactOptional().describe('marks the connection that asked for this list');
+
 export const clientList = z.object({
   total: count.describe('the number of clients, including those beyond the limit'),
-  clients: z.array(clientInfo.extend({ peer })).describe('the busiest first'),
+  clients: z.array(clientInfo.extend({ peer, isCaller })).describe('the busiest first'),
   clears: z.array(clearInfo.extend({ peer })).describe('the latest calls of `clear`, newest first'),
   silentPeers: z.array(z.string()).describe('the peers that did not report their clients'),
 });

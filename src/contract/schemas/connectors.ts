@@ -23,7 +23,10 @@ export const connectorStatus = z.object({
   from: z.string(),
   /** The type of the sink. */
   to: z.string(),
-  /** For how long the target has been behind the runner's peer, in milliseconds; 0 if it is up to date. */
+  /**
+   * For how long the target has been behind the runner's peer, in milliseconds; 0 if it is up to date. It starts
+   * again when another runner takes over.
+   */
   lagMs: count,
   /** The number of records that the current runner has delivered. */
   delivered: count,

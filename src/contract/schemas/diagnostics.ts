@@ -210,9 +210,11 @@ export const nodeSummary = z.object({
   url,
   /**
    * The peers that the responding peer cannot reach. They are listed because the querying peer may not know
-   * that they exist.
+   * that they exist. `silentMs` is the time since the peer last responded, or 0 if that is unknown.
    */
-  unreachable: z.array(z.object({ id, name: text.nullable(), url: url.nullable() })).max(MAX_LISTED_PEERS),
+  unreachable: z
+    .array(z.object({ id, name: text.nullable(), url: url.nullable(), silentMs: count.exactOptional() }))
+    .max(MAX_LISTED_PEERS),
   cluster: text,
   /** The responding peer's current time, in milliseconds since 1970. */
   clock: z.int(),
@@ -290,7 +292,7 @@ const clusterPeer = z.object({
   lastError: text.exactOptional(),
   /** The code of `lastError`, if it has one. */
   dialCode: z.enum(DIAL_CODES).exactOptional(),
-  /** A lower bound on how long the peer has been unresponsive. */
+  /** The time since any responding peer last heard from this peer; 0 if it responds, or if none of them knows. */
   unresponsiveMs: count,
   /**
    * For each bucket, the number of writes that this peer lacks although at least one other peer has them. If
@@ -328,6 +330,8 @@ export const clusterStatus = z.object({
    */
   writes: z.array(propagation),
   writesPerSecond: number,
+  /** The time at the peer that queried the others, in milliseconds since 1970. */
+  clock: number.exactOptional(),
   /**
    * The buckets that have selectors or shards; absent if there are none. `keys` counts each shard once, and
    * omits the shards of which no holder responded. `shardSizes` lists the other shards in order, each

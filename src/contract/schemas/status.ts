@@ -317,6 +317,8 @@ export const status = z.strictObject({
   /** Present if the config allows access to any client that can reach the port. */
   insecure: z.literal(true).exactOptional(),
   uptimeMs: number,
+  /** The peer's current time, in milliseconds since 1970. Subtract the other times from it to get their ages. */
+  clock: number.exactOptional(),
   /** Present if this peer is temporary. */
   temporary: z.literal(true).exactOptional(),
   storage: text,

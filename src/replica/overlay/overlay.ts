@@ -373,7 +373,8 @@ export class Overlay implements Component {
     const isUsual = this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(link.goodbye ?? '');
     const mayReturn = !hello.temporary && !this.#core.members.isBanned(hello.peer);
     if (!isUsual && mayReturn) {
-      this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link));
+      const isSuspect = this.failureDetector.isSuspect(hello.peer);
+      this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link, isSuspect));
     }
     const refused = link.goodbye !== undefined && !USUAL_GOODBYES.has(link.goodbye);
     // A peer with a full view still accepts an on-demand link.
@@ -493,6 +494,8 @@ function pinLinks({ addresses, self }: ReplicaCore, group: string, peers: readon
 export interface LastSeenState {
   /** Local wall-clock time, in milliseconds since 1970. */
   readonly at: number;
+  /** For how long the remote peer had not responded at that time, in milliseconds. */
+  readonly silentMs: number;
   /** The remote peer's version vectors, for the buckets that were compared. */
   readonly vectors: ReadonlyMap<BucketName, VersionVector>;
   /**
@@ -506,10 +509,11 @@ export interface LastSeenState {
  * Captures the sync state of a closed link. The result reuses the link's version vectors instead of copying
  * them.
  */
-function captureLastSeenState(core: ReplicaCore, turn: Turn, link: Link): LastSeenState {
+function captureLastSeenState(core: ReplicaCore, turn: Turn, link: Link, isSuspect: boolean): LastSeenState {
   const { vectors } = link;
   for (const bucket of core.buckets.values()) {
     if (isPresumedInSync(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);
   }
-  return { at: turn.wall, vectors, unconfirmed: countUnconfirmed(core, link) };
+  const silentMs = isSuspect ? core.pauses.toAwakeTime(turn.now) - link.heardAt : 0;
+  return { at: turn.wall, silentMs, vectors, unconfirmed: countUnconfirmed(core, link) };
 }

@@ -75,15 +75,6 @@ export type ReplicationStatus = Pick<
   | 'refusedPeers'
 >;
 
-/** A peer that is expected to answer a cluster status request. */
-export interface KnownPeer extends PeerInfo {
-  /**
-   * When the last link to the remote peer closed, in milliseconds since 1970. It is `undefined` if that is
-   * unknown.
-   */
-  readonly disconnectedAt: number | undefined;
-}
-
 /**
  * Builds read-only reports from the state of the current replica. Services use these reports instead of
  * accessing the replica's links, members and address book directly. Every method keeps working after the
@@ -369,14 +360,21 @@ export class ReplicaInspector {
   }
 
   /** Like `peers`, and also lists the members without a known address. */
-  knownPeers(): KnownPeer[] {
-    const { core, liveness, members, lastSeen } = this.#replica;
+  knownPeers(): PeerInfo[] {
+    const { core, liveness, members } = this.#replica;
     // `listPeers` adds the members without an address to a partial view, so request one even in a full mesh.
     const peers = listPeers(core, this.#links, { liveness, members, isPartialView: true });
-    return sortByUrl(peers).map((peer) => ({
-      ...peer,
-      disconnectedAt: peer.id === null ? undefined : lastSeen.get(peer.id)?.at,
-    }));
+    return sortByUrl(peers);
+  }
+
+  /** Returns for how many milliseconds a peer has not responded, or 0 if it responds or that is unknown. */
+  measureSilenceMs({ id, state }: PeerInfo): number {
+    if (id === null || state === 'connected' || state === 'alive') return 0;
+    const { core, lastSeen } = this.#replica;
+    const link = findLink(core, id);
+    if (link) return Math.round(core.pauses.toAwakeTime(performance.now()) - link.heardAt);
+    const last = lastSeen.get(id);
+    return last ? Math.max(1, Math.round(this.#wallClock() - last.at + last.silentMs)) : 0;
   }
 
   /** Maps each connected peer to the fingerprint of its authenticated public key, if it has one. */

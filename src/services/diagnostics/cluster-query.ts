@@ -21,7 +21,8 @@ import { CHECKUP_TIMEOUT_MS, checkLinks, type Checkups, type CheckupContext } fr
 import { fetchSummary } from './fetch-summary.js';
 import { buildNodeSummary, listExpectedPeers, type LocalState } from './node-summary.js';
 import type { ClientList } from '../../contract/schemas/clients.js';
-import { mergeClients } from './merge-clients.js';
+import type { ClientSource } from './client-usage.js';
+import { markCaller, mergeClients } from './merge-clients.js';
 import type { CallRecorder } from './call-recorder.js';
 
 /**
@@ -75,7 +76,7 @@ export interface MonitorContext extends CheckupContext {
 }
 
 const listAwaited = ({ awaited }: ResponseCollector): ExpectedPeer[] =>
-  awaited.map((id) => ({ id, name: null, url: null, disconnectedMs: 0 }));
+  awaited.map((id) => ({ id, name: null, url: null }));
 
 function correctUrl(peer: ClusterPeer, { engine }: LocalState): ClusterPeer {
   const { id, url, status } = peer;
@@ -135,14 +136,15 @@ export class ClusterQuery {
   }
 
   /** Lists the busiest clients of all peers. It has its own round, because only administrators may see them. */
-  async listClients(limit: number): Promise<ClientList> {
+  async listClients(limit: number, caller: ClientSource | undefined): Promise<ClientList> {
     this.#clientLimit = Math.max(this.#clientLimit, limit);
     if (!this.#nextClients) {
       this.#nextClients = this.#last.then(() => this.#gatherClients());
       this.#last = this.#nextClients.catch(() => undefined);
     }
     const list = await this.#nextClients;
-    return { ...list, clients: list.clients.slice(0, limit) };
+    const ownName = this.#context.readState().ownStatus.name;
+    return { ...list, clients: markCaller(list.clients.slice(0, limit), ownName, caller) };
   }
 
   async #gatherClients(): Promise<ClientList> {
@@ -215,6 +217,7 @@ export class ClusterQuery {
       ),
       writes: this.#sampler.latest.map(({ propagation }) => propagation),
       writesPerSecond: recorder.writesPerSecond,
+      clock: local.clock,
       ...(demo && { demo }),
     };
     const named = nameClusterStatus(local.engine.placement, status, local.describePlacement().placement);
@@ -235,15 +238,13 @@ export class ClusterQuery {
     if (context.faultInjector) {
       const { demo, reports } = await context.faultInjector.gather(traced);
       for (const text of reports) collector.add(text);
-      const demoPeers = demo.peers.map(({ name, url }) => ({ id: url, name, url, disconnectedMs: 0 }));
+      const demoPeers = demo.peers.map(({ name, url }) => ({ id: url, name, url }));
       const expected = [...listExpectedPeers(context.readState()), ...demoPeers];
       return { responses: collector.responses, expected, demo };
     }
     await this.#queryLinkedPeers(collector, { traced, ...(checkupFor && { checkupFor }) }, minWaitMs);
     // If a response reports another peer as unreachable, include that peer in the result without probing it.
-    const reportedUnreachable = collector.responses.flatMap(({ unreachable }) =>
-      unreachable.map((peer) => ({ ...peer, disconnectedMs: 0 })),
-    );
+    const reportedUnreachable = collector.responses.flatMap(({ unreachable }) => unreachable);
     const timeoutMs = checkupFor ? CHECKUP_TIMEOUT_MS : PROBE_TIMEOUT_MS;
     const missing = findMissing(collector.responses, listExpectedPeers(context.readState()));
     const probes = missing.map(async (peer, i): Promise<ExpectedPeer[]> => {

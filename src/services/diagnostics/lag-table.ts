@@ -13,7 +13,7 @@ import type { DialCode } from '../../model/links/dial-failures.js';
 const MAX_WATERMARKS = 8;
 /**
  * Rows from the previous status query are dropped after this many milliseconds. Older rows cannot show
- * whether a peer stayed unresponsive for the whole time between the two queries.
+ * whether a peer stayed behind for the whole time between the two queries.
  */
 const MAX_ROW_AGE_MS = 10_000;
 
@@ -31,15 +31,14 @@ export interface ExpectedPeer {
   readonly id: string;
   readonly name: string | null;
   readonly url: string | null;
-  /** Milliseconds since the link to the peer closed, or 0 if unknown. */
-  readonly disconnectedMs: number;
+  /** For how many milliseconds the peer has not responded. Absent or 0 if unknown. */
+  readonly silentMs?: number;
   readonly lastError?: string;
   readonly dialCode?: DialCode;
 }
 
 interface Row {
   readonly last: PeerResponse | undefined;
-  readonly unresponsiveSince: number | undefined;
   readonly watermarks: readonly Watermark[];
 }
 
@@ -65,11 +64,7 @@ export class LagTable {
       const watermarks = [...earlier, watermark].filter((candidate) => !covers(last, candidate));
       // Keep the oldest watermark, which dates the lag, and the newest ones.
       const excess = Math.max(0, watermarks.length - MAX_WATERMARKS);
-      this.#rows.set(id, {
-        last,
-        unresponsiveSince: undefined,
-        watermarks: watermarks.toSpliced(1, excess),
-      });
+      this.#rows.set(id, { last, watermarks: watermarks.toSpliced(1, excess) });
       const lag = countLag(last, watermark);
       const behindSince = watermarks[0]?.at ?? now;
       const behindMs = Math.round(now - behindSince);
@@ -84,22 +79,25 @@ export class LagTable {
         clockAheadMs: clockOffsetMs - median,
       };
     });
+    const silences = findShortestSilences([
+      ...expected,
+      ...responses.flatMap(({ unreachable }) => unreachable),
+    ]);
     const unresponsive = findMissing(responses, expected).map(
-      ({ id, name, url, disconnectedMs, ...rest }): ClusterPeer => {
+      ({ id, name, url, lastError, dialCode }): ClusterPeer => {
         const previousRow = previous.get(id);
         const last = previousRow?.last;
-        const unresponsiveSince = previousRow?.unresponsiveSince ?? now - disconnectedMs;
         const watermarks = previousRow?.watermarks ?? [];
-        this.#rows.set(id, { last, unresponsiveSince, watermarks });
+        this.#rows.set(id, { last, watermarks });
         const lag = last ? countLag(last, watermark) : {};
-        const unresponsiveMs = Math.round(now - unresponsiveSince);
         return {
           id,
           name: name ?? last?.name ?? url ?? id,
           url,
           status: null,
-          ...rest,
-          unresponsiveMs,
+          ...(lastError !== undefined && { lastError }),
+          ...(dialCode && { dialCode }),
+          unresponsiveMs: silences.get(id) ?? 0,
           lag,
           behindMs: 0,
           clockAheadMs: 0,
@@ -110,6 +108,15 @@ export class LagTable {
       BY_NAME.compare(a.name, b.name),
     );
   }
+}
+
+/** A peer has been silent since any other peer last heard from it. A peer that has restarted does not know. */
+function findShortestSilences(reports: readonly ExpectedPeer[]): Map<string, number> {
+  const silences = new Map<string, number>();
+  for (const { id, silentMs = 0 } of reports) {
+    if (silentMs > 0) silences.set(id, Math.min(silentMs, silences.get(id) ?? Infinity));
+  }
+  return silences;
 }
 
 const BY_NAME = new Intl.Collator('en', { numeric: true });

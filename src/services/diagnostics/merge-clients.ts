@@ -1,5 +1,6 @@
 import type { ClientList } from '../../contract/schemas/clients.js';
 import { compareClients, MAX_RECENT_CLEARS } from './client-table.js';
+import type { ClientSource } from './client-usage.js';
 import { type ExpectedPeer, findMissing } from './lag-table.js';
 import type { PeerResponse } from './response-collector.js';
 
@@ -24,4 +25,17 @@ export function mergeClients(
   clients.sort(compareClients);
   clears.sort((a, b) => b.at - a.at);
   return { total, clients, clears: clears.slice(0, MAX_RECENT_CLEARS), silentPeers };
+}
+
+/** Marks the connection of the caller. A caller without a port cannot be told apart from other clients. */
+export function markCaller(
+  clients: ClientList['clients'],
+  ownName: string,
+  caller: ClientSource | undefined,
+): ClientList['clients'] {
+  if (!caller?.port) return clients;
+  return clients.map((client) => {
+    const isSameSocket = client.address === caller.address && client.port === caller.port;
+    return client.peer === ownName && isSameSocket ? { ...client, isCaller: true } : client;
+  });
 }

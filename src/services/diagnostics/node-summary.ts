@@ -131,7 +131,10 @@ function measureShard({ state }: Engine, bucket: BucketName): Pick<BucketSummary
 
 function listUnreachable({ engine }: LocalState): NodeSummary['unreachable'] {
   const silent = engine.inspector.silentPeers();
-  const identified = silent.flatMap(({ id, name, url }) => (id === null ? [] : { id, name, url }));
+  const identified = silent.flatMap((peer) => {
+    const { id, name, url } = peer;
+    return id === null ? [] : { id, name, url, silentMs: engine.inspector.measureSilenceMs(peer) };
+  });
   return identified.slice(0, MAX_LISTED_PEERS);
 }
 
@@ -188,11 +191,9 @@ function readResidentBytes(): number {
 /**
  * Lists the peers that should answer a status query: all members, and all other peers with a known address.
  */
-export function listExpectedPeers({ engine, clock }: LocalState): ExpectedPeer[] {
-  return engine.inspector.knownPeers().map(({ id, name, url, state, direction, disconnectedAt }) => {
-    const isGone = id !== null && direction === null && state !== 'alive';
-    const hasDowntime = isGone && disconnectedAt !== undefined;
-    const disconnectedMs = hasDowntime ? Math.max(0, clock - disconnectedAt) : 0;
-    return { id: id ?? url ?? '', name, url, disconnectedMs };
+export function listExpectedPeers({ engine: { inspector } }: LocalState): ExpectedPeer[] {
+  return inspector.knownPeers().map((peer) => {
+    const { id, name, url } = peer;
+    return { id: id ?? url ?? '', name, url, silentMs: inspector.measureSilenceMs(peer) };
   });
 }

@@ -93,9 +93,9 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     resource: 'everything',
     http: { method: 'GET', path: '/clients' },
     uses: ['diagnostics'],
-    handler: async ({ services }, _args, { limit = DEFAULT_LISTED_CLIENTS }) => {
+    handler: async ({ services, usage }, _args, { limit = DEFAULT_LISTED_CLIENTS }) => {
       const query = await services.diagnostics.monitor.loadQuery();
-      return { value: await query.listClients(limit) };
+      return { value: await query.listClients(limit, usage?.source) };
     },
   }),
   defineOperation({

@@ -107,10 +107,11 @@ export class StatusService {
 
   /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
   status(bucket?: string): Status {
-    const { engine, latency, placement } = this.#dependencies;
+    const { engine, latency, placement, wallClock } = this.#dependencies;
     const backups = this.backupSchedule;
     const status: Status = {
       ...this.describeSelf(),
+      clock: Math.floor(wallClock()),
       ...this.#describeBuckets(),
       ...this.describeLimits(),
       latency: latency.read(),

@@ -41,7 +41,7 @@ describe('commands in buckets of each policy', () => {
   test('buckets lists each bucket with its policy', async () => {
     const { stdout } = await run('buckets');
     expect(stdout).toMatch(/^bucket +policy +keys\ndefault +lww +0\n/);
-    expect(stdout).toMatch(/^tags +set +0$/m);
+    expect(stdout).toMatch(/^tags +set +0 members$/m);
     expect(await runJson('buckets')).toMatchObject({
       default: { policy: 'lww', keys: 0 },
       visits: { policy: 'counter', keys: 0 },

@@ -254,7 +254,7 @@ test('formats a status as text', () => {
     '1,234  99.99%     0.2 ms  4.5 s  1 min 1 s',
     '2 writes',
     'up 1 min 1 s',
-    'you, bucket default: 2 writes missing here, for 5 s',
+    'you, bucket default: 2 writes missing here, for at least 5 s',
     'you, bucket orders: not replicated, it is missing from the remote config',
     'bucket default: 5 tombstones are kept until two (you) confirms them, last report 1 min ago',
     'and until three (her) confirms them, last report 30 s ago',

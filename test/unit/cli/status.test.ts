@@ -107,12 +107,12 @@ describe('status of other peers', () => {
   });
 
   test.each([
-    ['link', '2 writes missing there, when its link closed 18 s ago'],
-    ['announcement', '2 writes missing there, as announced 18 s ago'],
-  ] as const)('shows the lag of a disconnected peer, as last known from its %s', (by, expected) => {
+    ['link', '2 writes', 'its link closed 18 s ago'],
+    ['announcement', 'up to 2 writes', 'it announced its state 18 s ago'],
+  ] as const)('shows the lag of a disconnected peer, as last known from its %s', (by, writes, age) => {
     const text = render({ peers: [createUnlinkedPeer('down', by)] });
-    expect(text).toContain('\nhttp://p p P down - 2 writes\n');
-    expect(text).toContain(`\nhttp://p, bucket default: ${expected}\n`);
+    expect(text).toContain(`\nhttp://p p P down - ${writes}\n`);
+    expect(text).toContain(`\nhttp://p, bucket default: ${writes} missing there; ${age}\n`);
   });
 
   test('only counts the live peers to which no direct link is needed', () => {

@@ -12,6 +12,9 @@ inBrowser('the clients page', (visit) => {
     const page = await visit(`${peer.url}/#/clients`);
     await page.getByRole('region', { name: 'Busiest clients' }).getByText('embedded').waitFor();
     await page.getByRole('region', { name: 'Latest calls of clear' }).getByText(prefix).waitFor();
+    expect(await page.locator('h1').textContent()).toBe('1 client besides this console');
+    const transports = page.getByRole('region', { name: 'Busiest clients' }).locator('[data-column=via]');
+    expect(await transports.last().textContent()).toBe('socket.io (you)');
     await expectAccessible(page);
     for (const width of [1120, 660, 390]) {
       await page.setViewportSize({ width, height: 800 });

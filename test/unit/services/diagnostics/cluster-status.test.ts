@@ -63,9 +63,19 @@ describe('LagTable', () => {
   });
 
   test('lists each silent peer, also if other peers have its address', () => {
-    const expected = ['b', 'c'].map((name) => ({ id: toId(name), name, url: 'http://a', disconnectedMs: 0 }));
+    const expected = ['b', 'c'].map((name) => ({ id: toId(name), name, url: 'http://a' }));
     const peers = new LagTable().update([respond('a', 1)], expected, 0);
     expect(peers.map(({ name }) => name)).toEqual(['a', 'b', 'c']);
+  });
+
+  test('dates a silence from the latest contact of any peer, and not from the first query', () => {
+    const gone = { id: toId('x'), name: 'x', url: null };
+    const witness = (name: string, silentMs: number): PeerResponse =>
+      respond(name, 1, { unreachable: [{ ...gone, silentMs }] });
+    const lagTable = new LagTable();
+    const witnesses = [witness('a', 0), witness('b', 90_000), witness('c', 60_000)];
+    expect(lagTable.update(witnesses, [gone], 0).at(-1)?.unresponsiveMs).toBe(60_000);
+    expect(lagTable.update([witness('a', 0)], [gone], 5_000).at(-1)?.unresponsiveMs).toBe(0);
   });
 
   test('detects that the local clock is the one that is wrong', () => {
@@ -83,7 +93,7 @@ describe('LagTable', () => {
     lagTable.update([respond('a', 1), respond('b', 1)], [], 0);
     const [, silent] = lagTable.update(
       [respond('a', 4), withOtherPolicy],
-      [{ id: toId('b'), name: null, url: null, disconnectedMs: 300 }],
+      [{ id: toId('b'), name: null, url: null, silentMs: 300 }],
       500,
     );
     expect(silent).toMatchObject({ name: 'b', status: null, unresponsiveMs: 300, lag: { b: 3 } });
