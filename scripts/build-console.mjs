@@ -30,6 +30,19 @@ const withoutDefaultTransports = {
   },
 };
 
+/** The console polls and opens no stream. The bundler cannot see that, because a class refers to this module. */
+const withoutStreams = {
+  name: 'without-streams',
+  setup(bundler) {
+    bundler.onLoad({ filter: /client[\\/]cluster[\\/]resuming-stream\.ts$/ }, () => ({
+      contents: 'export const ResumingStream = undefined;',
+    }));
+  },
+};
+
+/** Calls of `h` compress better than those of the automatic JSX runtime, which the tsconfig would select. */
+const CLASSIC_JSX = { jsxFactory: 'h', jsxFragment: 'Fragment', inject: ['preact'], tsconfigRaw: {} };
+
 /** Writes the gzipped bundles, and returns the esbuild metafile that lists their inputs. */
 async function bundle(options) {
   const { outputFiles, metafile } = await build({
@@ -52,7 +65,11 @@ async function bundle(options) {
 
 mkdirSync(`${ROOT}dist/console`, { recursive: true });
 const metafiles = await Promise.all([
-  bundle({ entryPoints: ['console/main.tsx', 'console/style.css'], plugins: [withoutDefaultTransports] }),
+  bundle({
+    entryPoints: ['console/main.tsx', 'console/style.css'],
+    plugins: [withoutDefaultTransports, withoutStreams],
+    ...CLASSIC_JSX,
+  }),
   bundle({ entryPoints: ['src/reporting/space/measure-space.ts'] }),
   bundle({
     entryPoints: { worker: 'console/simulate/worker/main.ts' },
