@@ -81,6 +81,9 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
         </nav>
         <div class="here">
           {polled && <PeerSelector clusterStatus={polled.clusterStatus} />}
+          <a class="docs" href="docs">
+            API docs
+          </a>
           <LogOut />
           <ThemeSwitch chosen={route.query['theme']} />
           <button class="icon" aria-label="Keyboard shortcuts" onClick={() => setHelpOpen(true)}>
@@ -93,11 +96,24 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
         {isLost && <ConnectionLost reason={error.message} />}
         {/* Hide the page instead of unmounting it, to keep the user's input. */}
         <div hidden={isLost}>{polled && <Page route={route} {...polled} />}</div>
+        <DocsNote />
       </main>
       {isHelpOpen && <Help onClose={() => setHelpOpen(false)} />}
     </>
   );
 }
+
+/** The link is relative, because a peer that shares an HTTP server has a path prefix. */
+const DocsNote = (): VNode => (
+  <p class="docs-note soft">
+    This peer serves its{' '}
+    <a class="link" href="docs">
+      API reference
+    </a>
+    . The guides are in the folder <code>docs/guides</code> of the Rumeur package. In a clone,{' '}
+    <code>npm run docs</code> serves them as a site.
+  </p>
+);
 
 const Help = ({ onClose }: { readonly onClose: () => void }): VNode => (
   <Dialog title="Keyboard shortcuts" onClose={onClose}>
@@ -191,7 +207,7 @@ function ThemeSwitch({ chosen = '' }: { readonly chosen: string | undefined }): 
  * data.
  */
 const ConnectionLost = ({ reason }: { readonly reason: string }): VNode => (
-  <div class="headline" role="alert">
+  <div class="headline" data-severity="error" role="alert">
     <StatusIcon state="down" size={28} />
     <div>
       <h1>Connection to the peer lost</h1>

@@ -31,7 +31,7 @@ export function Search(routeState: DataRouteState): VNode {
           id="find"
           type="search"
           aria-label="Key prefix"
-          placeholder="Filter by prefix…"
+          placeholder="Keys that start with…"
           {...VERBATIM}
           onInput={({ currentTarget }) => location.replace(narrowed(currentTarget.value))}
         />

@@ -4,14 +4,11 @@ import { useState } from 'preact/hooks';
 import { ErrorMessage } from '../base/use-action.js';
 import { usePoll, useWidth } from '../base/hooks.js';
 import { type PageProps, updateQuery } from '../base/route.js';
-import {
-  formatDuration,
-  formatNumber,
-  formatList,
-  pluralize,
-  formatSize,
-} from '../../src/reporting/format.js';
+import { formatDuration, formatNumber, formatList, pluralize } from '../../src/reporting/format.js';
 import { type ChartFrame, LineChart, type ChartSpec, LagLanes } from './chart.js';
+import { MINUTE_MS } from '../../src/model/base/time-units.js';
+import { CHART_GROUPS } from './chart-groups.js';
+import { formatTime } from '../base/format-time.js';
 import { listSpeedProblems } from '../../src/reporting/health/speed-checks.js';
 import { StatusIcon } from '../base/status-icon.js';
 
@@ -23,88 +20,10 @@ const GUTTER = 56;
 const THUMB_WIDTH = 12;
 /** A peer takes one sample in this time. */
 const POLL_INTERVAL_MS = 2_000;
-const PLOTS_ABOVE_LAG = 7;
 const MAX_LISTED_PROBLEMS = 4;
 const MAX_LISTED_LAGGING = 3;
 /** Keeps the height of a legend entry that has no value. */
 const ZERO_WIDTH_SPACE = '\u200b';
-
-const getHitPercent = ({ valueCacheHitRate }: MetricsSample): number | null =>
-  valueCacheHitRate === null ? null : 100 * valueCacheHitRate;
-
-const PLOTS: Readonly<Record<string, ChartSpec>> = {
-  'Calls per second': {
-    format: formatNumber,
-    series: [{ label: 'at this peer', style: 'main', getValue: (point) => point.callsPerSecond }],
-  },
-  'Errors per second': {
-    format: formatNumber,
-    series: [
-      { label: 'failed calls', style: 'main', getValue: (point) => point.errorsPerSecond },
-      { label: 'refused for a token or quota', style: 'other', getValue: (point) => point.refusalsPerSecond },
-    ],
-  },
-  'Call latency': {
-    format: formatDuration,
-    isLogarithmic: true,
-    series: [
-      { label: 'p50', style: 'main', getValue: (point) => point.callLatency?.p50Ms },
-      { label: 'p99', style: 'thin', getValue: (point) => point.callLatency?.p99Ms },
-    ],
-  },
-  'Event loop and disk': {
-    format: formatDuration,
-    series: [
-      { label: 'longest block of the loop', style: 'main', getValue: (point) => point.blockedMs },
-      { label: 'median flush', style: 'other', getValue: (point) => point.flushMs },
-    ],
-  },
-  'Writes per second': {
-    format: formatNumber,
-    series: [{ label: 'local and replicated', style: 'main', getValue: (point) => point.writesPerSecond }],
-  },
-  'Time to reach all peers': {
-    format: formatDuration,
-    isLogarithmic: true,
-    series: [
-      { label: 'p50', style: 'main', getValue: (point) => point.convergenceLatency?.p50Ms },
-      { label: 'p99', style: 'thin', getValue: (point) => point.convergenceLatency?.p99Ms },
-      { label: 'p99 to this peer', style: 'other', getValue: (point) => point.replicationLatency?.p99Ms },
-    ],
-  },
-  'Copies of each write': {
-    format: (redundancy) => String(redundancy),
-    series: [
-      { label: 'received by this peer', style: 'main', getValue: (point) => point.redundancy },
-      { label: 'minimum', style: 'minimum', getValue: () => 1 },
-      { label: 'flooding (one per link)', style: 'other', getValue: (point) => point.links },
-    ],
-  },
-  'Value cache': {
-    format: (percent) => `${Math.round(percent)}%`,
-    series: [{ label: 'hit rate of reads by key', style: 'main', getValue: getHitPercent }],
-  },
-  Pipelining: {
-    format: String,
-    series: [{ label: 'client calls per packet', style: 'main', getValue: (point) => point.callsPerPacket }],
-  },
-  Topics: {
-    format: String,
-    series: [{ label: 'gaps reported to subscribers', style: 'main', getValue: (point) => point.topicGaps }],
-  },
-  'Reads after a lag': {
-    format: String,
-    series: [{ label: 'waited for a catch-up', style: 'main', getValue: (point) => point.laggedReads }],
-  },
-  Memory: {
-    format: formatSize,
-    series: [{ label: 'process memory', style: 'main', getValue: (point) => point.memoryBytes }],
-  },
-  Disk: {
-    format: formatSize,
-    series: [{ label: 'store size', style: 'main', getValue: (point) => point.diskBytes }],
-  },
-};
 
 export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode {
   const { value: history, error } = usePoll(() => client.call('recentMetrics', []), POLL_INTERVAL_MS, [
@@ -113,6 +32,7 @@ export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode 
   const own = clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
   if (!history) return <ErrorMessage error={error} />;
   const { convergenceLatency, points, intervalMs } = history;
+  const spanMs = points.length > 0 ? measureAgeMs(history, -1) : intervalMs;
   return (
     <>
       <div class="headline">
@@ -120,12 +40,12 @@ export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode 
           <h1>
             {convergenceLatency
               ? `Writes reached all peers in ${formatDuration(convergenceLatency.p50Ms)} (p50) and ${formatDuration(convergenceLatency.p99Ms)} (p99)`
-              : 'No writes measured yet'}
+              : `Metrics of ${own}`}
           </h1>
           <p>
-            The last {formatDuration(Math.max(1, points.length) * intervalMs)}, as seen by {own}. Writes are
-            timed until they reach the last responding peer, and only while a client polls the cluster status
-            {convergenceLatency && `: ${pluralize(convergenceLatency.count, 'write')} so far`}.
+            The last {formatDuration(spanMs)}, as seen by {own}. Writes are timed until they reach the last
+            responding peer, and only while a console is open or another client polls the cluster status
+            {convergenceLatency && `: ${pluralize(convergenceLatency.count, 'write')} in this period`}.
           </p>
           <SpeedProblems clusterStatus={clusterStatus} />
         </div>
@@ -158,7 +78,8 @@ interface ChartsProps {
   readonly chosenAt: number;
 }
 
-function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNode {
+function Charts({ history, chosenAt }: ChartsProps): VNode {
+  const { points } = history;
   const [box, boxWidth] = useWidth();
   const [hovered, setHovered] = useState<number | undefined>(undefined);
   const width = boxWidth - GUTTER;
@@ -168,12 +89,13 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
   const leftIndex = last - windowSize;
   const sampleWidth = width / windowSize;
   const frame: ChartFrame = { points, width, x: (index) => (index - leftIndex) * sampleWidth };
+  const ages = [leftIndex, leftIndex + windowSize / 2].map((position) => measureAgeMs(history, position));
   const indexInUrl = points.findIndex(({ at }) => at === chosenAt);
   const selected = indexInUrl === -1 ? last : indexInUrl;
   // The pointer can be beyond either end of the samples.
   const index = hovered === undefined ? selected : Math.max(0, Math.min(last, hovered));
   const point = points[index] as MetricsSample;
-  const when = index === last ? 'now' : `at ${new Date(point.at).toLocaleTimeString('en-GB')}`;
+  const when = index === last ? 'now' : `at ${formatTime(point.at)}`;
   const cursor = index < last && <i class="cursor" style={{ left: `${frame.x(index)}px` }} />;
   const follow = ({ clientX }: PointerEvent): void => {
     const left = box.current?.getBoundingClientRect().x ?? 0;
@@ -185,24 +107,11 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
     const sample = points[Math.max(0, to)];
     updateQuery({ time: to < last ? String(sample?.at) : undefined });
   };
-  const rows = Object.entries(PLOTS).map(([title, plot]) => (
-    <section key={title} class="metric" aria-label={title}>
-      <div>
-        <h2>{title}</h2>
-        <Legend plot={plot} point={point} />
-      </div>
-      <div class="chart">
-        <LineChart frame={frame} plot={plot} />
-        {cursor}
-      </div>
-    </section>
-  ));
   return (
     <>
       <div class="metric ruler">
         <p class="soft">Values {when}</p>
         <div ref={box}>
-          <small>{formatDuration(windowSize * intervalMs)} ago</small>
           <input
             type="range"
             min={leftIndex}
@@ -216,23 +125,75 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
         </div>
       </div>
       <div onPointerMove={follow} onPointerLeave={() => setHovered(undefined)}>
-        {rows.slice(0, PLOTS_ABOVE_LAG)}
-        <section class="metric" aria-label="Lagging peers">
-          <LagSummary point={point} />
-          <div class="chart">
-            <LagLanes frame={frame} />
-            {cursor}
-          </div>
-        </section>
-        {rows.slice(PLOTS_ABOVE_LAG)}
+        {Object.keys(CHART_GROUPS).map((title) => (
+          <ChartGroup key={title} {...{ title, frame, point, cursor, ages }} />
+        ))}
       </div>
     </>
   );
 }
 
+/** Returns the age of a position on the time axis. Samples are further apart while a peer is suspended. */
+function measureAgeMs({ points, intervalMs }: RecentMetrics, index: number): number {
+  const nearest = Math.max(0, index);
+  const sample = points[nearest] as MetricsSample;
+  const latest = points.at(-1) as MetricsSample;
+  return Math.max(0, latest.at - sample.at) + (nearest - index) * intervalMs;
+}
+
+/** The middle of five minutes must not be rounded to three. */
+function formatAge(ms: number): string {
+  const minutes = ms / MINUTE_MS;
+  return minutes < 1 || minutes > 10 ? formatDuration(ms) : `${formatNumber(minutes)} min`;
+}
+
+interface GroupProps {
+  readonly title: string;
+  readonly frame: ChartFrame;
+  readonly point: MetricsSample;
+  readonly cursor: VNode | false;
+  /** The ages of the left edge and of the middle, in milliseconds. */
+  readonly ages: readonly number[];
+}
+
+const ChartGroup = ({ title, frame, point, cursor, ages }: GroupProps): VNode => (
+  <div class="metric-group">
+    <div class="metric">
+      <h2>{title}</h2>
+      <div class="time-axis" style={{ width: `${frame.width}px` }}>
+        {ages.map((ageMs, i) => (
+          <small key={i}>{formatAge(ageMs)} ago</small>
+        ))}
+        <small>now</small>
+      </div>
+    </div>
+    {Object.entries(CHART_GROUPS[title] ?? {}).map(([name, plot]) => (
+      <section key={name} class="metric" aria-label={name}>
+        <div>
+          <h3>{name}</h3>
+          <Legend plot={plot} point={point} />
+        </div>
+        <div class="chart">
+          <LineChart frame={frame} plot={plot} />
+          {cursor}
+        </div>
+      </section>
+    ))}
+    {title === 'Replication' && (
+      <section class="metric" aria-label="Lagging peers">
+        <LagSummary point={point} />
+        <div class="chart">
+          <LagLanes frame={frame} />
+          {cursor}
+        </div>
+      </section>
+    )}
+  </div>
+);
+
 const LagSummary = ({ point }: { readonly point: MetricsSample }): VNode => (
   <div>
-    <h2>Lagging peers</h2>
+    <h3>Lagging peers</h3>
     <p>{formatList(listLaggingPeers(point), MAX_LISTED_LAGGING) || 'none'}</p>
     <small>solid: missing writes; striped: unreachable</small>
   </div>
