@@ -11,6 +11,9 @@ import { RumeurError } from '../base/errors.js';
 export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
 export type PolicyName = (typeof POLICIES)[number];
 
+/** Whether the key count of a bucket is the number of its set members. */
+export const countsMembers = (policy: PolicyName | undefined): boolean => policy === 'set';
+
 /** Groups of operations that only some policies accept. `metadata` means TTLs and tags. */
 export type PolicyFeature = 'metadata' | 'ephemeral' | 'counters' | 'sets' | 'siblings';
 

@@ -1,14 +1,14 @@
 import type { BucketSummary, ClusterStatus } from '../../contract/schemas/diagnostics.js';
 import { isConnectorsBucket } from '../../model/placement/stored-names.js';
+import { countsMembers } from '../../model/policies/policy.js';
 import { formatDuration, pluralize, sum } from '../format.js';
 import { listOwnBuckets } from './bucket-checks.js';
 import type { HealthFinding } from './health-finding.js';
 import { countMissingWrites, listRespondingPeers } from './peer-conditions.js';
 
-/** A bucket of sets counts its members, and not its keys. */
 function describeContents(buckets: readonly BucketSummary[]): string {
-  const keys = sum(buckets.filter(({ policy }) => policy !== 'set').map((bucket) => bucket.keys));
-  const members = sum(buckets.filter(({ policy }) => policy === 'set').map((bucket) => bucket.keys));
+  const keys = sum(buckets.filter(({ policy }) => !countsMembers(policy)).map((bucket) => bucket.keys));
+  const members = sum(buckets.filter(({ policy }) => countsMembers(policy)).map((bucket) => bucket.keys));
   const memberNote = members > 0 ? ` and ${pluralize(members, 'set member')}` : '';
   return `${pluralize(keys, 'key')}${memberNote} in ${pluralize(buckets.length, 'bucket')}.`;
 }
