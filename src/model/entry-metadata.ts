@@ -70,8 +70,10 @@ export function buildMeta(expiresAt: number | undefined, tags?: readonly string[
 }
 
 /** Returns the metadata of a value in a leader bucket. */
-export const withWrittenAt = (meta: EntryMeta | undefined, writtenAt: number | undefined): EntryMeta | undefined =>
-  writtenAt === undefined ? meta : { ...meta, writtenAt };
+export const withWrittenAt = (
+  meta: EntryMeta | undefined,
+  writtenAt: number | undefined,
+): EntryMeta | undefined => (writtenAt === undefined ? meta : { ...meta, writtenAt });
 
 /** Consecutive writes often share one metadata object, so the last result is cached. */
 let last: { readonly meta: EntryMeta; readonly text: string } | undefined;
