@@ -32,8 +32,7 @@ export const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
 ];
 
 const OVERVIEW_FOOTER = `
-The config is a path, or a name in configs/. Default: rumeur.json, or RUMEUR_*.
-To reach a peer without its config, pass --url <peer> or set RUMEUR_URL.
+Select a peer by its config (a path, a name in configs/, or none), or by --url.
 Exit codes: 0 done, 1 not found, 2 bad input, 3 no peer, 4 refused, 5 timed out.
 Run ${PROGRAM_NAME} help <command> for a command's options and examples.
 `;
