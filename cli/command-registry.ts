@@ -1,6 +1,4 @@
 import type { CommandModule } from './command.js';
-import type * as BasicCommands from './command-helpers/basic-commands.js';
-import type * as TabularCommands from './command-helpers/tabular-commands.js';
 
 /** The sections of `--help`, in order, with their headings. */
 export const COMMAND_GROUPS = {
@@ -26,19 +24,19 @@ interface CommandEntry {
   readonly load: () => Promise<{ readonly command: CommandModule }>;
 }
 
-function loadBasic(name: keyof typeof BasicCommands): CommandEntry['load'] {
-  return async () => {
-    const commands = await import('./command-helpers/basic-commands.js');
-    return { command: commands[name] };
-  };
+/** Returns a function that selects a command of a chunk, without loading that chunk yet. */
+function selectFrom<Name extends string>(importChunk: () => Promise<Record<Name, CommandModule>>) {
+  return (name: Name): CommandEntry['load'] =>
+    async () => {
+      const commands = await importChunk();
+      return { command: commands[name] };
+    };
 }
 
-function loadTabular(name: keyof typeof TabularCommands): CommandEntry['load'] {
-  return async () => {
-    const commands = await import('./command-helpers/tabular-commands.js');
-    return { command: commands[name] };
-  };
-}
+const loadBasic = selectFrom(() => import('./command-helpers/basic-commands.js'));
+const loadTabular = selectFrom(() => import('./command-helpers/tabular-commands.js'));
+const loadTransfer = selectFrom(() => import('./command-helpers/transfer-commands.js'));
+const loadOffline = selectFrom(() => import('./command-helpers/offline-commands.js'));
 
 /** All commands. Within each group, the help lists them in this order. */
 export const COMMANDS = {
@@ -161,20 +159,20 @@ export const COMMANDS = {
     group: 'transfer',
     aliases: [],
     summary: 'imports values from a file',
-    load: () => import('./commands/import.js'),
+    load: loadTransfer('import'),
   },
   export: {
     group: 'transfer',
     aliases: [],
     summary: 'exports all values to a file',
-    load: () => import('./commands/export.js'),
+    load: loadTransfer('export'),
   },
   restore: {
     group: 'transfer',
     aliases: [],
     summary: 'restores keys from a backup into the running cluster',
     shortSummary: 'restores keys from a backup',
-    load: () => import('./commands/restore.js'),
+    load: loadTransfer('restore'),
   },
   connector: {
     group: 'streams',
@@ -268,14 +266,14 @@ export const COMMANDS = {
     aliases: [],
     summary: "reclaims disk space in a stopped peer's data directory",
     shortSummary: 'reclaims the disk space of a stopped peer',
-    load: () => import('./commands/compact.js'),
+    load: loadOffline('compact'),
   },
   reset: {
     group: 'diagnostics',
     aliases: [],
     summary: 'starts over: deletes the data and keys of stopped peers',
     shortSummary: 'starts over: deletes the data of stopped peers',
-    load: () => import('./commands/reset.js'),
+    load: loadOffline('reset'),
   },
   demo: {
     group: 'diagnostics',

@@ -30,12 +30,15 @@ const withoutDefaultTransports = {
   },
 };
 
-/** The console polls and opens no stream. The bundler cannot see that, because a class refers to this module. */
+/** The console polls and opens no stream. The bundler cannot see that, because classes refer to these modules. */
 const withoutStreams = {
   name: 'without-streams',
   setup(bundler) {
     bundler.onLoad({ filter: /client[\\/]cluster[\\/]resuming-stream\.ts$/ }, () => ({
       contents: 'export const ResumingStream = undefined;',
+    }));
+    bundler.onLoad({ filter: /client[\\/]remote-streams\.ts$/ }, () => ({
+      contents: 'export class RemoteStreams { size = 0; }',
     }));
   },
 };

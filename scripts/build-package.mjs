@@ -19,6 +19,8 @@ const ENTRIES = Object.values(JSON.parse(readFileSync(join(ROOT, 'package.json')
   }));
 /** The `node` condition of "./client". It has the same types, and adds code that browsers must not load. */
 const NODE_CLIENT = { source: 'client/connect-node', name: 'client-node' };
+/** Its `browser` condition, which leaves out the code that only Node.js runs. */
+const BROWSER_CLIENT = { source: 'client/connect-browser', name: 'client-browser' };
 const EDGE_ENTRY_POINT = { in: 'scripts/edge-runtime.mjs', out: 'edge-runtime' };
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
 
@@ -53,7 +55,7 @@ export async function bundleModules(external) {
   mkdirSync(LIB, { recursive: true });
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: [...ENTRIES, NODE_CLIENT].map(toEntryPoint).concat(EDGE_ENTRY_POINT),
+    entryPoints: [...ENTRIES, NODE_CLIENT, BROWSER_CLIENT].map(toEntryPoint).concat(EDGE_ENTRY_POINT),
     outdir: LIB,
     bundle: true,
     splitting: true,
@@ -94,12 +96,18 @@ const shareErrors = {
 /**
  * Bundles each entry point into one CommonJS file, for hosts such as Jest that cannot require an ES module.
  * @param external the packages that stay outside the bundle
- * @returns the esbuild metafile
+ * @returns the esbuild metafiles
  */
 export async function bundleCommonJs(external) {
+  const [peer, ...others] = [...ENTRIES, NODE_CLIENT, ERRORS];
+  // These files share no code, so only that of the peer is worth a copy of Zod.
+  return [await bundleEach([peer], external), await bundleEach(others, [...external, 'zod'])];
+}
+
+async function bundleEach(entries, external) {
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: [...ENTRIES, NODE_CLIENT, ERRORS].map(toEntryPoint),
+    entryPoints: entries.map(toEntryPoint),
     outdir: 'dist',
     outExtension: { '.js': '.cjs' },
     supported: { 'dynamic-import': false },

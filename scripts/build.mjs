@@ -94,7 +94,7 @@ async function buildBundles() {
   const cliPackages = await bundleCommands();
   const { bundleCommonJs, bundleModules } = await import('./build-package.mjs');
   const libraries = [
-    await bundleCommonJs(EXTERNAL_PACKAGES.filter((name) => !ESM_ONLY_PACKAGES.includes(name))),
+    ...(await bundleCommonJs(EXTERNAL_PACKAGES.filter((name) => !ESM_ONLY_PACKAGES.includes(name)))),
     await bundleModules(EXTERNAL_PACKAGES),
   ];
   addWebpackGuard(`${ROOT}dist`);

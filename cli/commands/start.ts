@@ -61,8 +61,7 @@ export const command: CommandModule = {
     }
     const config = await cliSession.config();
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
-    const { Peer } = await import('../../src/index.js');
-    const { setFixFormat } = await import('../../src/runtime/logger.js');
+    const { leaveRoomForBuffers, Peer, setFixFormat } = await import('../start/on-demand.js');
     setFixFormat((fix) => formatFix(fix, cliSession.self));
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
@@ -73,13 +72,12 @@ export const command: CommandModule = {
     const peer = await Peer.open({ ...config, ifCopied }, options).catch(async (error: unknown) => {
       throw await blameDemo(error, config);
     });
-    const { leaveRoomForBuffers } = await import('../heap-growth.js');
     leaveRoomForBuffers();
     const { name, id } = peer;
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;
     if (isSecure(config)) {
-      const { logStartupBanner } = await import('../security/startup-banner.js');
+      const { logStartupBanner } = await import('../start/secure-on-demand.js');
       await logStartupBanner(config, peer.port, cliSession.self);
     } else if (!config.log.writes) {
       await suggestWriteLog(config);
@@ -105,12 +103,12 @@ async function blameDemo(error: unknown, { host, port }: Config): Promise<unknow
 }
 
 async function describeCommandLine({ configArgument }: CliSession, config: Config): Promise<CommandLine> {
-  const { findLoginCommand } = await import('../security/find-login-command.js');
+  const { findLoginCommand } = await import('../start/secure-on-demand.js');
   return { program: PROGRAM_NAME, loginCommand: await findLoginCommand(configArgument, config) };
 }
 
 async function suggestWriteLog({ name, log }: Config): Promise<void> {
-  const { createLogger } = await import('../../src/runtime/logger.js');
+  const { createLogger } = await import('../start/on-demand.js');
   const logger = await createLogger(name, log);
   logger.info('to see each write here, add "log": { "writes": true } to the config');
 }

@@ -191,7 +191,7 @@ test('connecting to a secure peer requires a trusted certificate and a token, wh
 test('the browser bundle contains no engine code, and is at most 55 kB gzipped', async () => {
   const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: ['src/client/connect.ts'],
+    entryPoints: ['src/client/connect-browser.ts'],
     // With this platform, any `node:` import makes the build fail.
     platform: 'browser',
     format: 'esm',

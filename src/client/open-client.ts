@@ -1,0 +1,78 @@
+import { io } from 'socket.io-client';
+import { addCache } from './cache/add-cache.js';
+import { parseCacheRules } from './cache/cache-rules.js';
+import { CallGuard } from './call-guard.js';
+import { type ClusterDatabase, type EndpointOptions, parseEndpointOptions } from './cluster/options.js';
+import { createRemoteClient } from './cluster/remote-client.js';
+import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options.js';
+import { Connection } from './connection.js';
+import { createDatabase } from './create-database.js';
+import { EphemeralKeys } from './ephemeral-keys.js';
+import { Lifetime } from './lifetime.js';
+import type { ClientPlatform } from './platform/client-platform.js';
+import { checkNoCallback, refuseCallbacks } from './refuse-callbacks.js';
+import { TokenSource } from './token-source.js';
+import { isRecord } from '../model/base/is-json.js';
+
+export type ConnectArguments = [target: string | (EndpointOptions & ConnectOptions), options?: ConnectOptions | undefined];
+
+/** Implements `connect` for a platform. */
+export async function openClient(
+  platform: ClientPlatform,
+  target: string | (EndpointOptions & ConnectOptions),
+  options: ConnectOptions = {},
+  ...rest: unknown[]
+): Promise<ClusterDatabase> {
+  checkNoCallback('connect', [target, options, ...rest]);
+  if (isRecord(target)) {
+    const { endpoints, balance, discover, zone, ...others } = { ...options, ...(target as EndpointOptions) };
+    const timeoutMs = checkOptions(others, 'endpoints, balance, discover, zone, ');
+    return openDatabase({ endpoints, balance, discover, zone }, others, timeoutMs, platform);
+  }
+  const timeoutMs = checkOptions(options);
+  // `resolveUrl` rejects a target that is not a string either.
+  return openDatabase({ endpoints: [{ url: target as string }], discover: false }, options, timeoutMs, platform);
+}
+
+async function openDatabase(
+  endpoints: EndpointOptions,
+  options: ConnectOptions,
+  timeoutMs: number,
+  platform: ClientPlatform,
+): Promise<ClusterDatabase> {
+  const { token, tls, failFast, onWarning } = options;
+  const hasToken = token !== undefined;
+  const { pool, invoker, session } = createRemoteClient({
+    ...parseEndpointOptions(endpoints, (address) => resolveUrl(address, options)),
+    timeoutMs,
+    failFast,
+    onWarning,
+    needsTls: hasToken || tls !== undefined,
+    hasToken,
+    createConnection: await prepareConnections(options, timeoutMs, platform),
+  });
+  await pool.open(options);
+  const cacheSettings = { cache: parseCacheRules(options.cache), timeoutMs, onWarning: session.onWarning };
+  const cached = await addCache(new EphemeralKeys(invoker, session.onWarning), cacheSettings);
+  const guard = new CallGuard(cached, new Lifetime(undefined, session));
+  const ownMethods = refuseCallbacks({ endpoints: () => Promise.resolve(pool.describe()) });
+  return { ...createDatabase(guard), ...ownMethods };
+}
+
+/**
+ * Returns the function that creates the connections of one client. They share the results of a token function.
+ * @throws `UNAUTHENTICATED` if the token function fails
+ */
+async function prepareConnections(
+  { token, tls, onWarning = console.warn }: ConnectOptions,
+  timeoutMs: number,
+  platform: ClientPlatform,
+): Promise<(url: string) => Connection> {
+  const options = { timeoutMs, isLibrary: true, platform, socket: { ...(tls as object) } };
+  const create = (url: string, getCredentials: () => object) =>
+    new Connection(io, url, { ...options, getCredentials });
+  if (typeof token !== 'function') return (url) => create(url, () => ({ token }));
+  const tokens = new TokenSource(token, timeoutMs, onWarning);
+  await tokens.open();
+  return (url) => tokens.createConnection((getCredentials) => create(url, getCredentials));
+}
