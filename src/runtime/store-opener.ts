@@ -1,7 +1,8 @@
 import { getCopyRule } from '../config/copy-rule.js';
 import type { Config } from '../config/config.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
-import { openMemory, openStore, writeGitignore } from '../storage/open-store.js';
+import { writeGitignore } from '../storage/foreign-files.js';
+import { openMemory, openStore } from '../storage/open-store.js';
 import { MemoryFileSystem } from '../storage/log/memory-file-system.js';
 import type { ReadableStore, Store } from '../storage/store-types.js';
 import { buildCorruptionEvent } from './disk-failure-messages.js';

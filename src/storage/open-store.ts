@@ -1,5 +1,5 @@
-import { mkdir, writeFile } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { mkdir } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
 import type { StoredState, StoreView } from '../replica/state/store-interface.js';
 import {
@@ -25,6 +25,7 @@ import { checkManifest, recordManifest, type Manifest } from './manifest.js';
 import { rejectPartialRestore } from './restore-marker.js';
 import { chooseIds, rejectUnexplainedCopy } from './choose-ids.js';
 import type { CopyRule } from '../model/copy-answers.js';
+import { rejectForeignLog } from './foreign-files.js';
 import { replaceInodeMarker } from './inode-marker.js';
 
 export interface StoreOptions extends CopyRule {
@@ -102,13 +103,14 @@ export async function openMemory(
 
 /**
  * Call it before writing other files to a data directory. It takes no lock and writes nothing.
- * @throws RumeurError `CONFIG_INVALID` if the directory has a store of another format, or a copy
- *   without `ifCopied`
+ * @throws RumeurError `CONFIG_INVALID` if the directory has a store of another format, a copy
+ *   without `ifCopied`, or a foreign file with the name of a segment
  */
 export async function checkDataDir(directory: string, rule: CopyRule): Promise<void> {
   const fs = new DiskFileSystem(resolve(directory));
   try {
     const found = await runCooperatively(new Replay(fs).inspect());
+    if (found.ids === undefined) rejectForeignLog(fs, directory);
     rejectUnexplainedCopy(found, rule, directory);
   } catch (error) {
     // The directory may not exist yet. `openStore` reports one that is unreadable.
@@ -255,10 +257,3 @@ function getProvenance({ ids, isCopy, isUntouched }: ReplayResult, options: Read
   if (isCopy) return options.ifCopied ?? 'moved';
   return isUntouched ? 'untouched' : 'unclean';
 }
-
-/**
- * Writes a .gitignore that keeps the data out of git repositories and npm packages. Errors are ignored here,
- * because the store's first write will report the same problem.
- */
-export const writeGitignore = (dataDir: string): Promise<void> =>
-  writeFile(join(dataDir, '.gitignore'), '*\n', { flag: 'wx' }).catch(() => undefined);
