@@ -88,15 +88,16 @@ export class CliSession {
 
   /**
    * Loads the peer's config from its file and the environment.
+   * @param addDefaults completes the fields of the file before they are validated
    * @throws RumeurError `CONFIG_INVALID`; `ARGUMENT_INVALID` if neither provides a config
    */
-  async config(): Promise<Config> {
+  async config(addDefaults?: (fields: unknown) => unknown): Promise<Config> {
     const { configFromEnv, loadConfig } = await import('../src/config/load-config.js');
     const { EnvironmentOverrides } = await import('../src/config/environment.js');
     const { env } = process;
     let file = this.#config;
     if (this.options.url === undefined) file ??= findDefaultConfig();
-    if (file !== undefined) return loadConfig(findConfig(file), undefined, env);
+    if (file !== undefined) return loadConfig(findConfig(file), undefined, env, addDefaults);
     const overrides = new EnvironmentOverrides(env, { isOnlySource: true });
     // Only the `start` command prints the warnings about misspelled environment variables.
     const ignoreWarning = (): void => undefined;

@@ -4,7 +4,6 @@ import type { Config } from '../../src/config/config.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { isDefaultDirectory } from '../../src/node/former-directory.js';
 import { type DirectoryLock, lockDirectory } from '../../src/storage/lock/directory-lock.js';
-import { findFreePorts } from '../free-ports.js';
 import { leave, type LeftPath, type Target } from './find-targets.js';
 import { type Entry, findOwnFiles, isRealFolder, listEntries, readHead, SUBFOLDERS } from './own-files.js';
 
@@ -59,8 +58,6 @@ export class DirectoryReset {
     try {
       if (isShared) this.#locks.push(await lockDirectory(join(directory, 'shared')));
       this.#locks.push(await lockDirectory(directory));
-      // A peer in memory keeps its keys on disk, but holds no lock.
-      if (this.#config?.storage === 'memory') await findFreePorts(1, this.#config.port, this.#config.host);
     } catch (error) {
       if (!(error instanceof RumeurError) || error.code !== 'IN_USE') throw error;
       throw new RumeurError('IN_USE', error.message, { hint: STOP_HINT, cause: error });

@@ -1,7 +1,8 @@
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import type { Config } from '../../src/config/config.js';
-import { loadConfig } from '../../src/config/load-config.js';
+import { addPortDefault, loadConfig } from '../../src/config/load-config.js';
+import { NAME_FROM_PORT } from '../../src/node/former-directory.js';
 import { INODE_MARKER_PREFIX } from '../../src/storage/log/file-system.js';
 import type { CliSession } from '../cli-session.js';
 import { hasDefaultPeer } from '../find-default-config.js';
@@ -9,6 +10,7 @@ import { isRealFolder } from './own-files.js';
 
 /** Where a config in the working directory, and a sample config, keep their data by default. */
 const DATA_FOLDERS = ['.rumeur', join('configs', '.rumeur')];
+const COPY_REASON = 'a copy of a data directory, which may be a backup; if it is not, delete it yourself';
 
 /** A data directory to reset, with the config of its peer if that is known. */
 export interface Target {
@@ -31,7 +33,7 @@ export function leave(path: string): LeftPath {
 export async function findTargets(cliSession: CliSession): Promise<{ targets: Target[]; left: LeftPath[] }> {
   const candidates: Target[] = [];
   if (cliSession.hasNamedConfig || hasDefaultPeer()) {
-    const config = await cliSession.config();
+    const config = await cliSession.config(addPortDefault);
     candidates.push({ directory: config.dataDir, config });
   }
   const left: LeftPath[] = [];
@@ -52,7 +54,7 @@ export async function findTargets(cliSession: CliSession): Promise<{ targets: Ta
   for (const target of candidates.filter(({ directory }) => existsSync(directory))) {
     const { directory: path, config } = target;
     if (!isRealFolder(path)) left.push(leave(path));
-    else if (!config && isCopy(path)) left.push({ path, reason: 'a copy of a data directory' });
+    else if (!config && isUnusedCopy(path)) left.push({ path, reason: COPY_REASON });
     else targets.push(target);
   }
   return { targets, left };
@@ -61,12 +63,14 @@ export async function findTargets(cliSession: CliSession): Promise<{ targets: Ta
 /** A missing or invalid config must not prevent a fresh start. */
 async function findConfigOf(directory: string): Promise<Config | undefined> {
   const path = resolve(directory, '..', '..', `${basename(directory)}.json`);
-  const config = await loadConfig(path).catch(() => undefined);
+  const config = await loadConfig(path, undefined, undefined, addPortDefault).catch(() => undefined);
   return config?.dataDir === directory ? config : undefined;
 }
 
 /** A copy that no config uses is probably a backup. See `replaceInodeMarker`. */
-function isCopy(directory: string): boolean {
+function isUnusedCopy(directory: string): boolean {
+  // An embedded peer uses such a directory without a config file.
+  if (NAME_FROM_PORT.test(basename(directory))) return false;
   const marker = readdirSync(directory).find((name) => name.startsWith(INODE_MARKER_PREFIX));
   if (marker === undefined) return false;
   const [recorded] = marker.slice(INODE_MARKER_PREFIX.length).split('@');

@@ -8,7 +8,7 @@ import { isRecord } from '../model/base/is-json.js';
 type Method = (...args: unknown[]) => unknown;
 
 /** The number of leading arguments that a method checks itself, because they include a value or a callback. */
-const CHECKED_ARGUMENTS: Readonly<Record<string, number>> = {
+const LEADING_ARGUMENTS: Readonly<Record<string, number>> = {
   set: 2,
   publish: 2,
   getOrSet: 2,
@@ -37,7 +37,7 @@ const SYNCHRONOUS_CALLS: Readonly<Record<string, string>> = {
   cacheStats: 'const stats = db.cacheStats()',
 };
 
-/** The options that may be functions. The schemas of ArkType are. */
+/** The options that may be functions. An ArkType schema is a function. */
 const FUNCTION_OPTIONS: ReadonlySet<string> = new Set(['onStatus', 'schema']);
 
 const isFunction = (value: unknown): boolean => typeof value === 'function';
@@ -60,9 +60,9 @@ export function checkNoCallback(name: string, args: readonly unknown[]): void {
 }
 
 function guardAsynchronous(name: string, method: Method): Method {
-  const firstUnchecked = CHECKED_ARGUMENTS[name] ?? 0;
+  const start = LEADING_ARGUMENTS[name] ?? 0;
   return (...args) => {
-    for (let i = firstUnchecked; i < args.length; i++) {
+    for (let i = start; i < args.length; i++) {
       if (isFunction(args[i])) return Promise.reject(createCallbackError(name));
     }
     return method(...args);

@@ -32,7 +32,7 @@ export async function loadConfig(
 ): Promise<Config> {
   if (typeof from !== 'string') {
     const fields = applyStorageDefault(addDefaults(from) as ConfigInput);
-    return resolvePaths(parseConfig(fields), cwd);
+    return resolvePaths(parseConfig(avoidDefaultDirectory(fields)), cwd);
   }
   if (isUrl(from)) {
     throw new RumeurError('CONFIG_INVALID', 'expected a config or the path of its file, but found a URL', {
@@ -47,19 +47,18 @@ export async function loadConfig(
 }
 
 /**
- * Lets an embedded peer omit its port. The system then chooses one, and the data stays on disk.
+ * Lets an embedded peer omit its port. The system then chooses one, and a permanent peer keeps its data on disk.
  *
  * The port stays required if other peers must find this one again after a restart, because it would change.
  */
 export function addPortDefault(input: unknown): unknown {
   if (!isRecord(input)) return input;
-  const { port, storage = 'disk', peers = [], host, advertise, temporary } = input;
+  const { port, storage, peers = [], host, advertise, temporary } = input;
   if (port !== undefined) return input;
   if (host !== undefined || advertise !== undefined) return input;
+  if (temporary === true || storage === 'memory') return { ...input, port: 0 };
   const isAlone = Array.isArray(peers) && peers.length === 0;
-  const staysMember = storage === 'disk' && temporary !== true;
-  if (!isAlone && staysMember) return input;
-  return { ...input, storage, port: 0 };
+  return isAlone ? { ...input, storage: storage ?? 'disk', port: 0 } : input;
 }
 
 /**
@@ -90,6 +89,13 @@ function applyStorageDefault(config: ConfigInput): ConfigInput {
   const isAnonymous =
     port === 0 && [name, dataDir, storage, durability].every((field) => field === undefined);
   return isAnonymous ? { ...config, storage: 'memory' } : config;
+}
+
+/** A secure peer in memory keeps its key on disk, and must not take that of a peer in `.rumeur/peer`. */
+function avoidDefaultDirectory(config: ConfigInput): ConfigInput {
+  const { port, name, dataDir, storage } = Object(config) as ConfigInput;
+  const isAnonymous = port === 0 && name === undefined && dataDir === undefined;
+  return isAnonymous && storage === 'memory' ? { ...config, dataDir: '.rumeur/in-memory' } : config;
 }
 
 /**

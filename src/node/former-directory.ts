@@ -10,7 +10,8 @@ import { getErrorCode } from '../storage/disk-errors.js';
 /** The address of a peer on the application's server, which may not listen yet. */
 export const ATTACHED = 'attached';
 const LAST_START_FILE = 'last-start';
-const NAME_FROM_PORT = /^peer(-\d+)?$/;
+/** The default name of a peer whose config is not a file. */
+export const NAME_FROM_PORT = /^peer(-\d+)?$/;
 
 export const isDefaultDirectory = (dataDir: string): boolean => basename(dirname(dataDir)) === '.rumeur';
 

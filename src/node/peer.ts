@@ -74,7 +74,7 @@ export interface Snapshot extends KeyReader {
   [Symbol.dispose](): void;
 }
 
-// A union of the two configs would hide the hover text of each field that both have.
+// `open` takes no union of the two configs, which would hide the hover text of each field that both have.
 /** Opens embedded peers. */
 export const Peer = refuseCallbacks({
   /**

@@ -18,6 +18,7 @@ import { Authenticator } from '../services/auth/authenticator.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 import { type CommandLine, reportConsoleLogin } from './report-console-login.js';
 import type { JwtModule } from './jwt-module.js';
+import { lockDirectory } from '../storage/lock/directory-lock.js';
 
 /** The components of a secure peer. A peer with security off never loads this module. */
 export interface SecurityModule {
@@ -68,6 +69,10 @@ export async function openSecurityModule(
     await Promise.all([keyring.close(), audit.close()]);
     throw error;
   });
+  // A store on disk holds this lock itself. It shows `reset` that the keys are in use. Peers in memory may
+  // share their keys, so a refused lock does not stop one.
+  const isInMemory = config.storage === 'memory';
+  const lock = isInMemory ? await lockDirectory(config.dataDir).catch(() => undefined) : undefined;
   const secureListener = new SecureListener(config, keyring.credentials);
   const getUnadvertisedPort = (): number | undefined => {
     if (ownAddress.advertisedUrl !== null) return undefined;
@@ -104,6 +109,7 @@ export async function openSecurityModule(
     close: async () => {
       authenticator.close();
       await Promise.all([keyring.close(), audit.close(), jwt?.close()]);
+      await lock?.release();
     },
   };
 }

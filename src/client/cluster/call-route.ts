@@ -1,7 +1,7 @@
 /** Describes where a call may go and what it must wait for. This module has no I/O, timers or clock. */
 import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
-import { listCallKeys, listCheckedKeys } from '../flow/call-keys.js';
+import { listCallKeys, listReadOnlyKeys } from '../flow/call-keys.js';
 import type { KeyAccess } from '../flow/call-order.js';
 import { isRecord } from '../../model/base/is-json.js';
 
@@ -20,8 +20,8 @@ export interface CallRoute {
   readonly bucket: string | undefined;
   /** From `listCallKeys`. */
   readonly keys: readonly string[];
-  /** From `listCheckedKeys`. */
-  readonly checkedKeys: readonly string[] | undefined;
+  /** From `listReadOnlyKeys`. */
+  readonly readOnlyKeys: readonly string[] | undefined;
   readonly access: KeyAccess;
   readonly options: Readonly<Record<string, unknown>>;
 }
@@ -48,8 +48,8 @@ export function describeCall(
     bucket = firstKey ? firstKey.split(' ')[0] : defaultBucket;
   }
   const target = isPinned ? 'pinned' : findTarget(traits, options);
-  const checkedKeys = listCheckedKeys(name, args[0], options);
-  return { name, traits, target, bucket, keys, checkedKeys, access: getAccess(traits), options };
+  const readOnlyKeys = listReadOnlyKeys(name, args[0], options);
+  return { name, traits, target, bucket, keys, readOnlyKeys, access: getAccess(traits), options };
 }
 
 function getAccess({ subject, isWrite, effect }: OperationTraits): KeyAccess {

@@ -188,8 +188,8 @@ export class ClusterInvoker implements Invoker {
     const startedAt = performance.now();
     const extraMs = typeof timeoutMs === 'number' ? Math.max(0, timeoutMs) : 0;
     const deadline = startedAt + this.#timeoutMs + extraMs;
-    const readKeys = route.checkedKeys && listOrderKeys({ ...route, keys: route.checkedKeys }, session);
-    const ticket = this.#order.enter(listOrderKeys(route, session), route.access, readKeys);
+    const readOnlyKeys = route.readOnlyKeys && listOrderKeys({ ...route, keys: route.readOnlyKeys }, session);
+    const ticket = this.#order.enter(listOrderKeys(route, session), route.access, readOnlyKeys);
     const call: PendingCall<T> = {
       name: route.name,
       options: route.options,

@@ -24,7 +24,7 @@ export function listCallKeys(name: OperationName, argument: unknown, options: un
 }
 
 /** Lists the keys that a transaction checks but does not write. Returns `undefined` for any other call. */
-export function listCheckedKeys(
+export function listReadOnlyKeys(
   name: OperationName,
   argument: unknown,
   options: unknown,

@@ -53,13 +53,13 @@ export class CallOrder {
    * Registers a call, which may start once its ticket is free. The caller must call `leave`, even if the call
    * times out while it waits.
    * @param keys distinct keys. With the access `clear`, each one is a prefix.
-   * @param readKeys those of `keys` that the call only reads, whatever its `access` is
+   * @param readOnlyKeys those of `keys` that the call only reads, whatever its `access` is
    */
-  enter(keys: readonly string[], access: KeyAccess, readKeys?: readonly string[]): OrderTicket {
+  enter(keys: readonly string[], access: KeyAccess, readOnlyKeys?: readonly string[]): OrderTicket {
     const ticket = { access, groups: [], followers: [], blockers: 0, isFree: false, onFree: undefined };
     for (const key of keys) {
       if (access === 'clear') this.#enterPrefix(ticket, key);
-      else this.#enterKey(ticket, key, readKeys?.includes(key) ? 'read' : access);
+      else this.#enterKey(ticket, key, readOnlyKeys?.includes(key) ? 'read' : access);
     }
     ticket.isFree = ticket.blockers === 0;
     return ticket;

@@ -4,7 +4,7 @@
  */
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.js';
-import { getBucketOption, listCallKeys, listCheckedKeys } from './call-keys.js';
+import { getBucketOption, listCallKeys, listReadOnlyKeys } from './call-keys.js';
 import { CallOrder, type KeyAccess } from './call-order.js';
 import type { CallWindow, QueuedCall } from './call-window.js';
 
@@ -43,8 +43,8 @@ export class CallScheduler {
     const keys = this.#listOrderedKeys(call);
     if (!keys) return this.#window.run(call, start);
     const access = getAccess(OPERATION_TABLE[call.name]);
-    const checkedKeys = listCheckedKeys(call.name, call.args[0], call.options);
-    const ticket = this.#order.enter(keys, access, checkedKeys);
+    const readOnlyKeys = listReadOnlyKeys(call.name, call.args[0], call.options);
+    const ticket = this.#order.enter(keys, access, readOnlyKeys);
     const enterWindow = (): MaybePromise<T> => this.#window.run(call, start);
     const enqueue = (resume: () => void): void => {
       ticket.onFree = resume;

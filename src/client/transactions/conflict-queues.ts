@@ -34,7 +34,7 @@ export class QueuePlace {
   readonly #lifetime: Lifetime;
   readonly #signal: AbortSignal | undefined;
   readonly #queues: ClientQueues;
-  /** The queues in which this transaction has the turn, by key. It has none while it waits, so it cannot deadlock. */
+  /** The queues in which this transaction has the turn, by key. A waiting transaction holds no turn, so none can deadlock. */
   readonly #turns = new Map<string, KeyQueue>();
   #turnTimer: ReturnType<typeof setTimeout> | undefined;
 

@@ -70,9 +70,9 @@ async function runUntilCommitted<T>(
     // The reads are validated even if the callback threw, because inconsistent reads may have caused that.
     const items = { checks, writes: outcome.status === 'fulfilled' ? writes : [] };
     // A first run does not overtake the transactions that commit or wait for its keys. It would nearly always
-    // fail, or else starve them.
-    const canWait = runs === 1 && performance.now() < deadline;
-    let conflict = canWait ? findQueuedKey(items, place) : undefined;
+    // fail, or else starve them. A run that has read nothing cannot fail.
+    const mustYieldToQueue = runs === 1 && checks.length > 0 && performance.now() < deadline;
+    let conflict = mustYieldToQueue ? findQueuedKey(items, place) : undefined;
     if (conflict === undefined) {
       place.takeFreeTurns(items.writes.map(toKeyId));
       conflict = await commit(guard, items, signal);
@@ -92,7 +92,7 @@ async function runUntilCommitted<T>(
       if (performance.now() + pauseMs >= deadline) throw createTimeoutError(runs, conflict);
       await sleep(pauseMs);
     } else {
-      // A burst may take any time while it commits, unless the caller has set a limit.
+      // Without `timeoutMs`, each commit ahead in the queue extends the deadline.
       const newDeadline = await place.waitForTurn(key, deadline, timeoutMs === undefined);
       if (newDeadline === undefined) throw createTimeoutError(runs, conflict);
       deadline = newDeadline;

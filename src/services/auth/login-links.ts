@@ -14,7 +14,7 @@ interface LoginLink {
 }
 
 /**
- * The unused login links of the console. A link stands for the principal that requested it, so its login has
+ * The unused login links of the console. A link logs in as the principal that requested it, so its login has
  * the same grants and quota, and ends with the same token. Only this peer knows a link, and only in memory.
  */
 export class LoginLinks {

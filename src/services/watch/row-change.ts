@@ -9,7 +9,7 @@ import { splitSetMemberKey } from '../../model/policies/set.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
-import { addMetadata, addWrittenAt, formatWriteId, measureTags, readVisibleValue } from '../kv/reads/rows.js';
+import { addMetadata, setWrittenAt, formatWriteId, measureTags, readVisibleValue } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { toUserName } from '../../model/placement/stored-names.js';
@@ -40,7 +40,7 @@ export function toRowChange(
     if (!key.startsWith(prefix)) return undefined;
     const added = hasLive(cell);
     const change = { bucket, key, value: null, ...formatWriteId(entry), member: { name: setMember, added } };
-    return added ? addWrittenAt(change, policy, entry) : change;
+    return added ? setWrittenAt(change, policy, entry) : change;
   }
   const { key } = entry;
   if (!key.startsWith(prefix)) return undefined;
@@ -61,7 +61,7 @@ export function toRowChange(
     return addMetadata({ bucket, key, value, version, timestamp, expiresAt }, policy, visible.entry);
   }
   if (siblings > 1) {
-    return addWrittenAt({ bucket, key, value, version, timestamp, siblings }, policy, visible.entry);
+    return setWrittenAt({ bucket, key, value, version, timestamp, siblings }, policy, visible.entry);
   }
   return addMetadata({ bucket, key, value, version, timestamp }, policy, visible.entry);
 }

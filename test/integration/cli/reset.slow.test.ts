@@ -14,6 +14,7 @@ import { openShared } from '../../../src/index.js';
 import { describeAbsentPeer } from '../../../src/model/base/absent-peer-hints.js';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/test-peer.js';
 
@@ -71,7 +72,10 @@ test('lists first, refuses while a peer runs, and then deletes the data and keys
 
   expect(await run('reset', ACCEPT)).toMatchObject({ code: 0 });
   expect(listFiles()).toEqual(['one.json', 'two.json']);
-  expect(await run('reset')).toMatchObject({ code: 0, stdout: 'nothing to delete\n' });
+  expect(await run('reset')).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/^nothing to delete\./),
+  });
 }, 60_000);
 
 test('with a config, deletes only that peer, and lets a decommissioned peer join again', async () => {
@@ -163,7 +167,24 @@ test.each([
   60_000,
 );
 
-test('refuses while a secure peer runs in memory, which holds no lock', async () => {
+test('refuses while an embedded secure peer runs in memory, and deletes its keys afterwards', async () => {
+  await using peers = new PeerFixture();
+  const dataDir = join(cluster.folder, '.rumeur/app');
+  const peer = await peers.openWith({ ...SECURE, storage: 'memory', dataDir });
+  expect((await run('reset', ACCEPT)).stderr).toContain('IN_USE');
+  await peer.close();
+  expect(await run('reset', ACCEPT)).toMatchObject({ code: 0 });
+  expect(listFiles()).toEqual([]);
+}, 60_000);
+
+test('accepts a config without a port', async () => {
+  await startAndStop('one', { dataDir: 'data' });
+  writeFiles({ 'one.json': '{ "dataDir": "data" }' });
+  expect(await run('one.json', 'reset', ACCEPT)).toMatchObject({ code: 0 });
+  expect(listFiles()).toEqual(['data', 'one.json']);
+}, 60_000);
+
+test('refuses while a secure peer runs in memory', async () => {
   const peer = await start('one', { ...SECURE, storage: 'memory' });
   expect((await run('reset', ACCEPT)).stderr).toContain('IN_USE');
   await peer.kill('SIGTERM');

@@ -1,5 +1,5 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadConfig } from '../../../src/config/load-config.js';
 import { type ConfigInput, Peer } from '../../../src/index.js';
@@ -80,4 +80,39 @@ test('a file without a port suits the library, but not the command line', async 
   const file = fixture.write('shop.json', JSON.stringify(QUIET));
   expect((await open(file)).name).toBe('shop');
   await expect(loadConfig(file)).rejects.toMatchObject({ hint: expect.stringContaining('command line') });
+});
+
+test('a temporary peer does not open the data of an earlier experiment', async () => {
+  const experiment = await open(QUIET);
+  await experiment.set('scratch', 1);
+  await experiment.close();
+  const seed = await fixture.open('seed');
+  const script = await open({ ...QUIET, temporary: true, peers: [seed.url] });
+  expect(await script.get('scratch')).toBeUndefined();
+});
+
+test('a secure peer in memory does not take the key of the peer on disk', async () => {
+  const secure = { ...QUIET, security: { mode: 'required' } } as const;
+  const site = await open(secure);
+  const script = await open({ ...secure, storage: 'memory' });
+  expect((await script.status()).fingerprint).not.toBe((await site.status()).fingerprint);
+});
+
+test('a data directory with a foreign file that has the name of a segment is refused, and stays intact', async () => {
+  mkdirSync(join(fixture.folder, 'logs'));
+  const file = fixture.write('logs/2026.log', 'GET /index.html');
+  await expect(open({ ...QUIET, dataDir: 'logs' })).rejects.toMatchObject({
+    code: 'CONFIG_INVALID',
+    message: expect.stringContaining('2026.log'),
+  });
+  expect(readFileSync(file, 'utf8')).toBe('GET /index.html');
+});
+
+test('a data directory with other files does not hide them from git', async () => {
+  mkdirSync(join(fixture.folder, 'data'));
+  fixture.write('data/products.csv', 'mug,3');
+  await open({ ...QUIET, dataDir: 'data' });
+  const patterns = readFileSync(join(fixture.folder, 'data/.gitignore'), 'utf8').split('\n');
+  expect(patterns).toContain('/keys/key.pem');
+  expect(patterns).not.toContain('*');
 });

@@ -174,3 +174,11 @@ test('a transaction in its turn can await another one of the same key', async ()
   const { done } = await counter.takeTurn(leader, () => counter.add(leader));
   expect(await done).toBe('done');
 });
+
+test('transactions that read nothing do not wait for each other', async () => {
+  const key = randomUUID();
+  let runs = 0;
+  const overwrite = (): Promise<void> => leader.transaction((tx) => tx.set(key, ++runs));
+  await Promise.all(repeat(20, overwrite));
+  expect(runs).toBe(20);
+});

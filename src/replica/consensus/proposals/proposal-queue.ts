@@ -313,7 +313,7 @@ export class ProposalQueue {
       if (pending.deadline > turn.now) {
         this.dueAt = Math.min(this.dueAt, roundDeadline(pending.deadline));
       } else if (this.#queued.has(pending) || pending.isDeclined) {
-        const failure = isLeader ? createOverloadedError() : this.#createNotLeaderError();
+        const failure = isLeader ? createQueueTimeoutError() : this.#createNotLeaderError();
         pending.respond(turn, failure);
       } else {
         const failure = mayHaveChanged(pending)
@@ -379,6 +379,11 @@ const createOverloadedError = (): RumeurError =>
       hint: 'wait for pending requests to finish, then try again',
     },
   );
+
+const createQueueTimeoutError = (): RumeurError =>
+  new RumeurError('OVERLOADED', 'the leader could not start this request in time; nothing was written', {
+    hint: 'try again. The leader has just been elected, is busy, or waits for the voters that `rumeur <config> voters` shows',
+  });
 
 const createTimeoutError = (): RumeurError =>
   new RumeurError('TIMEOUT', 'a majority of the voters did not respond in time', {

@@ -19,7 +19,7 @@ import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 import {
   addMetadata,
-  addWrittenAt,
+  setWrittenAt,
   formatWriteId,
   measureCell,
   measureEntries,
@@ -294,7 +294,7 @@ export class Reader {
     const current = withoutRestoredCopies(cell.filter(({ value }) => value !== null));
     const values = current.map((entry) => {
       const sibling = { value: entry.value as string, ...formatWriteId(entry) };
-      return addWrittenAt(sibling, bucket.policy, entry);
+      return setWrittenAt(sibling, bucket.policy, entry);
     });
     return { values, context: encodeReadContext(bucket, cell) };
   }

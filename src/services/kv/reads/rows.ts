@@ -91,7 +91,7 @@ export const toRow = (key: string, value: string, entry: Entry): Row => ({
  * Sets `writtenAt` in a new row, and returns that row. A renewal keeps the time of the write that it renews. This
  * may read the entry's frame from the disk.
  */
-export function addWrittenAt<T extends object>(
+export function setWrittenAt<T extends object>(
   row: T,
   policy: Policy,
   entry: Entry,
@@ -109,14 +109,14 @@ function getWrittenAt(policy: Policy, entry: Entry): number | undefined {
   return stampMillis(stamp);
 }
 
-/** Like `addWrittenAt`. It also adds a copy of the entry's tags, and marks an ephemeral value. */
+/** Like `setWrittenAt`. It also adds a copy of the entry's tags, and marks an ephemeral value. */
 export function addMetadata<T extends object>(
   row: T,
   policy: Policy,
   entry: Entry,
 ): T & Pick<Row, 'writtenAt' | 'tags' | 'ephemeral'> {
   const { meta } = entry;
-  const dated = addWrittenAt(row, policy, entry);
+  const dated = setWrittenAt(row, policy, entry);
   const tagged = meta?.tags ? { ...dated, tags: [...meta.tags] } : dated;
   return meta?.owner ? { ...tagged, ephemeral: true } : tagged;
 }
