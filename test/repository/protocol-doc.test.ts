@@ -1,6 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import * as limits from '../../src/protocol/limits.js';
 import { MAX_KEY_BYTES } from '../../src/model/base/ids.js';
@@ -14,7 +16,7 @@ import { FRAME_KIND } from '../../src/protocol/frame/layout.js';
 import { hashMemberVersion } from '../../src/protocol/member-records.js';
 import type { PeerMessage } from '../../src/protocol/messages.js';
 import { RANGE_SHIFTS, type RangeBlock } from '../../src/protocol/hash-tree-blocks.js';
-import { parseCodeBlocks, extractProse, readPage, parseTableRows } from '../tools/markdown.js';
+import { parseCodeBlocks, extractProse, readPage, parseTableRows, ROOT } from '../tools/markdown.js';
 import {
   describeMessage,
   encodeDescribed,
@@ -98,7 +100,12 @@ const blocks = parseCodeBlocks(page);
 const findBlocks = (heading: string, language: string): string[] =>
   blocks.filter((block) => block.heading === heading && block.language === language).map(({ text }) => text);
 
-const parseHex = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');
+/** For the bytes of the other messages, the page refers to the golden samples. */
+const SHOWN_AS_BYTES = ['hello', 'goodbye', 'push'];
+const goldenFile = join(ROOT, `test/compatibility/golden/protocol-${limits.PROTOCOL_MAX}/messages.json`);
+const goldenSamples = JSON.parse(readFileSync(goldenFile, 'utf8')) as { hex: string }[];
+const goldenHexes = goldenSamples.map(({ hex }) => hex);
+
 /** Formats bytes as hex with 32 bytes per line, as the protocol documentation does. */
 function formatHex(bytes: Uint8Array): string {
   const spaced = toHex(bytes).replaceAll(/(.{2})(?=.)/g, '$1 ');
@@ -112,14 +119,14 @@ describe('docs/internals/protocol.md', () => {
 
     test(`${heading}: the hex and JSON examples encode and decode to each other`, () => {
       const examples = findBlocks(heading, 'json');
-      const hex = findBlocks(heading, 'hex');
       expect(examples.length).toBe(1);
-      expect(hex.length).toBe(1);
       const described = JSON.parse(examples[0] ?? '') as Record<string, unknown>;
       expect(described['type']).toBe(type);
-      expect(hex[0]).toBe(formatHex(encodeDescribed(described)));
-      expect(describeMessage(parseHex(hex[0] ?? ''))).toEqual(described);
-      const [first, second] = parseHex(hex[0] ?? '');
+      const bytes = Buffer.from(encodeDescribed(described));
+      expect(goldenHexes).toContain(toHex(bytes));
+      expect(findBlocks(heading, 'hex')).toEqual(SHOWN_AS_BYTES.includes(type) ? [formatHex(bytes)] : []);
+      expect(describeMessage(bytes)).toEqual(described);
+      const [first, second] = bytes;
       // A frame starts with its kind. In other messages, the number follows the header of the list.
       if (number === undefined) expect(first).toBe(FRAME_KIND);
       else expect(second).toBe(number);
@@ -206,7 +213,7 @@ describe('docs/internals/protocol.md', () => {
   });
 
   test('has a correct example of an error', () => {
-    expect(() => decodeMessage(parseHex('91 63'))).toThrow('unknown message type 99');
+    expect(() => decodeMessage(Buffer.from('9163', 'hex'))).toThrow('unknown message type 99');
     expect(page.text).toContain('`malformed message: unknown message\ntype 99`');
   });
 });

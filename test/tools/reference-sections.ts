@@ -42,6 +42,9 @@ async function renderCommonOptions(): Promise<string> {
   );
 }
 
+/** Every command with `--url` has these options too, and the page says so once. */
+const IMPLIED_BY_URL = ['--token-file', '--fingerprint', '--ca-file', '--timeout'].map(code);
+
 /** Renders the help of a command, which only names the common options that it accepts. */
 async function renderCommand(name: CommandName): Promise<string> {
   let help = (await readHelp(name)).replace(matchOption('-h, --help'), '');
@@ -50,7 +53,8 @@ async function renderCommand(name: CommandName): Promise<string> {
   for (const [flags] of common) help = help.replace(matchOption(flags), '');
   const parts = [`### ${name}`, fence('text', help.replace('Options:\n\n', ''))];
   const names = common.map(([flags]) => code(flags.replace(/ .*/, '')));
-  if (names.length > 0) parts.push(`[Common options](#common-options): ${names.join(', ')}`);
+  const shown = names.filter((option) => !IMPLIED_BY_URL.includes(option));
+  if (shown.length > 0) parts.push(`[Common options](#common-options): ${shown.join(', ')}`);
   return parts.join('\n\n');
 }
 
