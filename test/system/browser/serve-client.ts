@@ -15,7 +15,7 @@ export async function serveClient(): Promise<ClientSite> {
   const esbuild = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
   const { outputFiles } = await esbuild.build({
     absWorkingDir: ROOT,
-    entryPoints: ['src/client/connect-browser.ts'],
+    entryPoints: { connect: 'src/client/connect-browser.ts' },
     format: 'esm',
     bundle: true,
     splitting: true,
