@@ -1,8 +1,8 @@
 import type { LinkId } from '../../model/base/ids.js';
 import type { Link, PendingPing } from '../../protocol/link-state.js';
-import type { Ping, Pong } from '../../protocol/messages.js';
+import type { Hello, Ping, Pong } from '../../protocol/messages.js';
 import { getClockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
-import { activeLinks, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { countWritesFromOthers } from '../sync/remote-vectors.js';
 
@@ -71,10 +71,7 @@ export class Heartbeat {
     for (const link of links.values()) {
       if (!link.hello || link.closing) continue;
       if (awake >= this.#getCloseAt(link)) {
-        turn.log('warn', 'heartbeat-timeout', `${link.hello.name} has stopped responding`, {
-          peer: link.hello.peer,
-        });
-        turn.close(link, 'heartbeat timeout');
+        this.#closeSilentLink(turn, link, link.hello);
         continue;
       }
       if (link.ping && awake >= this.#getPongDeadline(link, link.ping)) {
@@ -97,6 +94,14 @@ export class Heartbeat {
     }
     this.#checkClockSkew(turn);
     return next;
+  }
+
+  #closeSilentLink(turn: Turn, link: Link, { peer, name }: Hello): void {
+    // A peer whose address has changed connects again, and leaves its old link half-open.
+    const isReplaced = findLink(this.#core, peer) !== link;
+    if (isReplaced) turn.log('debug', 'heartbeat-timeout', `an older link to ${name} is silent`, { peer });
+    else turn.log('warn', 'heartbeat-timeout', `${name} has stopped responding`, { peer });
+    turn.close(link, 'heartbeat timeout');
   }
 
   /**

@@ -286,9 +286,10 @@ export class Overlay implements Component {
   /** Makes this link the active link to its peer, replacing any older link. */
   #activate(turn: Turn, link: Link, hello: Hello, existingLinks: readonly Link[]): void {
     if (existingLinks.length === 0) {
+      const url = hello.url ?? link.url;
       turn.log(this.#pickLogLevel(this.#connectLogBudget, turn), 'connected', `connected to ${hello.name}`, {
         peer: hello.peer,
-        url: hello.url ?? link.remote,
+        ...(url ? { url } : { remote: link.remote }),
         direction: link.direction,
       });
     }
@@ -497,8 +498,8 @@ function pinLinks({ addresses, self }: ReplicaCore, group: string, peers: readon
 export interface LastSeenState {
   /** Local wall-clock time, in milliseconds since 1970. */
   readonly at: number;
-  /** For how long the remote peer had not responded at that time, in milliseconds. */
-  readonly silentMs: number;
+  /** For how long the remote peer had not responded at that time, in milliseconds, if that is known. */
+  readonly silentMs: number | undefined;
   /** The remote peer's version vectors, for the buckets that were compared. */
   readonly vectors: ReadonlyMap<BucketName, VersionVector>;
   /**
@@ -517,6 +518,7 @@ function captureLastSeenState(core: ReplicaCore, turn: Turn, link: Link, isSuspe
   for (const bucket of core.buckets.values()) {
     if (isPresumedInSync(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);
   }
-  const silentMs = isSuspect ? core.pauses.toAwakeTime(turn.now) - link.heardAt : 0;
+  const awakeSilentMs = isSuspect ? core.pauses.toAwakeTime(turn.now) - link.heardAt : 0;
+  const silentMs = core.pauses.canDate(link.heardAt) ? awakeSilentMs : undefined;
   return { at: turn.wall, silentMs, vectors, unconfirmed: countUnconfirmed(core, link) };
 }

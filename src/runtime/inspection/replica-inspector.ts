@@ -372,9 +372,11 @@ export class ReplicaInspector {
     if (id === null || state === 'connected' || state === 'alive') return 0;
     const { core, lastSeen } = this.#replica;
     const link = findLink(core, id);
+    if (link && !core.pauses.canDate(link.heardAt)) return 0;
     if (link) return Math.round(core.pauses.toAwakeTime(performance.now()) - link.heardAt);
     const last = lastSeen.get(id);
-    return last ? Math.max(1, Math.round(this.#wallClock() - last.at + last.silentMs)) : 0;
+    if (last?.silentMs === undefined) return 0;
+    return Math.max(1, Math.round(this.#wallClock() - last.at + last.silentMs));
   }
 
   /** Maps each connected peer to the fingerprint of its authenticated public key, if it has one. */

@@ -110,7 +110,7 @@ export class LagTable {
   }
 }
 
-/** A peer has been silent since any other peer last heard from it. A peer that has restarted does not know. */
+/** A peer has been silent since any other peer last heard from it. A restarted or paused peer does not know. */
 function findShortestSilences(reports: readonly ExpectedPeer[]): Map<string, number> {
   const silences = new Map<string, number>();
   for (const { id, silentMs = 0 } of reports) {

@@ -26,9 +26,10 @@ export function describeBucket(
   named: readonly ResolvedBucket[],
 ): BucketDetails {
   const { definition } = bucket;
+  const silent = listSilentIds(engine);
   const placement = bucket.storedNames.map((stored) => ({
     shard: parseStoredName(stored).shard ?? null,
-    holders: listHolders(engine, stored),
+    holders: listHolders(engine, stored, silent),
   }));
   const warnings: BucketWarning[] = [];
   if (named.length > 1) {
@@ -60,8 +61,17 @@ const toWarning = (code: BucketWarning['code'], { message, hint = '' }: RumeurEr
 
 export const isAvailable = ({ state, reachable }: BucketHolder): boolean => reachable && state === 'serving';
 
+/** The failure detector forgets a peer that has said goodbye, but the peer list keeps reporting it as down. */
+const listSilentIds = ({ inspector }: Engine): ReadonlySet<string | null> =>
+  new Set(inspector.silentPeers().map(({ id }) => id));
+
 /** Lists the peers that have a copy of a stored bucket or are assigned one, sorted by name. */
-export function listHolders({ placement, inspector, peerId }: Engine, stored: BucketName): BucketHolder[] {
+export function listHolders(
+  engine: Engine,
+  stored: BucketName,
+  silent = listSilentIds(engine),
+): BucketHolder[] {
+  const { placement, inspector, peerId } = engine;
   const assigned = new Set(placement.listAssigned(stored));
   const copies = new Map(placement.listCopies(stored).map((copy) => [copy.peer, copy]));
   // A temporary peer announces no copy.
@@ -72,7 +82,7 @@ export function listHolders({ placement, inspector, peerId }: Engine, stored: Bu
     const copy = copies.get(id);
     const isSelf = id === peerId;
     const state = isSelf ? ownState : copy?.state;
-    const isUp = !copy?.isDown && !inspector.isSuspected(id);
+    const isUp = !copy?.isDown && !inspector.isSuspected(id) && !silent.has(id);
     return {
       id,
       name: copy?.name ?? inspector.identifyPeer(id).name,

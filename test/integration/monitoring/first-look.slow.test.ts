@@ -64,6 +64,48 @@ testWithSignals(
   120_000,
 );
 
+testWithSignals(
+  'a peer that wakes up does not shorten an outage that began while it was frozen',
+  async () => {
+    const cluster = new Cluster();
+    try {
+      const observer = await fixture.open('observer', { cluster: TEST_CLUSTER });
+      const frozen = await cluster.start('frozen', { port: 0, peers: [observer.url] });
+      const gone = await fixture.open('gone', { cluster: TEST_CLUSTER, peers: [observer.url, frozen.url] });
+      await waitForState(gone, 'frozen', 'connected');
+      await waitForState(gone, 'observer', 'connected');
+      process.kill(frozen.pid as number, 'SIGSTOP');
+      await gone.close();
+      const readOutageMs = async (): Promise<number> => (await readUnresponsiveMs(observer, 'gone')) ?? 0;
+      await eventually('the outage is long', async () => (await readOutageMs()) > 9_000, {
+        withinMs: 60_000,
+      });
+      process.kill(frozen.pid as number, 'SIGCONT');
+      await eventually('the woken peer has lost its link', async () => {
+        const { peers } = await observer.clusterStatus();
+        return peers.find(({ name }) => name === 'frozen')?.status?.links.length === 1;
+      });
+      expect(await readOutageMs()).toBeGreaterThan(9_000);
+    } finally {
+      await cluster.stop();
+    }
+  },
+  120_000,
+);
+
+test('a holder that has said goodbye stays unreachable after the failure detector has forgotten it', async () => {
+  const gossip = { pingMs: 100, pingTimeoutMs: 500 };
+  const observer = await fixture.open('observer', { gossip, storage: 'disk' });
+  const gone = await fixture.open('gone', { gossip, storage: 'disk', peers: [observer.url] });
+  const findHolder = async () =>
+    (await observer.showBucket('default')).placement[0]?.holders.find(({ name }) => name === 'gone');
+  await eventually('it is a holder', async () => (await findHolder())?.state === 'serving');
+  await gone.close();
+  const readOutageMs = async (): Promise<number> => (await readUnresponsiveMs(observer, 'gone')) ?? 0;
+  await eventually('the verdict has expired', async () => (await readOutageMs()) > 3_000);
+  expect(await findHolder()).toMatchObject({ reachable: false });
+}, 60_000);
+
 test('the commands measure ages on the clock of the peer', async () => {
   const clock = (): number => Date.now() - 3 * DAY_MS;
   const peer = await fixture.openWith(

@@ -188,6 +188,21 @@ test('reports writes as unconfirmed if they were made after a silent neighbour l
   expect(pair.lag).toMatchObject({ ahead: 0, unconfirmed: 6, asOf: { by: 'link' } });
 });
 
+test('the timeout of a link that a newer one has replaced is no warning', () => {
+  const subject = new TestReplica();
+  const old = subject.connect('A');
+  subject.advance(1_000);
+  const current = subject.connect('A');
+  while (!subject.closes.includes(old) && subject.now < 60_000) {
+    for (const { id } of subject.sent('ping', current)) {
+      subject.receive(current, { type: 'pong', id, clock: EPOCH + subject.now });
+    }
+    subject.advance(100);
+  }
+  expect(subject.closes).toEqual([old]);
+  expect(subject.logMessages.join()).not.toContain('stopped responding');
+});
+
 describe('describeOverlay', () => {
   const getOverlay = ({ replica }: TestReplica): ReturnType<typeof describeOverlay> =>
     describeOverlay(replica.core, activeLinks(replica.core), replica);
