@@ -205,7 +205,8 @@ export class ClusterQuery {
     const { responses, expected, demo } = round;
     const local = this.#context.readState();
     this.#readyAt = startedAt + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * responses.length);
-    for (const [index, builder] of builders.entries()) builder.update(responses, index);
+    const silent = findMissing(responses, expected);
+    for (const [index, builder] of builders.entries()) builder.update(responses, index, silent);
     const peers = this.#lagTable.update(responses, expected, startedAt);
     const { recorder } = this.#context;
     const convergenceTimes = this.#sampler.update(responses, this.#context.clock());
@@ -221,7 +222,7 @@ export class ClusterQuery {
       ...(demo && { demo }),
     };
     const named = nameClusterStatus(local.engine.placement, status, local.describePlacement().placement);
-    return { status: named, responses, silent: findMissing(responses, expected) };
+    return { status: named, responses, silent };
   }
 
   async #gather(

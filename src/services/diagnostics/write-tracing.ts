@@ -1,6 +1,7 @@
 import type { BucketName } from '../../model/base/ids.js';
 import { dotFromText } from '../../model/vector/dot.js';
 import type { TracedWrite } from '../../protocol/messages.js';
+import type { ExpectedPeer } from './lag-table.js';
 import type { PeerResponse } from './response-collector.js';
 import type {
   Propagation,
@@ -28,19 +29,26 @@ export class TraceBuilder {
    * value is `null` if the peer has the write but reported no arrival.
    */
   readonly #observations = new Map<string, WriteArrival | null>();
+  /** The peers that hold the bucket, or may hold it. The route of a write may include others that have left. */
+  #holders = new Set<string>();
 
   constructor({ bucket, version }: WriteId) {
     this.name = { bucket, version };
     this.traced = { bucket: bucket as BucketName, ...dotFromText(version) };
   }
 
-  /** @param index the position of this write in the status request, or `NOT_REQUESTED` */
-  update(responses: readonly PeerResponse[], index: number): void {
+  /**
+   * @param index the position of this write in the status request, or `NOT_REQUESTED`
+   * @param silent the peers that did not respond. They still count if they had the write earlier.
+   */
+  update(responses: readonly PeerResponse[], index: number, silent: readonly ExpectedPeer[] = []): void {
+    this.#holders = new Set(silent.map(({ id }) => id));
     let hasReachedAll = true;
     for (const peer of responses) {
       const vector = peer.vectors.get(this.name.bucket);
       // A peer that does not hold the bucket never receives the write.
       if (!vector) continue;
+      this.#holders.add(peer.id);
       if (vector.covers(this.traced)) this.addArrival(peer, peer.arrivals[index] ?? null);
       else hasReachedAll = false;
     }
@@ -69,7 +77,7 @@ export class TraceBuilder {
   }
 
   #summarize(arrivals: readonly TracedArrival[]): Propagation {
-    const by = arrivals.find(({ via }) => via === 'written')?.peer ?? null;
+    const [by = null] = this.#findWriter() ?? [];
     return {
       ...this.name,
       key: this.#key ?? null,
@@ -79,9 +87,13 @@ export class TraceBuilder {
     };
   }
 
+  /** Only the peer that made the write reports an arrival without a sender. */
+  #findWriter(): [peer: string, observation: WriteArrival | null] | undefined {
+    return [...this.#observations].find(([, observation]) => observation && !observation.from);
+  }
+
   #arrivals(): TracedArrival[] {
-    // Only the peer that made the write reports an arrival without a sender.
-    const atWriter = [...this.#observations.values()].find((observation) => observation && !observation.from);
+    const [, atWriter] = this.#findWriter() ?? [];
     const writtenAt = atWriter?.at;
     const found = new Map<string, TracedArrival>();
     const resolveArrival = (peer: string): TracedArrival => {
@@ -105,7 +117,8 @@ export class TraceBuilder {
       found.set(peer, arrival);
       return arrival;
     };
-    return [...this.#observations.keys()].map(resolveArrival).sort(compareArrivals);
+    const reached = [...this.#observations.keys()].filter((peer) => this.#holders.has(peer));
+    return reached.map(resolveArrival).sort(compareArrivals);
   }
 }
 
@@ -148,11 +161,13 @@ export class TraceSampler {
   #stragglers: readonly TraceBuilder[] = [];
   /** The recent writes that each peer reported in the previous query. */
   #reported = new Map<string, ReadonlySet<string>>();
+  /** The time of each sampled write, on the local wall clock. */
+  readonly #writtenAt = new WeakMap<TraceBuilder, number>();
   /**
-   * The sampled writes whose convergence time is not known yet. `at` is the time of the write. `lackedMs` is
-   * how old the write was when a status query last found it missing from some peer.
+   * The sampled writes whose convergence time is not known yet. `lackedMs` is how old the write was when a
+   * status query last found it missing from some peer.
    */
-  readonly #untimed = new WeakMap<TraceBuilder, { readonly at: number; lackedMs?: number }>();
+  readonly #untimed = new WeakMap<TraceBuilder, { lackedMs?: number }>();
 
   get builders(): TraceBuilder[] {
     return [...this.latest, ...this.#stragglers];
@@ -167,12 +182,20 @@ export class TraceSampler {
   update(responses: readonly PeerResponse[], now: number): number[] {
     const delays = this.builders.flatMap((builder) => this.#measureConvergence(builder, now) ?? []);
     const all = [...this.#findNewWrites(responses, now), ...this.builders];
+    // After the clock was set back, earlier writes must not stay ahead of the next ones.
+    for (const builder of all) this.#writtenAt.set(builder, Math.min(now, this.#getWrittenAt(builder)));
+    // A peer that responds again reports old writes.
+    all.sort((a, b) => this.#getWrittenAt(b) - this.#getWrittenAt(a));
     this.latest = all.slice(0, MAX_LATEST);
     this.#stragglers = all
       .slice(MAX_LATEST)
       .filter(({ isComplete }) => !isComplete)
       .slice(-MAX_STRAGGLERS);
     return delays;
+  }
+
+  #getWrittenAt(builder: TraceBuilder): number {
+    return this.#writtenAt.get(builder) ?? 0;
   }
 
   /**
@@ -186,7 +209,7 @@ export class TraceSampler {
     const timing = this.#untimed.get(builder);
     if (!timing) return undefined;
     if (!builder.isComplete) {
-      timing.lackedMs = now - timing.at;
+      timing.lackedMs = now - this.#getWrittenAt(builder);
       return undefined;
     }
     this.#untimed.delete(builder);
@@ -213,7 +236,8 @@ export class TraceSampler {
       .slice(0, MAX_LATEST)
       .map(({ peer, write, at }) => {
         const builder = new TraceBuilder(write);
-        if (now - at <= RECENT_MS) this.#untimed.set(builder, { at });
+        this.#writtenAt.set(builder, at);
+        if (now - at <= RECENT_MS) this.#untimed.set(builder, {});
         builder.addArrival(peer, write);
         builder.update(responses, NOT_REQUESTED);
         return builder;

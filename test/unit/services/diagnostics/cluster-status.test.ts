@@ -120,6 +120,16 @@ describe('TraceBuilder', () => {
     ]);
   });
 
+  test('counts a silent peer that had the write, but not a peer that has left', () => {
+    const builder = new TraceBuilder(write(1));
+    const staying = respond('b', 1, { arrivals: [pushedBy('a', 107)] });
+    builder.update([respond('a', 1, { arrivals: [{ at: 100 }] }), staying], 0);
+    builder.update([staying], 0, [{ id: toId('a'), name: 'a', url: null }]);
+    expect(builder.propagation.replicas).toBe(2);
+    builder.update([staying], 0);
+    expect(builder.propagation).toMatchObject({ replicas: 1, by: toId('a'), ms: 7 });
+  });
+
   test('terminates when two peers report each other as the sender', () => {
     const trace = traced(
       respond('a', 1, { arrivals: [pushedBy('b', 1)] }),
@@ -142,6 +152,14 @@ test('the sampler stays bounded under load, and keeps tracing a slow write', () 
   for (const builder of sampler.builders) builder.update(responses, 0);
   expect(sampler.update(responses, 0)).toEqual([5_000]);
   expect(sampler.update(responses, 0)).toEqual([]);
+});
+
+test('the sampler lists the old write of a peer that responds again below a newer write', () => {
+  const sampler = new TraceSampler();
+  const awake = respond('a', 2, {}, { writes: [write(2)] });
+  sampler.update([awake], 10);
+  sampler.update([awake, respond('b', 2, {}, { writes: [write(1)] })], 20);
+  expect(sampler.latest.map(({ name }) => name.version)).toEqual([write(2).version, write(1).version]);
 });
 
 test('the sampler ignores the delay of a write that a new peer fetched an hour later', () => {
