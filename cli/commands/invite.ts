@@ -8,7 +8,7 @@ import {
   parseTtlOption,
   usageError,
 } from '../command.js';
-import { formatExpiry } from '../format/security.js';
+import { formatValidity } from '../format/security.js';
 import { formatTable } from '../format/table.js';
 import { formatDuration } from '../format/units.js';
 import { printDiagnostic, printResult } from '../output.js';
@@ -97,7 +97,7 @@ async function list({ cliSession }: CommandContext): Promise<void> {
   const rows = invitations.map(({ id, uses, usesLeft, expiresAt, labels }) => [
     id,
     `${usesLeft} of ${uses}`,
-    formatExpiry(expiresAt),
+    formatValidity(expiresAt),
     formatLabels(labels).join(' '),
   ]);
   await printResult(cliSession, invitations, () => formatTable(['id', 'uses left', 'valid', 'labels'], rows));

@@ -65,7 +65,8 @@ export const command: CommandModule = {
 
 /** @param now the time at the peer, in milliseconds since the Unix epoch */
 export function formatStatus(status: Status, now = Date.now(), members: readonly PeerInfo[] = []): string {
-  const { id, name, url, version, cluster, storage, durability, uptimeMs } = status;
+  const { id, name, version, cluster, storage, durability, uptimeMs } = status;
+  const url = status.fingerprint === undefined ? status.url : status.url.replace(/^http:/, 'https:');
   const lines = [
     `${pc.bold(formatName(name))}  ${url}  ${id}`,
     `cluster ${formatName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${formatDuration(uptimeMs)}`,
@@ -101,7 +102,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
   ];
   const peers = formatPeersTable(status);
   if (peers !== '') parts.push(peers);
-  const latency = formatLatencyTable(status.latency);
+  const latency = formatLatencyTable(status.latency, uptimeMs);
   if (latency !== '') parts.push(latency);
   const leaders = Object.entries(status.buckets).flatMap(([bucket, { leadership }]) =>
     leadership ? [`bucket ${bucket}: ${formatLeader(leadership)}`] : [],
@@ -233,16 +234,16 @@ function formatMemory({ memory }: Status): string[] {
  * Returns a line for each bucket with tombstones. The line names the peers that prevent the tombstones from
  * being garbage-collected.
  */
-function formatTombstones({ buckets }: Status, now: number): string[] {
+function formatTombstones({ id, buckets }: Status, now: number): string[] {
   return Object.entries(buckets).flatMap(([bucket, { tombstones, gcBlockedBy }]) => {
     if (tombstones === 0) return [];
     const subject = tombstones === 1 ? 'tombstone is' : 'tombstones are';
     const pronoun = tombstones === 1 ? 'it' : 'them';
     const deleted = `bucket ${bucket}: ${formatNumber(tombstones)} ${subject} kept`;
-    const waiting = gcBlockedBy.map(
-      ({ peer, name, since }) =>
-        ` until ${formatName(name)} (${peer}) confirms ${pronoun}, last report ${formatDuration(now - since)} ago`,
-    );
+    const waiting = gcBlockedBy.map(({ peer, name, since }) => {
+      if (peer === id) return ` until this peer's next periodic report`;
+      return ` until ${formatName(name)} (${peer}) confirms ${pronoun}, last report ${formatDuration(now - since)} ago`;
+    });
     return [deleted + waiting.join(',\n  and')];
   });
 }

@@ -12,7 +12,7 @@ import {
 } from '../command.js';
 import { printDiagnostic, printResult } from '../output.js';
 import { formatTable } from '../format/table.js';
-import { formatExpiry } from '../format/security.js';
+import { formatExpiry, formatValidity } from '../format/security.js';
 import { ignoreUndeletable } from '../../src/storage/optional-file-features.js';
 
 const OWNER_ONLY_MODE = 0o600;
@@ -75,7 +75,7 @@ async function create(context: CommandContext, name: string): Promise<void> {
     out === undefined ? await issue() : await writeTokenFile(out, issue);
   await printResult(cliSession, created, `${created.token ?? 'OK'}\n`);
   const note = out === undefined ? 'shown only once' : `saved in ${out}`;
-  printDiagnostic(`(${note}, valid ${formatExpiry(created.expiresAt)})`);
+  printDiagnostic(`(${note}, valid ${formatValidity(created.expiresAt)})`);
   // An unknown bucket is a warning and not an error, because the bucket may be added later.
   const validNames = [...Object.keys(buckets), EVERYWHERE, TOPICS, CLUSTER];
   const grants = created.grants.flatMap((grant) => parseGrant(grant) ?? []);
@@ -110,10 +110,11 @@ async function writeTokenFile(path: string, issue: () => Promise<NewToken>): Pro
 async function list({ cliSession }: CommandContext): Promise<void> {
   const client = await cliSession.connect();
   const { value: tokens } = await client.call('tokens', {});
+  const { clock } = (await client.call('status', {})).value;
   const rows = tokens.map(({ name, id, expiresAt, grants }) => [
     name,
     id,
-    formatExpiry(expiresAt),
+    formatExpiry(expiresAt, clock),
     grants.join('; '),
   ]);
   await printResult(cliSession, tokens, () => formatTable(['name', 'id', 'valid', 'grants'], rows));

@@ -1,6 +1,6 @@
 import type { CommandModule } from '../command.js';
 import { printResult, formatName } from '../output.js';
-import { formatExpiry } from '../format/security.js';
+import { formatValidity } from '../format/security.js';
 
 export const command: CommandModule = {
   usage: {
@@ -14,7 +14,7 @@ export const command: CommandModule = {
     const { value } = await client.call('whoami', {});
     const { name, grants, expiresAt } = value;
     let identity = name ?? 'anonymous (no token)';
-    if (expiresAt !== null) identity += `, ${formatExpiry(expiresAt)}`;
+    if (expiresAt !== null) identity += `, ${formatValidity(expiresAt)}`;
     const lines = [identity, ...grants].map(formatName);
     await printResult(cliSession, value, `${lines.join('\n  ')}\n`);
     return undefined;

@@ -6,9 +6,11 @@ import { MINUTE_MS } from '../../src/model/base/time-units.js';
 
 /** A basis point is a hundredth of a percent. */
 const BASIS_POINTS = 10_000;
+/** The statistics cover the current minute and the four before it. */
+const MIN_WINDOW_MS = 4 * MINUTE_MS;
 
 /** Formats recent write latency and success rate. Returns an empty string if there were no writes. */
-export function formatLatencyTable({ writes, replication }: LatencyStats): string {
+export function formatLatencyTable({ writes, replication }: LatencyStats, uptimeMs: number): string {
   const rows: TableCell[][] = [];
   if (writes) {
     rows.push([
@@ -22,7 +24,8 @@ export function formatLatencyTable({ writes, replication }: LatencyStats): strin
     rows.push(['replicated writes', formatCount(replication), '', ...formatPercentiles(replication)]);
   }
   if (rows.length === 0) return '';
-  return formatTable(['last 4 to 5 minutes', 'count', 'succeeded', 'p50', 'p95', 'p99'], rows).trimEnd();
+  const period = uptimeMs < MIN_WINDOW_MS ? 'since the start' : 'last 4 to 5 minutes';
+  return formatTable([period, 'count', 'succeeded', 'p50', 'p95', 'p99'], rows).trimEnd();
 }
 
 const formatCount = (times: Percentiles): string => times.count.toLocaleString('en-US');

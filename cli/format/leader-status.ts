@@ -54,7 +54,7 @@ export function formatVoters(leadership: Leadership): string {
   };
   const rows = leadership.voters.map((voter) => [
     voter.name,
-    voter.url ?? '',
+    voter.url ?? '-',
     voter.id,
     getVoterState(voter) + (voter.replaces === undefined ? '' : `, replaces ${voter.replaces}`),
   ]);

@@ -38,9 +38,15 @@ export function formatSecurityStatus(status: Status, members: readonly PeerInfo[
   return lines;
 }
 
-/** Formats the expiry of a token or an invitation. */
-export function formatExpiry(expiresAt: number | null): string {
-  if (expiresAt === null) return 'until revoked';
-  const time = new Date(expiresAt).toISOString().slice(0, 'YYYY-MM-DDThh:mm'.length);
-  return expiresAt > Date.now() ? `until ${time}Z` : `expired ${time}Z`;
+const formatMinute = (time: number): string =>
+  `${new Date(time).toISOString().slice(0, 'YYYY-MM-DDThh:mm'.length)}Z`;
+
+/** Formats the expiry of a token or invitation that the peer still accepts. */
+export const formatValidity = (expiresAt: number | null): string =>
+  expiresAt === null ? 'until revoked' : `until ${formatMinute(expiresAt)}`;
+
+/** @param now the time at the peer, in milliseconds since 1970 */
+export function formatExpiry(expiresAt: number | null, now = Date.now()): string {
+  const hasExpired = expiresAt !== null && expiresAt <= now;
+  return hasExpired ? `expired ${formatMinute(expiresAt)}` : formatValidity(expiresAt);
 }

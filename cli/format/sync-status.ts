@@ -125,7 +125,8 @@ function formatAge({ asOf }: PeerSync, { since }: BucketLag, now: number): strin
 function formatUnresponsive(name: string, { unconfirmed = 0, asOf }: PeerSync): string[] {
   if (unconfirmed === 0) return [];
   const silence = asOf ? 'stopped responding before its link closed' : 'is not responding';
-  return [`${name} ${silence}: ${formatUpperBound(unconfirmed)} may be missing there`];
+  const counted = 'counting all since its last answer to a ping, also internal ones';
+  return [`${name} ${silence}: ${formatUpperBound(unconfirmed)} may be missing there (${counted})`];
 }
 
 const formatWrites = (number: number): string => (number === 0 ? '-' : pluralize(number, 'write'));

@@ -258,7 +258,7 @@ const percentiles = z.strictObject({
   p95Ms: number.nullable(),
   p99Ms: number.nullable(),
 });
-/** Latency percentiles over the last 5 minutes. @interface */
+/** Latency percentiles over the last 4 to 5 minutes. @interface */
 export type Percentiles = Infer<typeof percentiles>;
 
 const latencyStats = z.strictObject({
@@ -274,7 +274,7 @@ const latencyStats = z.strictObject({
    */
   replication: percentiles.exactOptional(),
 });
-/** Write latency, success rate and replication delay over the last 5 minutes. @interface */
+/** Write latency, success rate and replication delay over the last 4 to 5 minutes. @interface */
 export type LatencyStats = Infer<typeof latencyStats>;
 
 const memoryStatus: z.ZodType<MemoryStatus> = z.strictObject({

@@ -80,7 +80,7 @@ export const CONNECTOR_COLUMNS: Readonly<Record<string, (status: ConnectorStatus
   From: ({ from }) => from,
   To: ({ to }) => to,
   Runner: ({ runner }) => runner,
-  Lag: ({ lagMs }) => (lagMs === 0 ? 'none' : formatDuration(lagMs)),
+  Lag: ({ lagMs }) => (lagMs === 0 ? 'none' : `at least ${formatDuration(lagMs)}`),
   'Records/s': ({ recordsPerSecond }) => formatNumber(recordsPerSecond),
   Success: ({ successRate }) => (successRate === null ? '-' : `${Math.floor(100 * successRate)}%`),
   'Dead letters': ({ deadLetters }) => formatNumber(deadLetters),

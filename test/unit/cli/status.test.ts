@@ -125,7 +125,9 @@ describe('status of other peers', () => {
     const silent = createPeer('p', { state: 'suspect', unconfirmed: 5 });
     const text = render({ peers: [{ ...silent, traffic }] });
     expect(text).toContain('\nhttp://p p P suspect - up to 5 writes\n');
-    expect(text).toContain('\nhttp://p is not responding: up to 5 writes may be missing there\n');
+    expect(text).toContain(
+      '\nhttp://p is not responding: up to 5 writes may be missing there (counting all since its last answer to a ping, also internal ones)\n',
+    );
     const gone = { ...silent, state: 'down', ahead: 2, asOf: { at: NOW - 1_000, by: 'link' } } as const;
     const later = render({ peers: [gone] });
     expect(later).toContain('\nhttp://p p P down - 2 to 7 writes\n');
@@ -137,6 +139,24 @@ describe('status of other peers', () => {
     expect(render({ buckets: { default: { ...BUCKET, tombstones: 1, gcBlockedBy } } })).toContain(
       '1 tombstone is kept until p (P) confirms it, last report 1 s ago',
     );
+  });
+});
+
+describe('status of the peer itself', () => {
+  test('names no period that began before the start', () => {
+    const latency = { replication: { count: 1, p50Ms: 1, p95Ms: 1, p99Ms: 1 } };
+    expect(render({ latency, uptimeMs: 6_000 })).toContain('since the start');
+    expect(render({ latency, uptimeMs: 600_000 })).toContain('last 4 to 5 minutes');
+  });
+
+  test('does not ask itself to confirm a tombstone', () => {
+    const gcBlockedBy = [{ peer: STATUS.id, name: 'one', since: NOW }];
+    const text = render({ buckets: { default: { ...BUCKET, tombstones: 1, gcBlockedBy } } });
+    expect(text).toContain("1 tombstone is kept until this peer's next periodic report\n");
+  });
+
+  test('shows the https address of a secure peer', () => {
+    expect(render({ fingerprint: 'f' })).toContain('https://127.0.0.1:1');
   });
 });
 

@@ -85,18 +85,18 @@ export const GAUGES: readonly GaugeDefinition[] = [
   },
   {
     name: 'write_success_ratio',
-    help: 'Fraction of local writes in the last 5 minutes that did not fail because of a fault of the peer.',
+    help: 'Fraction of local writes in the last 4 to 5 minutes that did not fail because of a fault of the peer.',
     read: ({ latency }) => single(latency.writes?.successRate),
   },
   {
     name: 'write_duration_seconds',
-    help: 'Local write latency over the last 5 minutes.',
+    help: 'Local write latency over the last 4 to 5 minutes.',
     labelNames: ['quantile'],
     read: ({ latency }) => percentiles(latency.writes),
   },
   {
     name: 'replication_delay_seconds',
-    help: 'Replication latency from other peers to this peer over the last 5 minutes.',
+    help: 'Replication latency from other peers to this peer over the last 4 to 5 minutes.',
     labelNames: ['quantile'],
     read: ({ latency }) => percentiles(latency.replication),
   },
