@@ -1,5 +1,5 @@
 // Bundles console/ into dist/console. The bundles contain their dependencies, so users need not install them.
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
@@ -43,6 +43,16 @@ const withoutStreams = {
   },
 };
 
+/** A peer never runs Socket.IO 2, so the console needs no advice on migrating from it. */
+const withoutMigrationAdvice = {
+  name: 'without-migration-advice',
+  setup(bundler) {
+    bundler.onLoad({ filter: /socket\.io-client.*[\\/]socket\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace(/"It seems you are trying [^"]*"/, '"invalid packet"'),
+    }));
+  },
+};
+
 /** Calls of `h` compress better than those of the automatic JSX runtime, which the tsconfig would select. */
 const CLASSIC_JSX = { jsxFactory: 'h', jsxFragment: 'Fragment', inject: ['preact'], tsconfigRaw: {} };
 
@@ -70,7 +80,7 @@ mkdirSync(`${ROOT}dist/console`, { recursive: true });
 const metafiles = await Promise.all([
   bundle({
     entryPoints: ['console/main.tsx', 'console/style.css'],
-    plugins: [withoutDefaultTransports, withoutStreams],
+    plugins: [withoutDefaultTransports, withoutStreams, withoutMigrationAdvice],
     ...CLASSIC_JSX,
   }),
   bundle({ entryPoints: ['src/reporting/space/measure-space.ts'] }),

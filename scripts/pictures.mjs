@@ -61,7 +61,7 @@ try {
   await takeScreenshot('metrics', { fullPage: true });
 
   const { version } = await call(4, 'set', 'MonChamp', 42, {});
-  await open(`network?write=default.${version}`, 'peers are in sync', /MonChamp written by peer4, 8 of 8/);
+  await open(`network?write=default.${version}`, 'peers are in sync', /MonChamp changed by peer4, 8 of 8/);
   await page.getByRole('slider').fill('720');
   await page.getByRole('slider').blur();
   await takeScreenshot('network');
@@ -70,7 +70,7 @@ try {
   await call(6, 'set', 'cart:219', ['milk', 'coffee'], { bucket: 'carts' });
   await call(1, 'set', 'cart:218', ['bread', 'butter'], { bucket: 'carts' });
   await call(1, 'set', 'cart:219', ['milk', 'eggs'], { bucket: 'carts' });
-  await open('network', 'partitioned into groups', /cart:219 written by peer1, 4 of 8/);
+  await open('network', 'partitioned into groups', /cart:219 changed by peer1, 4 of 8/);
   await takeScreenshot('cut');
 
   await injectFault({ do: 'heal' });

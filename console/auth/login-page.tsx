@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import type { RumeurError } from '../../src/model/base/errors.js';
+import { findLoginCommand } from '../base/hint.js';
 import { logIn, logOut, getLoginProof } from '../base/login.js';
 
 interface LoginPageProps {
@@ -49,7 +50,7 @@ export function LoginPage({ refusal, linkError }: LoginPageProps): VNode {
 }
 
 function LoginInstructions(): VNode {
-  const command = document.querySelector<HTMLMetaElement>('meta[name="login-command"]')?.content;
+  const command = findLoginCommand();
   if (command) {
     return (
       <>
@@ -70,7 +71,7 @@ function LoginInstructions(): VNode {
   return (
     <p class="soft">
       For a login link, run the <code>console</code> command on the peer's machine. The peer logged the whole
-      command when it started, after “to log in to the console, run”.
+      command when it started.
     </p>
   );
 }

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { RumeurError } from '../../src/model/base/errors.js';
+import { Hint } from './hint.js';
 import { href } from './route.js';
 
 export interface AsyncAction {
@@ -31,7 +32,7 @@ export function ErrorMessage({ error }: { readonly error: Error | undefined }): 
       {error.message}
       {error instanceof RumeurError && (
         <>
-          {error.hint && `: ${error.hint}`} <code>{error.code}</code>{' '}
+          {error.hint && <Hint text={`: ${error.hint}`} />} <code>{error.code}</code>{' '}
           {error.code === 'UNAUTHENTICATED' && (
             <a class="link" href={href(['login'])}>
               Log in

@@ -11,6 +11,7 @@ import { usePoll } from '../base/hooks.js';
 import { describePlacement, listHolderRows } from '../../src/reporting/describe-placement.js';
 import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.js';
 import { href, type PageProps } from '../base/route.js';
+import { Hint } from '../base/hint.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Form, VERBATIM } from './form.js';
 import { REFRESH_INTERVAL_MS } from './route-state.js';
@@ -82,7 +83,10 @@ export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
         Replicas of each shard
         <input name="replicas" type="number" min={1} placeholder="2" />
       </label>
-      <small>The policy and the number of shards cannot be changed later.</small>
+      <small>
+        The policy and the number of shards cannot be changed later. The peers choose the voters of a leader
+        bucket.
+      </small>
       <button class="btn main" disabled={isBusy}>
         Create bucket
       </button>
@@ -105,12 +109,11 @@ export function BucketPlacement({
         <b>{details.name}</b>: {describePlacement(details)}
       </p>
       <small>
-        Its full name is <code>{toQualifiedName(details)}</code>. The id after the @ distinguishes it from any
-        other bucket that is created with the same name.
+        Its full name is <code>{toQualifiedName(details)}</code>.
       </small>
       {details.warnings.map(({ message, hint }) => (
         <p key={message} class="problem">
-          {message}: {hint}
+          <Hint text={`${message}: ${hint}`} />
         </p>
       ))}
       <Progress details={details} />

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { formatElapsed, pluralize } from '../../src/reporting/format.js';
+import { usePoll } from '../base/hooks.js';
 import { SiblingPicker } from './sibling-picker.js';
 import {
   type EditorDraft,
@@ -11,7 +12,14 @@ import {
   getTtlMs,
 } from './editor-draft.js';
 import { Form, VERBATIM } from './form.js';
-import { formatPreview, type KeyProps, type KeyState, getStateVersion, formatWriter } from './key-state.js';
+import {
+  fetchTags,
+  formatPreview,
+  type KeyProps,
+  type KeyState,
+  getStateVersion,
+  formatWriter,
+} from './key-state.js';
 import { LazyValue } from './lazy-value.js';
 
 const MAX_ROWS = 14;
@@ -90,7 +98,7 @@ export function Editor(props: KeyProps): VNode {
         <small>The first write wins: this value cannot be changed or deleted.</small>
       ) : (
         <>
-          <MetadataFields draft={draft} change={change} />
+          <MetadataFields draft={draft} change={change} routeState={props} />
           <div class="actions">
             <button class="btn main">{isBusy ? 'Saving…' : getSaveLabel(draft)}</button>
             {edited && (
@@ -149,10 +157,17 @@ const ConcurrentChange = ({
 );
 
 /** Inputs for the value's type and TTL, and what saving does to its other metadata. */
-function MetadataFields({ draft, change }: DraftProps): VNode {
+function MetadataFields({
+  draft,
+  change,
+  routeState,
+}: DraftProps & { readonly routeState: KeyProps }): VNode {
   const { policy, values } = draft.keyState;
   const ttlMs = getTtlMs(draft);
-  const { tags, ephemeral } = values[0] ?? {};
+  const { tags, ephemeral, version } = values[0] ?? {};
+  const { value: tagNames, error } = usePoll(() => fetchTags(routeState, draft.keyState), Infinity, [
+    version,
+  ]);
   // Freeze the TTL countdown while the field has focus, so that the user can type.
   const [frozen, setFrozen] = useState<string | undefined>(undefined);
   const countdown = ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000));
@@ -188,7 +203,12 @@ function MetadataFields({ draft, change }: DraftProps): VNode {
           />
         </label>
       )}
-      {tags !== undefined && <small class="whole-line">The value keeps its {pluralize(tags, 'tag')}.</small>}
+      {tags !== undefined && (
+        <small class="whole-line">
+          The value keeps its {pluralize(tags, 'tag')}{' '}
+          {!error && tagNames && <code>{JSON.stringify(tagNames)}</code>}
+        </small>
+      )}
       {ephemeral && (
         <small class="whole-line warning">
           This key is ephemeral. Once you save it, it no longer disappears with its writer.

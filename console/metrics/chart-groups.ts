@@ -54,7 +54,7 @@ export const CHART_GROUPS: Readonly<Record<string, Readonly<Record<string, Chart
       format: formatNumber,
       series: [{ label: 'local and replicated', style: 'main', getValue: (point) => point.writesPerSecond }],
     },
-    'Time to reach all peers': {
+    'Time to reach the responding peers': {
       format: formatDuration,
       isLogarithmic: true,
       series: [

@@ -39,12 +39,12 @@ export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode 
         <div>
           <h1>
             {convergenceLatency
-              ? `Writes reached all peers in ${formatDuration(convergenceLatency.p50Ms)} (p50) and ${formatDuration(convergenceLatency.p99Ms)} (p99)`
+              ? `Writes reached the responding peers in ${formatDuration(convergenceLatency.p50Ms)} (p50) and ${formatDuration(convergenceLatency.p99Ms)} (p99)`
               : `Metrics of ${own}`}
           </h1>
           <p>
-            The last {formatDuration(spanMs)}, as seen by {own}. Writes are timed until they reach the last
-            responding peer, and only while a console is open or another client polls the cluster status
+            The last {formatDuration(spanMs)}, as seen by {own}. Writes are timed only while a console or
+            another client polls the cluster status
             {convergenceLatency && `: ${pluralize(convergenceLatency.count, 'write')} in this period`}.
           </p>
           <SpeedProblems clusterStatus={clusterStatus} />

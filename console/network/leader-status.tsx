@@ -3,6 +3,7 @@ import type { Leadership } from '../../src/model/consensus/leadership.js';
 import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { formatNumber, formatList, pluralize } from '../../src/reporting/format.js';
 import type { LeaderBucketView } from '../../src/reporting/health/peer-conditions.js';
+import { Hint } from '../base/hint.js';
 
 /** Shows each voter's own view of a leader bucket, so that a stale leader is visible too. */
 export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBucketView }): VNode {
@@ -27,7 +28,11 @@ export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBu
             because the other voters could commit conflicting ones.
           </p>
         ))}
-      {warning !== undefined && <p class="warning">{warning}</p>}
+      {warning !== undefined && (
+        <p class="warning">
+          <Hint text={warning} />
+        </p>
+      )}
       {transactions && (
         <p class="soft">
           {pluralize(transactions.pending, 'pending transaction')},{' '}

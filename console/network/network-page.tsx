@@ -5,6 +5,7 @@ import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diag
 import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
+import { Hint } from '../base/hint.js';
 import { useKeys } from '../base/hooks.js';
 import { href, type PageProps, updateQuery } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
@@ -76,12 +77,10 @@ export function NetworkPage(props: PageProps): VNode {
           {trace ? (
             <Timeline peers={peers.filter(isExpected)} {...{ arrivals, head: playhead }}>
               <code class="subject">{trace.key ?? trace.version}</code>{' '}
-              {writer !== undefined && <span class="soft">written by {writer},</span>}
+              {writer !== undefined && <span class="soft">changed by {writer},</span>}
             </Timeline>
           ) : (
-            <p class="timeline soft">
-              After a write, this timeline shows when each peer received it and from which peer.
-            </p>
+            <p class="timeline soft">This timeline shows how a write spreads.</p>
           )}
           {leaderBuckets.map((leaderBucket) => (
             <LeaderStatus key={leaderBucket.bucket} leaderBucket={leaderBucket} />
@@ -175,9 +174,13 @@ function Headline({
           <h1>{worst.sentence}</h1>
           <p>
             <Severity finding={worst} />
-            {worst.detail}
+            <Hint text={worst.detail} />
           </p>
-          {worst.hint !== undefined && <p>What to do: {worst.hint}</p>}
+          {worst.hint !== undefined && (
+            <p>
+              What to do: <Hint text={worst.hint} />
+            </p>
+          )}
           <ul class="other-findings">
             {others.map((finding, i) => (
               <li key={i} data-severity={finding.severity}>

@@ -111,10 +111,11 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   let missingText: string | undefined;
   if (missing.length > 0) missingText = formatList(missing, Infinity);
   else if (status) missingText = 'nothing';
+  const address = fingerprint ? url?.replace('http:', location.protocol) : url;
   const details = {
-    Address: url && (
-      <a class="link code" href={fingerprint ? url.replace('http:', location.protocol) : url}>
-        {url}
+    Address: address && (
+      <a class="link code" href={address}>
+        {address}
       </a>
     ),
     Fingerprint: fingerprint && <code class="fingerprint">{fingerprint}</code>,

@@ -1,5 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/contract/schemas/diagnostics.js';
+import { getNamesById } from '../../src/reporting/health/peer-conditions.js';
 import { useLatest, usePoll } from '../base/hooks.js';
 import { type PageProps, updateQuery } from '../base/route.js';
 import type { MapArrival } from '../visualization/types.js';
@@ -86,7 +87,9 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   const isOfAnotherWrite = value !== undefined && formatWriteId(value) !== id;
   const trace = error && isOfAnotherWrite ? undefined : value;
   const shownTrace = useLatest(trace);
-  const arrivals = trace?.arrivals.map(toArrival) ?? [];
+  // A finished trace is not fetched again, so it may list a peer that has left since.
+  const names = getNamesById(clusterStatus);
+  const arrivals = trace?.arrivals.filter(({ peer }) => names.has(peer)).map(toArrival) ?? [];
   // Replay when the write reaches more peers, for example after a partition heals.
   const playbackKey = trace && `${formatWriteId(trace)} ${trace.replicas}`;
   const arrivalTimes = arrivals.flatMap(({ ms }) => ms ?? []);

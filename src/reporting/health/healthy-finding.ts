@@ -1,7 +1,7 @@
 import type { BucketSummary, ClusterStatus } from '../../contract/schemas/diagnostics.js';
 import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import { countsMembers } from '../../model/policies/policy.js';
-import { formatDuration, pluralize, sum } from '../format.js';
+import { pluralize, sum } from '../format.js';
 import { listOwnBuckets } from './bucket-checks.js';
 import type { HealthFinding } from './health-finding.js';
 import { countMissingWrites, listRespondingPeers } from './peer-conditions.js';
@@ -35,8 +35,6 @@ export function buildHealthyFinding(clusterStatus: ClusterStatus): HealthFinding
       detail: 'Write a value and watch it reach the other peers.',
     };
   }
-  const timedWrite = clusterStatus.writes.find((write) => write.replicas === up.length && write.ms !== null);
-  const ms = timedWrite?.ms ?? null;
   const bucketLists = up.map(({ status }) => Object.keys(status.buckets).sort().join());
   const isPartial = clusterStatus.placement !== undefined || new Set(bucketLists).size > 1;
   const verdict = isPartial ? 'are in sync' : 'hold the same data';
@@ -49,9 +47,6 @@ export function buildHealthyFinding(clusterStatus: ClusterStatus): HealthFinding
       hasWritesInTransit || clusterStatus.writesPerSecond >= 2
         ? `${all} are linked and keeping up with writes`
         : `${all} ${verdict}`,
-    detail:
-      ms === null
-        ? contents
-        : `${contents} One of the latest writes reached all peers in ${formatDuration(ms)}.`,
+    detail: contents,
   };
 }

@@ -99,7 +99,7 @@ inBrowser('the data page', (visit) => {
       await page.keyboard.press('Escape');
       await expectAccessible(page);
       await button(page, 'Keep my version').click();
-      await page.getByText('The value keeps its 2 tags').waitFor();
+      await page.getByText(/The value keeps its 2 tags .*"a, b"/).waitFor();
       await button(page, 'Save').click();
       await waitForText(page, '.current', mine);
       expect(await field(page).inputValue()).toContain(

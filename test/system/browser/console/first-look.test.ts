@@ -37,6 +37,23 @@ inBrowser('the first look at the console', (visit) => {
   );
 
   test(
+    'a hint shows its command as code, and starts it as the login command starts',
+    async () => {
+      const peer = await fixture.open('one');
+      const gone = await fixture.open('gone', { peers: [peer.url] });
+      await gone.whenSynced();
+      const page = await visit(peer.url);
+      await page.evaluate(
+        `document.querySelector('[name=login-command]').content = 'node cli.js host1 console'`,
+      );
+      await gone.close();
+      await page.locator('.headline code', { hasText: /^node cli\.js host1 decommission/ }).waitFor();
+      expect(await page.locator('.headline').innerText()).not.toContain('`');
+    },
+    SLOW_MS,
+  );
+
+  test(
     'a phone shows whole keys',
     async () => {
       const peer = await fixture.open('one');

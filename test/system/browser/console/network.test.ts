@@ -86,7 +86,7 @@ inBrowser('the console of a demo', (visit) => {
     const page = await open(2);
     await waitForHeadline(page, /^3 peers are running and have no data yet$/);
     await run(1, 'set', MARKUP, '42');
-    await page.getByText(`${MARKUP} written by peer1, 3 of 3`).waitFor();
+    await page.getByText(`${MARKUP} changed by peer1, 3 of 3`).waitFor();
     expect(await page.getByLabel('Arrival at each peer').textContent()).toMatch(
       /^peer1: written here.*peer3: .*from peer\d after .*hop/,
     );
@@ -98,17 +98,17 @@ inBrowser('the console of a demo', (visit) => {
     expect(await linkedTo(3)).toEqual([]);
     await page.getByText('peer3: 1 of 3 is not a majority').waitFor();
     await write(page, 'cart', '["milk"]', 'in c');
-    await page.getByText('cart written by peer2, 2 of 3').waitFor();
+    await page.getByText('cart changed by peer2, 2 of 3').waitFor();
     await write(page, 'cart', '["bread"]', '', 'at peer3');
-    await page.getByText('cart written by peer3, 1 of 3').waitFor();
+    await page.getByText('cart changed by peer3, 1 of 3').waitFor();
     await expectAccessible(page);
 
     await press(button(page, 'Heal all links'));
     await waitForHeadline(page, /^One key has more than one value$/);
     expect((await status(2)).buckets['carts']).toMatchObject({ conflicts: 1 });
-    await page.getByText('cart written by peer3, 3 of 3').waitFor();
+    await page.getByText('cart changed by peer3, 3 of 3').waitFor();
     await page.keyboard.press('ArrowLeft');
-    await page.getByText(/cart written by peer3, [12] of 3/).waitFor();
+    await page.getByText(/cart changed by peer3, [12] of 3/).waitFor();
     await press(page.getByRole('link', { name: 'Resolve' }));
     await press(button(page, 'Save and resolve'));
     await eventually(
@@ -126,14 +126,14 @@ inBrowser('the console of a demo', (visit) => {
       .getByText(/^peer[23] leads seats in term \d+ 2 of 3 voters must agree; no more may fail/)
       .waitFor();
     await write(page, 'city', 'Lyon');
-    await page.getByText('city written by peer2, 2 of 3').waitFor();
+    await page.getByText('city changed by peer2, 2 of 3').waitFor();
     await press(button(page, 'Start peer1'));
     await expectConverged(page);
     await press(button(page, 'Compare data'));
     await page.getByText(/^Identical to/).waitFor();
 
     await page.keyboard.press('3');
-    await waitForHeadline(page, /^Writes reached all peers in .* \(p50\) and .* \(p99\)$/);
+    await waitForHeadline(page, /^Writes reached the responding peers in .* \(p50\) and .* \(p99\)$/);
     await expectAccessible(page);
   }, 120_000);
 
@@ -142,7 +142,7 @@ inBrowser('the console of a demo', (visit) => {
     await button(page, 'Slow all by 100 ms').click();
     await page.locator('.hit-area', { hasText: 'slowed' }).first().waitFor({ state: 'attached' });
     await button(page, 'Write').click();
-    await page.getByText('MonChamp written by peer1').waitFor();
+    await page.getByText('MonChamp changed by peer1').waitFor();
     await page.locator('.overlay .disc:not(.has)').first().waitFor();
     await button(page, 'Heal all').click();
     const { x = 0, y = 0, width = 0, height = 0 } = (await page.locator('.map').boundingBox()) ?? {};
