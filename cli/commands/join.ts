@@ -14,6 +14,7 @@ const INVITATION_FRAGMENT = /#|^[\w-]{20,}$/;
 export const command: CommandModule = {
   usage: {
     arguments: [['[invitation...]', 'the output of invite; read from stdin if omitted or -']],
+    options: [['--merge']],
     details: `Works on a running peer, or before the first start. Without a config, it writes rumeur.json,
       which later commands in this directory use by default. Prefer stdin, because other users of this machine
       can briefly see arguments. With a peer address instead of an invitation, join is an alias of addPeer.`,
@@ -30,14 +31,15 @@ export const command: CommandModule = {
     if (!isFromStdin && !mayBeInvitation) return addPeer.run(context);
     const { redeemInvitation } = await import('../security/redeem-invitation.js');
     const invitation = isFromStdin ? await readInvitation() : argument;
-    const { joined, remarks } = await redeemInvitation(context.cliSession, invitation);
+    const merge = context.options['merge'] === true;
+    const { joined, remarks } = await redeemInvitation(context.cliSession, invitation, merge);
     const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(formatName).join(', ')}`;
     await printResult(context.cliSession, joined, `${text}\n`);
     const labels = formatLabels(joined.labels).join(' ');
     if (labels !== '') printDiagnostic(formatName(`labels ${labels}`));
     if (joined.members.includes(joined.name)) {
       printDiagnostic(
-        `another member is also named ${formatName(joined.name)}. Both work; to tell them apart, set "dataDir" in this config to the present data directory, change "name", and restart`,
+        `another member is also named ${formatName(joined.name)}. If that is this peer before a reset, remove it: getPeers shows its id for decommission. Otherwise, to tell them apart, set "dataDir" in this config to the present data directory, change "name", and restart`,
       );
     }
     for (const remark of remarks) printDiagnostic(remark);

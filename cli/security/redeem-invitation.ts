@@ -41,14 +41,18 @@ export interface Redemption {
  * config, this function creates a new peer.
  * @throws RumeurError
  */
-export async function redeemInvitation(cliSession: CliSession, invitation: string): Promise<Redemption> {
+export async function redeemInvitation(
+  cliSession: CliSession,
+  invitation: string,
+  merge: boolean,
+): Promise<Redemption> {
   // Report a malformed invitation before creating files or contacting a peer.
   parseInvitation(invitation);
-  if (!cliSession.hasPeer) return joinNewPeer(invitation);
+  if (!cliSession.hasPeer) return joinNewPeer(invitation, merge);
   const { isFromConfig, secureConfig } = await cliSession.target();
   if (isFromConfig && !secureConfig) throw securityOffError();
   try {
-    return await joinRunningPeer(cliSession, invitation);
+    return await joinRunningPeer(cliSession, invitation, merge);
   } catch (error) {
     const isStopped = toRumeurError(error).details?.['absent'] === true;
     if (!isStopped) throw error;
@@ -56,7 +60,7 @@ export async function redeemInvitation(cliSession: CliSession, invitation: strin
     if (!secureConfig) throw error;
   }
   const joined = await withKeyring(secureConfig, (keyring) =>
-    join(keyring, invitation, secureConfig.cluster.name),
+    join(keyring, invitation, secureConfig.cluster.name, merge),
   );
   return {
     joined,
@@ -69,12 +73,18 @@ export async function redeemInvitation(cliSession: CliSession, invitation: strin
 
 type Policies = Record<string, { readonly policy: string }>;
 
-async function joinRunningPeer(cliSession: CliSession, invitation: string): Promise<Redemption> {
+async function joinRunningPeer(
+  cliSession: CliSession,
+  invitation: string,
+  merge: boolean,
+): Promise<Redemption> {
   const client = await cliSession.connect({ hasSecret: true });
   const buckets = await listConfigBuckets(client);
   // Wait twice as long as usual, because the joining peer is itself waiting for the inviter. If the joining
   // peer's request to the inviter fails, the resulting error is more useful than a timeout in the CLI.
-  const { value: joined } = await client.callWithin(2 * cliSession.options.timeoutMs, 'join', invitation, {});
+  const { value: joined } = await client.callWithin(2 * cliSession.options.timeoutMs, 'join', invitation, {
+    merge,
+  });
   return { joined, remarks: listConfigDifferences(buckets, joined) };
 }
 
@@ -89,25 +99,13 @@ async function listConfigBuckets(client: Connection): Promise<Policies> {
   return buckets;
 }
 
-async function joinNewPeer(invitation: string): Promise<Redemption> {
-  const { url, key } = parseInvitation(invitation);
+async function joinNewPeer(invitation: string, merge: boolean): Promise<Redemption> {
+  const { url } = parseInvitation(invitation);
   const draft = await draftConfig(url);
   const config = await loadConfig(draft);
   if (!isSecure(config)) throw securityOffError();
-  const joined = await withKeyring(config, (keyring) => {
-    const { state } = keyring.trustStore;
-    if (state.trustedKeys.size > 0 && !state.isTrusted(key)) {
-      throw new RumeurError(
-        'IN_USE',
-        `${config.dataDir} belongs to a peer of another cluster; joining would merge the two clusters`,
-        {
-          hint: 'delete that directory, or join from another directory; the invitation is still valid',
-        },
-      );
-    }
-    const expectedCluster = draft.cluster === undefined ? null : config.cluster.name;
-    return join(keyring, invitation, expectedCluster);
-  });
+  const expectedCluster = draft.cluster === undefined ? null : config.cluster.name;
+  const joined = await withKeyring(config, (keyring) => join(keyring, invitation, expectedCluster, merge));
   const fullConfig = {
     cluster: joined.cluster,
     buckets: toBucketConfig(joined),

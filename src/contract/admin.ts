@@ -99,11 +99,15 @@ export interface Admin {
    */
   revokeInvitation(id: string, options?: AbortOption): Promise<null>;
   /**
-   * Uses an invitation to join a secure cluster. If the joining peer already belongs to a cluster, the other
-   * members of that cluster join too.
-   * @throws `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
+   * Uses an invitation to join a secure cluster. A peer that belongs to another cluster needs `merge: true`,
+   * which merges the data and the members of both clusters.
+   * @throws `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`;
+   *   `INVALID_STATE` if `merge` is needed, which leaves the invitation unused
    */
-  join(invitation: string, options?: AbortOption): Promise<JoinResult>;
+  join(
+    invitation: string,
+    options?: AbortOption & { readonly merge?: boolean | undefined },
+  ): Promise<JoinResult>;
   /** Creates a client token that all members accept. Several tokens may have the same name. */
   createToken(name: string, options: AbortOption & TokenOptions): Promise<NewToken>;
   /** Lists the client tokens, oldest first. Expired tokens are included, and revoked tokens are omitted. */

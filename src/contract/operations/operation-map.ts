@@ -196,7 +196,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   invite: Call<[], InviteOptions, Schemas.InviteResult>;
   invitations: Call<[], NoOptions, Schemas.InvitationInfo[]>;
   revokeInvitation: Call<[id: string], NoOptions, null>;
-  join: Call<[invitation: string], NoOptions, JoinResult>;
+  join: Call<[invitation: string], { merge?: boolean }, JoinResult>;
 
   // Tokens
   createToken: Call<[name: string], Shared<'grants' | 'ttlMs'>, Schemas.NewToken>;

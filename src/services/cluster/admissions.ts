@@ -64,8 +64,8 @@ export class Admissions {
     return this.#ownAddress.buildUrl(host);
   }
 
-  join(invitation: string): Promise<JoinResult> {
-    return join(this.#keyring, invitation, this.#keyring.config.cluster.name);
+  join(invitation: string, merge: boolean): Promise<JoinResult> {
+    return join(this.#keyring, invitation, this.#keyring.config.cluster.name, merge);
   }
 
   /**

@@ -141,9 +141,9 @@ export class ClusterService {
    * @throws `INVALID_STATE`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`,
    *   `CLUSTER_MISMATCH`
    */
-  async join(invitation: string): Promise<JoinResult> {
+  async join(invitation: string, merge: boolean): Promise<JoinResult> {
     await this.#engine.whenApplied();
-    const joined = await requireSecurity(this.#dependencies.admissions).join(invitation);
+    const joined = await requireSecurity(this.#dependencies.admissions).join(invitation, merge);
     await this.#engine.request({ kind: 'addPeer', url: joined.url });
     await this.#engine.whenFlushed();
     return joined;

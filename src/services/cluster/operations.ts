@@ -231,6 +231,9 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     name: 'join',
     summary: 'joins the cluster that issued the invitation',
     args: [INVITATION],
+    options: {
+      merge: flagOption('if this peer belongs to another cluster, merge the data and the members of both'),
+    },
     output: ({ reply }) =>
       reply(
         z.strictObject({
@@ -246,8 +249,8 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     resource: 'trust',
     http: { method: 'POST', path: '/join' },
     uses: ['cluster', 'catchUp'],
-    handler: async ({ services }, [invitation]) => {
-      const value = await services.catchUp.addSeed(() => services.cluster.join(invitation));
+    handler: async ({ services }, [invitation], { merge = false }) => {
+      const value = await services.catchUp.addSeed(() => services.cluster.join(invitation, merge));
       return { value };
     },
   }),
