@@ -262,7 +262,11 @@ export class PeerNode {
       };
       const initialStore = await openInitialStore(opener, listen, rebuilt);
       if ('storage' in initialStore) {
-        await reportStart(config, initialStore.storage, logger, server !== undefined);
+        const trustStore = security?.keyring.trustStore;
+        await reportStart(config, initialStore.storage, logger, {
+          isAttached: server !== undefined,
+          trustStore,
+        });
       }
       const node = new PeerNode(
         config,
@@ -272,7 +276,14 @@ export class PeerNode {
       );
       if (writeLog) node.#engine.addListener(new writeLog.WriteLogger(node.#engine, onLog));
       const refusal = node.#engine.writeRefusal;
-      if (refusal) logger.warn({ event: 'decommissioned', hint: refusal.hint }, refusal.message);
+      if (refusal) {
+        onLog({
+          level: 'warn',
+          event: 'decommissioned',
+          message: refusal.message,
+          fields: { hint: refusal.hint },
+        });
+      }
       security?.reportConsoleLogin(logger, server ? undefined : ownAddress.port, environment.commandLine);
       // The processes of a shared peer are waiting, and most never need the API. Its first request builds it,
       // which is fast because `preload` has loaded the module.

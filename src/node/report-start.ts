@@ -1,6 +1,8 @@
 import type { Logger } from 'pino';
 import type { Config } from '../config/config.js';
+import type { TrustStore } from '../model/security/trust-store.js';
 import { isEvicted } from '../protocol/member-records.js';
+import { listSeeds } from '../replica/replica.js';
 import type { StoredState } from '../replica/state/store-interface.js';
 import { getKeyFilePaths, readIfExists } from '../security/key-files.js';
 import type { Store } from '../storage/store-types.js';
@@ -18,13 +20,13 @@ const SECURITY_WARNING =
 
 /**
  * Logs where the store comes from, and where it disagrees with the config. See docs/guides/change-config.md.
- * @param isAttached whether the peer uses the application's server
+ * @param options `isAttached` is whether the peer uses the application's server
  */
 export async function reportStart(
   config: Config,
   store: Store,
   logger: Logger,
-  isAttached: boolean,
+  { isAttached, trustStore }: { isAttached: boolean; trustStore: TrustStore | undefined },
 ): Promise<void> {
   const { provenance, initial } = store;
   const isOnDisk = config.storage !== 'memory';
@@ -34,7 +36,8 @@ export async function reportStart(
   if (provenance === 'unclean') logger.info({ provenance }, UNCLEAN_MESSAGE);
   if (provenance === 'moved') logger.info({ provenance }, MOVED_MESSAGE);
   if (provenance === 'restored') logger.warn({ event: 'store-restored', provenance }, RESTORED_WARNING);
-  if (hasReplacedSeeds(config, initial)) logger.warn({ event: 'seeds-replaced' }, SEEDS_WARNING);
+  const seeds = listSeeds({ peers: config.peers, buckets: config.buckets, trustStore });
+  if (hasReplacedSeeds(seeds, initial)) logger.warn({ event: 'seeds-replaced' }, SEEDS_WARNING);
   if (await hasLostSecurity(config)) logger.warn({ event: 'security-off' }, SECURITY_WARNING);
 
   if (!isDefaultDirectory(config.dataDir)) return;
@@ -50,12 +53,12 @@ export async function reportStart(
   );
 }
 
-/** Whether the config has listed a peer of the cluster before, and lists none now. */
-function hasReplacedSeeds({ peers }: Config, { addresses, members }: StoredState): boolean {
+/** Whether a peer of the cluster was a seed before, and none is now. */
+function hasReplacedSeeds(seeds: readonly string[], { addresses, members }: StoredState): boolean {
   const evicted = new Set(members.filter(isEvicted).map(({ peer }) => peer));
   const ofMembers = addresses.filter(({ id, removed }) => id !== undefined && !evicted.has(id) && !removed);
   const hadSeeds = ofMembers.some(({ source }) => source === 'config');
-  return hadSeeds && !ofMembers.some(({ url }) => peers.includes(url));
+  return hadSeeds && !ofMembers.some(({ url }) => seeds.includes(url));
 }
 
 /** The default of `security.mode` follows `host` and `cluster.secretFile`. */

@@ -301,8 +301,18 @@ function buildConsensusOptions(
   return { ...leader, forward, initialVoters: voters ?? peers, hasExplicitVoters: voters !== undefined };
 }
 
-/** Returns the addresses of the peers that invited this peer. They serve as seeds. */
-function listInviters({ trustStore }: ReplicaSettings): string[] {
+type SeedSettings = Pick<ReplicaSettings, 'peers' | 'buckets' | 'trustStore'>;
+
+/** Returns the addresses that the address book records with the source `config`. */
+export function listSeeds(settings: SeedSettings): string[] {
+  const initialVoters = Object.values(settings.buckets).flatMap(({ voters }) =>
+    typeof voters === 'object' ? voters : [],
+  );
+  return [...settings.peers, ...initialVoters, ...listInviters(settings)];
+}
+
+/** Returns the addresses of the peers that invited this peer. */
+function listInviters({ trustStore }: SeedSettings): string[] {
   if (!trustStore) return [];
   const { state, self } = trustStore;
   return state.all('admit').flatMap(({ by, statement: { subject, url } }) => {
@@ -319,9 +329,6 @@ function openCore(
   placement: PlacementState,
 ): ReplicaCore {
   const backoff = { ownUrl: settings.url, capacity: settings.addresses, backoffMs: settings.dialBackoffMs };
-  const initialVoters = Object.values(settings.buckets).flatMap(({ voters }) =>
-    typeof voters === 'object' ? voters : [],
-  );
   // The disk of a temporary peer may be an image from before the peer handed its id in.
   const writerId = settings.temporary ? (random.id() as WriterId) : stored.writerId;
   return {
@@ -341,7 +348,7 @@ function openCore(
     placement,
     links: new Map(),
     addresses: new AddressBook(
-      [...settings.peers, ...initialVoters, ...listInviters(settings)],
+      listSeeds(settings),
       stored.addresses,
       { ...backoff, usesDns: settings.usesDns },
       random,
