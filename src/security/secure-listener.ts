@@ -80,9 +80,19 @@ export class SecureListener implements ConnectionFilter {
 
   checkRequest(request: IncomingMessage): RequestCheckResult {
     const { address, scheme } = this.resolveSource(request);
-    if (scheme === 'http' && !this.#allowsPlaintext(request, address)) return PLAINTEXT_REJECTED;
+    if (scheme === 'http' && !this.#allowsPlaintext(request, address)) return this.#rejectPlaintext(request);
     const checkOrigin = this.#originChecks[scheme];
     return checkOrigin(request.rawHeaders);
+  }
+
+  /** A redirect would loop behind a proxy that terminates TLS and is not listed in `trustedProxies`. */
+  #rejectPlaintext({ method, headers, rawHeaders }: IncomingMessage): RequestCheckResult {
+    const isPageRequest = method === 'GET' && headers.accept?.includes('text/html') === true;
+    if (!isPageRequest) return PLAINTEXT_REJECTED;
+    const isHostAllowed = this.#originChecks.http(rawHeaders).ok;
+    const address = isHostAllowed ? `https://${headers.host}/` : 'the same address with https://';
+    const page = `This peer needs HTTPS. Open ${address}\n\nIf you did, a proxy is in between: ${PROXY_HINT}.\n`;
+    return { ...PLAINTEXT_REJECTED, page };
   }
 
   #allowsPlaintext(request: IncomingMessage, address: string): boolean {
@@ -143,9 +153,12 @@ export class SecureListener implements ConnectionFilter {
   }
 }
 
-const PLAINTEXT_REJECTED: RequestCheckResult = {
+const PROXY_HINT =
+  'it must be listed in "trustedProxies" and must send X-Forwarded-Proto and X-Forwarded-For';
+
+const PLAINTEXT_REJECTED = {
   ok: false,
   check: 'tls',
   reason: 'it comes from another machine and is not encrypted',
-  hint: 'use https:// on the same port. If there is a proxy, it must be listed in "trustedProxies" and must send X-Forwarded-Proto and X-Forwarded-For',
-};
+  hint: `use https:// on the same port. If there is a proxy, ${PROXY_HINT}`,
+} as const satisfies RequestCheckResult;

@@ -105,7 +105,7 @@ export abstract class HttpMux {
     // The body contains only fixed text and parts of the request.
     if (rejection && isFromClient) response.setHeader('access-control-allow-origin', '*');
     if (rejection) {
-      this.#reject(response, HTTP_STATUS.forbidden, rejection);
+      this.#reject(response, HTTP_STATUS.forbidden, rejection.error, rejection.page);
       return;
     }
     try {
@@ -154,17 +154,17 @@ export abstract class HttpMux {
     if (requiresTls && isPeerRequest(request)) {
       endUpgrade(socket, HTTP_STATUS.upgradeRequired, TLS_UPGRADE_REQUIRED);
     } else if (rejection) {
-      endUpgrade(socket, HTTP_STATUS.forbidden, rejection);
+      endUpgrade(socket, HTTP_STATUS.forbidden, rejection.error);
     } else {
       this.#forwardUpgrade(request, socket, head);
     }
     return true;
   }
 
-  #reject(response: ServerResponse, status: number, error: ErrorBody): void {
+  #reject(response: ServerResponse, status: number, error: ErrorBody, page?: string): void {
     this.options.connectionFilter?.recordRejected(response.req);
     response.setHeader('connection', 'close');
-    sendError(response, status, error);
+    sendError(response, status, error, page);
   }
 
   #forwardUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
@@ -184,14 +184,14 @@ export abstract class HttpMux {
     rejectUpgrade(request, socket);
   }
 
-  #findRejection(request: IncomingMessage): ErrorBody | undefined {
+  #findRejection(request: IncomingMessage): { error: ErrorBody; page: string | undefined } | undefined {
     const checker = this.options.connectionFilter ?? this.options;
     const result = checker.checkRequest(request);
     if (result.ok) return undefined;
-    const { reason, hint, check } = result;
-    const rejection = { ...forbiddenError(reason, hint), ...(check && { details: { check } }) };
-    this.options.onRefused?.(request.socket.remoteAddress ?? '?', rejection);
-    return rejection;
+    const { reason, hint, check, page } = result;
+    const error = { ...forbiddenError(reason, hint), ...(check && { details: { check } }) };
+    this.options.onRefused?.(request.socket.remoteAddress ?? '?', error);
+    return { error, page };
   }
 
   /**
@@ -298,10 +298,10 @@ export const rejectUpgrade = (request: IncomingMessage, socket: Duplex): void =>
 export const rejectUpgradeAsNotReady = (socket: Duplex): void =>
   endUpgrade(socket, HTTP_STATUS.serviceUnavailable, NOT_READY);
 
-function sendError(response: ServerResponse, status: number, error: ErrorBody): void {
-  const body = serializeError(error);
+function sendError(response: ServerResponse, status: number, error: ErrorBody, page?: string): void {
+  const body = page ?? serializeError(error);
   response.writeHead(status, {
-    'content-type': 'application/json',
+    'content-type': page === undefined ? 'application/json' : 'text/plain; charset=utf-8',
     'content-length': Buffer.byteLength(body),
     'x-content-type-options': 'nosniff',
   });

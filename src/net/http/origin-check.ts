@@ -28,6 +28,8 @@ export type RequestCheckResult =
       hint: string;
       /** The check that failed, if it is not that of the headers or the host. A client gets it in `details`. */
       check?: 'origin' | 'tls';
+      /** Plain text for a person who has opened the address in a browser. It replaces the JSON body. */
+      page?: string;
     };
 
 /** Checks the raw headers of a request, given as alternating names and values. */
