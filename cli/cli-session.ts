@@ -12,7 +12,7 @@ import {
 } from './target-peer.js';
 import type { CliEndpoint } from './connection.js';
 import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.js';
-import { findDemoPeer, hasDemoPort } from './find-demo-peer.js';
+import { findOtherPeer, hasDemoPort } from './find-other-peer.js';
 import { formatName, printDiagnostic } from './output.js';
 import { PROGRAM_NAME } from './program-name.js';
 import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
@@ -158,19 +158,23 @@ export class CliSession {
       const all = await this.#listEndpoints(target, { hasSecret });
       const endpoints = onlyUrl === undefined ? all : all.filter(({ url }) => url === onlyUrl);
       this.#connection = await openFirst(endpoints, this.options.timeoutMs);
-      await this.#noteDemo(target, this.#connection);
+      await this.#noteOtherPeer(target, this.#connection);
       return this.#connection;
     } catch (error) {
       throw await this.#addHint(error, target);
     }
   }
 
-  /** The demo has the ports of the sample configs, and a write to it would be lost without notice. */
-  async #noteDemo({ url, isFromConfig, secureConfig }: TargetPeer, connection: Connection): Promise<void> {
+  /** The demo and copied configs have the ports of the sample configs, so a write can reach another peer. */
+  async #noteOtherPeer(
+    { url, name, isFromConfig, secureConfig }: TargetPeer,
+    connection: Connection,
+  ): Promise<void> {
     if (!isFromConfig || secureConfig || !hasDemoPort(url)) return;
-    const name = await findDemoPeer(connection);
-    if (name === undefined) return;
-    printDiagnostic(`note: ${formatName(name)} of the demo (npm start) has this port, and gets the command`);
+    const other = await findOtherPeer(connection, name);
+    if (!other) return;
+    const origin = other.isDemo ? ' of the demo (npm start)' : '';
+    printDiagnostic(`note: ${formatName(other.name)}${origin} has this port, and gets the command`);
   }
 
   /**

@@ -8,6 +8,7 @@ import { RumeurError } from '../src/model/base/errors.js';
 import type { ValueLimits } from '../src/contract/key-value-validation.js';
 import { isSecure } from '../src/config/security-mode.js';
 import { checkPath } from '../src/config/check-path.js';
+import { toPeerName } from '../src/config/to-peer-name.js';
 
 /** The peer that a command talks to. */
 export interface TargetPeer {
@@ -19,6 +20,8 @@ export interface TargetPeer {
   readonly limits: ValueLimits;
   /** Whether the target came from a config rather than a URL. */
   readonly isFromConfig: boolean;
+  /** The peer's name in the config. */
+  readonly name?: string;
   /** The config, if it describes a secure peer. */
   readonly secureConfig?: Config;
 }
@@ -106,23 +109,24 @@ export const toTarget = (config: Config, source: string): TargetPeer => ({
   ...(isSecure(config) && { secureConfig: config }),
 });
 
-function buildTarget({ host, port, limits }: ListenConfig, source: string): TargetPeer {
+function buildTarget({ name, host, port, limits }: ListenConfig, source: string): TargetPeer {
   if (port === 0) {
     throw new RumeurError('CONFIG_INVALID', `${source} has port 0, so the peer's address is not known`, {
       hint: 'pass the URL that the peer printed at startup: --url http://127.0.0.1:<port>',
     });
   }
-  return { url: buildLocalUrl(host, port), limits, isFromConfig: true };
+  return { url: buildLocalUrl(host, port), limits, isFromConfig: true, name };
 }
 
 interface ListenConfig {
+  readonly name: string;
   readonly host: string;
   readonly port: number;
   readonly limits: ValueLimits;
 }
 
 /** Environment variables that override the config file. */
-const OVERRIDING_VARIABLES = /^RUMEUR_(PORT$|HOST|SECURITY_|TRUSTED_PROXIES|TLS_|CLUSTER_)/;
+const OVERRIDING_VARIABLES = /^NODE_ID$|^RUMEUR_(PORT$|NAME$|HOST|SECURITY_|TRUSTED_PROXIES|TLS_|CLUSTER_)/;
 
 function mayBeSecure(host: string, fields: Readonly<Record<string, unknown>>): boolean {
   const { security, trustedProxies, tls, cluster } = fields;
@@ -145,14 +149,21 @@ function readListenConfig(path: string): ListenConfig | undefined {
     return undefined;
   }
   if (typeof config !== 'object' || config === null) return undefined;
-  const { host = '127.0.0.1', port, limits = {} } = config as Record<string, unknown>;
-  if (typeof host !== 'string') return undefined;
+  const {
+    name = toPeerName(path),
+    host = '127.0.0.1',
+    port,
+    limits = {},
+  } = config as Record<string, unknown>;
+  if (typeof name !== 'string' || typeof host !== 'string') return undefined;
   if (typeof port !== 'number' || !Number.isInteger(port)) return undefined;
   if (port < 0 || port > MAX_PORT) return undefined;
   if (typeof limits !== 'object' || limits === null) return undefined;
   if (mayBeSecure(host, config as Record<string, unknown>)) return undefined;
   const allLimits = { ...DEFAULT_LIMITS, ...(limits as Partial<ValueLimits>) };
-  return Object.values(allLimits).every(Number.isInteger) ? { host, port, limits: allLimits } : undefined;
+  return Object.values(allLimits).every(Number.isInteger)
+    ? { name, host, port, limits: allLimits }
+    : undefined;
 }
 
 async function loadFullConfig(path: string): Promise<Config> {

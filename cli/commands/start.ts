@@ -1,7 +1,7 @@
 import { type CommandModule, getTextOption } from '../command.js';
 import { formatFix } from '../format/link-failure.js';
 import { allowHandover, waitForShutdown } from '../shutdown.js';
-import { printDiagnostic, printResult } from '../output.js';
+import { formatName, printDiagnostic, printResult } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
 import type { CommandLine } from '../../src/node/report-console-login.js';
 import type { CliSession } from '../cli-session.js';
@@ -10,11 +10,11 @@ import type { CopyAnswer } from '../../src/model/copy-answers.js';
 import type { Config } from '../../src/config/config.js';
 import { STOP_DEMO_HINT } from '../../src/model/base/demo-cluster.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { findDemoPeer } from '../find-demo-peer.js';
+import { findOtherPeer } from '../find-other-peer.js';
 import { buildLocalUrl } from '../target-peer.js';
 
 /** Another kind of program may have the port, and never answer. */
-const DEMO_PROBE_MS = 2_000;
+const PORT_PROBE_MS = 2_000;
 /** The longest time that a peer spends on its clients before the handover starts. */
 const MAX_DRAIN_MS = 5_000;
 
@@ -70,7 +70,7 @@ export const command: CommandModule = {
     const commandLine = isSecure(config) ? await describeCommandLine(cliSession, config) : undefined;
     const options = { restoreFrom: source === '' ? undefined : source, generation, commandLine };
     const peer = await Peer.open({ ...config, ifCopied }, options).catch(async (error: unknown) => {
-      throw await blameDemo(error, config);
+      throw await blameOtherPeer(error, config);
     });
     leaveRoomForBuffers();
     const { name, id } = peer;
@@ -90,16 +90,18 @@ export const command: CommandModule = {
   },
 };
 
-/** Replaces the hint of a failed start if a peer of the demo has the port. */
-async function blameDemo(error: unknown, { host, port }: Config): Promise<unknown> {
+/** Replaces the hint of a failed start if another peer has the port. */
+async function blameOtherPeer(error: unknown, { name, host, port }: Config): Promise<unknown> {
   if (!(error instanceof RumeurError) || error.code !== 'IN_USE' || port === 0) return error;
   const { openConnection } = await import('../connection.js');
-  const connection = await openConnection(buildLocalUrl(host, port), DEMO_PROBE_MS).catch(() => undefined);
+  const connection = await openConnection(buildLocalUrl(host, port), PORT_PROBE_MS).catch(() => undefined);
   if (!connection) return error;
-  const demoPeer = await findDemoPeer(connection);
+  const other = await findOtherPeer(connection, name);
   connection.close();
-  if (demoPeer === undefined) return error;
-  return new RumeurError('IN_USE', error.message, { hint: STOP_DEMO_HINT, cause: error });
+  if (!other) return error;
+  const portHint = `the peer ${formatName(other.name)} has port ${port}: stop it, or choose another "port" in this config`;
+  const hint = other.isDemo ? STOP_DEMO_HINT : portHint;
+  return new RumeurError('IN_USE', error.message, { hint, cause: error });
 }
 
 async function describeCommandLine({ configArgument }: CliSession, config: Config): Promise<CommandLine> {

@@ -1,5 +1,5 @@
 import { readFile, stat } from 'node:fs/promises';
-import { basename, dirname, resolve, sep } from 'node:path';
+import { dirname, resolve, sep } from 'node:path';
 import type { ConnectorDefinition } from '../contract/connectors/definition.js';
 import { isUrl } from '../model/base/address-checks.js';
 import { RumeurError } from '../model/base/errors.js';
@@ -7,11 +7,10 @@ import { isRecord } from '../model/base/is-json.js';
 import { parseConfig, type Config, type ConfigInput } from './config.js';
 import { EnvironmentOverrides, type EnvironmentVariables } from './environment.js';
 import { checkPath } from './check-path.js';
+import { toPeerName } from './to-peer-name.js';
 
 /** No real config is this large. The limit avoids loading a data file that was passed by mistake. */
 const MAX_FILE_BYTES = 1_048_576;
-/** The limit of the config field `name`. */
-const MAX_NAME_LENGTH = 64;
 /** The form in which `lossless-json` reports a syntax error. */
 const SYNTAX_ERROR_MESSAGE = /^(?<problem>.*) at position (?<position>\d+)$/s;
 
@@ -154,14 +153,6 @@ async function resolvePaths(config: Config, base: string): Promise<Config> {
     ...(security.jwt && { security: { ...security, jwt: resolveFiles(security.jwt, base) } }),
     tls: resolveFiles(config.tls, base),
   };
-}
-
-/** Returns the file's name without `.json`. Characters that are invalid in a peer name become dashes. */
-function toPeerName(path: string): string {
-  const plain = basename(path)
-    .replace(/\.json$/i, '')
-    .replace(/[\s\p{Cc}\\:]/gu, '-');
-  return plain.slice(0, MAX_NAME_LENGTH) || 'peer';
 }
 
 async function readText(path: string): Promise<string> {
