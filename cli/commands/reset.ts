@@ -39,7 +39,7 @@ export const command: CommandModule = {
     const resets = targets.map((target) => new DirectoryReset(target));
     try {
       // Take all locks first, so that one running peer prevents the whole deletion.
-      for (const reset of resets) await explainDiskErrors(reset, reset.lock());
+      await lockAll(resets);
       for (const reset of isDeleted ? resets : []) await explainDiskErrors(reset, reset.delete());
     } finally {
       for (const reset of resets) await reset.release();
@@ -52,6 +52,25 @@ export const command: CommandModule = {
     return isDeleted || directories.length === 0 ? EXIT.done : EXIT.refused;
   },
 };
+
+/** @throws RumeurError `IN_USE`, which names every running peer */
+async function lockAll(resets: readonly DirectoryReset[]): Promise<void> {
+  const running: RumeurError[] = [];
+  for (const reset of resets) {
+    try {
+      await explainDiskErrors(reset, reset.lock());
+    } catch (error) {
+      if (!(error instanceof RumeurError) || error.code !== 'IN_USE') throw error;
+      running.push(error);
+    }
+  }
+  if (running.length === 0) return;
+  const peers = running.length === 1 ? 'that peer' : 'those peers';
+  throw new RumeurError('IN_USE', running.map(({ message }) => message).join(', and '), {
+    hint: `stop ${peers}, and run reset again. Nothing was deleted`,
+    cause: running[0],
+  });
+}
 
 const explainDiskErrors = ({ directory }: DirectoryReset, work: Promise<void>): Promise<void> =>
   work.catch((error: unknown) => {

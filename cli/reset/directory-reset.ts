@@ -9,7 +9,6 @@ import { leave, type LeftPath, type Target } from './find-targets.js';
 import { type Entry, findOwnFiles, isRealFolder, listEntries, readHead, SUBFOLDERS } from './own-files.js';
 
 const LOCK_NAME = /^(shared\/)?(lock|in-use(\..*)?)$/;
-const STOP_HINT = 'stop that peer, and run reset again. Nothing was deleted';
 
 /** The deletion of one peer's files. Call `lock` first, and `release` in any case. */
 export class DirectoryReset {
@@ -56,15 +55,10 @@ export class DirectoryReset {
       throw new RumeurError('INVALID_STATE', message, { hint: 'move it away. Nothing was deleted' });
     }
     const isShared = findOwnFiles(directory).some(({ name }) => name === 'shared/owner');
-    try {
-      if (isShared) this.#locks.push(await lockDirectory(join(directory, 'shared')));
-      this.#locks.push(await lockDirectory(directory));
-      // A peer in memory keeps its keys on disk, but holds no lock.
-      if (this.#config?.storage === 'memory') await findFreePorts(1, this.#config.port, this.#config.host);
-    } catch (error) {
-      if (!(error instanceof RumeurError) || error.code !== 'IN_USE') throw error;
-      throw new RumeurError('IN_USE', error.message, { hint: STOP_HINT, cause: error });
-    }
+    if (isShared) this.#locks.push(await lockDirectory(join(directory, 'shared')));
+    this.#locks.push(await lockDirectory(directory));
+    // A peer in memory keeps its keys on disk, but holds no lock.
+    if (this.#config?.storage === 'memory') await findFreePorts(1, this.#config.port, this.#config.host);
   }
 
   /** Deletes `files`, releases the lock, and removes the folders of Rumeur that have become empty. */
