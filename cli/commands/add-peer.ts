@@ -12,8 +12,8 @@ import { isId } from '../../src/model/base/ids.js';
 export const command: CommandModule = {
   usage: {
     arguments: [['<url>', 'a URL, host:port, or the port of a peer on the same machine']],
-    details: `Prints OK when the link is up. Otherwise prints the cause and the fix, and exits with 4 if the
-      link was refused. In every case, the peer keeps trying and remembers the address across restarts. Also
+    details: `Prints OK when the link is up. Otherwise prints the cause and the fix. Exits with 4 if the link was
+      refused, but with 0 if nothing answers, because that peer may start later. In every case, the peer keeps trying and remembers the address across restarts. Also
       undoes an earlier removePeer. For that, it accepts the id of the removed peer too.`,
     examples: ['config1 addPeer localhost:3004', 'config1 addPeer http://10.0.0.7:3001'],
   },
@@ -32,10 +32,11 @@ export const command: CommandModule = {
     } else if (connected) {
       await print('OK\n');
     } else {
-      const cause = failure ? formatLinkFailure(failure, cliSession.command) : 'getPeers shows the state';
+      const preface = failure && !isId(url) ? await describeNewPeers(cliSession, url, failure) : undefined;
+      const cause = failure
+        ? formatLinkFailure(failure, cliSession.command, preface)
+        : 'getPeers shows the state';
       printDiagnostic(`${url} was added, but is not connected yet: ${cause}`);
-      const alternative = failure && !isId(url) && (await describeNewPeers(cliSession, url, failure));
-      if (alternative) printDiagnostic(alternative);
     }
     // An address may be added before its peer starts, so only a refusal is an error.
     return failure && isRefusal(failure) ? EXIT.refused : EXIT.done;

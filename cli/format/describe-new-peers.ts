@@ -26,9 +26,12 @@ export async function describeNewPeers(
   const config = await cliSession.config();
   if (isSecure(config) || !isLoopbackHost(config.host)) return undefined;
   const lines = [`here:  ${cliSession.self} removePeer ${url}`, ...steps].map((step) => `    ${step}`);
-  const heading =
-    '  or edit nothing, and link the machines without this peer and its data (each start needs a terminal):';
-  return [heading, ...lines].join('\n');
+  return [
+    '  to edit nothing, link the machines without this peer and its data (each start needs a terminal):',
+    ...lines,
+    '  or link this peer itself. That disconnects it from the other local peers, until they get the same change:',
+    '',
+  ].join('\n');
 }
 
 function listSteps(cause: LinkFailure['cause']): string[] | undefined {

@@ -78,7 +78,8 @@ ${formatLogState(plan)}Do this at one peer only, and only if the other voters ar
 export function formatRecoveryResult(bucket: string, result: QuorumRecoveryResult): string {
   const gaps = '  and some earlier writes, or parts of transactions: this peer was still catching up\n';
   return `The quorum of ${bucket} is recovered, with this peer as its only voter:
-${formatLogState(result)}${result.complete ? '' : gaps}A single voter tolerates no failures. Start two peers with empty data directories, wait until they are in sync, and then run:
+${formatLogState(result)}${result.complete ? '' : gaps}A single voter tolerates no failures. If the bucket has a configured number of voters, the leader now adds peers that are in sync.
+Check with \`voters ${bucket}\`. Only if voters stay missing, start more peers, wait until they are in sync, and run:
   voters ${bucket} <this peer> <second> <third>
 `;
 }

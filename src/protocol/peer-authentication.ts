@@ -17,7 +17,7 @@ import {
 } from '../model/security/trust-statement-schemas.js';
 import { MAX_KEY_TEXT_LENGTH } from './limits.js';
 import type { ParsedInvitation } from './invitation.js';
-import { START_OVER_HINT } from '../model/base/absent-peer-hints.js';
+import { OTHER_START_OVER_HINT, START_OVER_HINT } from '../model/base/absent-peer-hints.js';
 
 /** The maximum number of cluster secrets that a peer has at once. */
 export const MAX_SECRETS = 4;
@@ -98,13 +98,13 @@ const REJECTIONS = {
   uninvited: [
     'PEER_REFUSED',
     'the invitation is unknown: it was revoked, or the inviting peer has restarted',
-    'run invite again',
+    'ask for a new invitation',
   ],
-  expired: ['PEER_REFUSED', 'the invitation has expired', 'run invite again'],
+  expired: ['PEER_REFUSED', 'the invitation has expired', 'ask for a new invitation'],
   used: [
     'PEER_REFUSED',
     'the invitation has already been used',
-    'run invite again; if none of your peers used it, find the intruder with getPeers and evict it',
+    'ask for a new invitation. If an intruder used this one, a member can find it with getPeers and evict it',
   ],
   usedUp: [
     'PEER_REFUSED',
@@ -426,8 +426,9 @@ function createRejectionError(
   rejectedBy: 'this peer' | 'the remote peer',
 ): RumeurError {
   const [code, message, hint] = REJECTIONS[refused];
+  const isOtherEvicted = refused === 'evicted' && rejectedBy === 'this peer';
   return new RumeurError(code, `refused by ${rejectedBy}: ${message}`, {
-    hint,
+    hint: isOtherEvicted ? OTHER_START_OVER_HINT : hint,
     details: { refused },
   });
 }

@@ -2,16 +2,21 @@
 
 /** The harmless remedies, which every hint offers first. */
 const RESTART_HINT =
-  'start that peer again and open its port, or run `rumeur <config> addPeer <address>` if its address has changed';
+  'start that peer again and open its port, or run `rumeur <config> addPeer <address>` if it has moved';
 
-const describeRemoval = (command: string): string =>
-  `${RESTART_HINT}. If it is gone for good, run \`rumeur <config> ${command}\`: a removed peer is refused if it comes back with its data`;
+const describeRemoval = (command: string, condition = ''): string =>
+  `${RESTART_HINT}. If it is gone for good${condition}, run \`rumeur <config> ${command}\`: it cannot return with its data`;
 
-export const describeAbsentPeer = (id = '<id>'): string => describeRemoval(`decommission -- ${id}`);
+export const describeAbsentPeer = (id = '<id>'): string =>
+  describeRemoval(`decommission -- ${id}`, ' and most other peers are up');
 
 /** For a peer that keeps a leader bucket from starting. `decommission` needs a leader in every such bucket. */
 export const describeAbsentVoter = (id: string): string => describeRemoval(`removePeer --evict -- ${id}`);
 
-/** Both ends of a refused link can print this hint, so it must not address "this peer". */
+/** For the peer that was removed. */
 export const START_OVER_HINT =
-  'to start the removed peer over, stop it and run `rumeur <its config> reset`, which deletes its data. It can then join as a new peer';
+  'to start this peer over, stop it and run `rumeur <config> reset --accept-data-loss`, which deletes its data. It can then join as a new peer';
+
+/** For a peer that refuses the removed one. */
+export const OTHER_START_OVER_HINT =
+  'the removed peer can join again after a reset, which deletes its data. Its own log has the command';

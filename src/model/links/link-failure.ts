@@ -5,7 +5,7 @@
  * `rumeur <its config>` one for that peer. The CLI replaces both with what the user would type. A fix lists
  * every step up to a working link, separated by semicolons. The CLI prints each on a line of its own.
  */
-import { describeAbsentPeer, START_OVER_HINT } from '../base/absent-peer-hints.js';
+import { describeAbsentPeer, OTHER_START_OVER_HINT, START_OVER_HINT } from '../base/absent-peer-hints.js';
 import { isLoopbackUrl } from '../base/address-checks.js';
 import { DEMO_CLUSTER, STOP_DEMO_HINT } from '../base/demo-cluster.js';
 import { DIAL_FAILURES, type DialFailure, KEY_EVICTED } from './dial-failures.js';
@@ -23,7 +23,8 @@ export const DNS_FIX = 'correct the name in the config, add its DNS record, or c
 const SET_HOST = 'set host to "0.0.0.0"';
 const SET_SECURITY = 'set security.mode to "required"';
 /** A secure peer refuses the peers whose security is still off. */
-const REPEAT_AT_OTHERS = 'each other peer that links to them needs the same change and an invitation';
+const REPEAT_AT_OTHERS =
+  'this disconnects each other peer whose security is off, until it gets the same change and an invitation';
 
 /** What the dialling peer has observed. */
 export interface FailedLink extends DialFailure {
@@ -55,13 +56,20 @@ export const isRefusal = ({ cause }: LinkFailure): boolean => REFUSALS.some((ref
 
 export function explainLinkFailure(failed: FailedLink, ends: LinkEnds): LinkFailure {
   const { code, reason } = failed;
-  const isEvicted = code === 'EVICTED' || reason.includes(KEY_EVICTED);
-  if (isEvicted) return { ...explainRefusal(reason), fix: START_OVER_HINT };
+  if (code === 'EVICTED') return { ...explainRefusal(reason), fix: START_OVER_HINT };
+  if (reason.includes(KEY_EVICTED)) return explainEvictedKey(reason);
   if (code === undefined) return explainFailedDial(failed, ends);
   if (code === 'CLUSTER_MISMATCH') return explainOtherCluster(reason, ends);
   if (code === 'GENERATION_MISMATCH') return explainGenerationMismatch(reason);
   if (code === 'TIMEOUT') return explainUnreachable(reason, ends);
   return explainRefusal(reason);
+}
+
+/** The reason ends with the hint of the handshake, which knows which of the two peers was refused. */
+function explainEvictedKey(reason: string): LinkFailure {
+  const message = reason.slice(0, reason.indexOf(KEY_EVICTED) + KEY_EVICTED.length);
+  const fix = reason.includes(START_OVER_HINT) ? START_OVER_HINT : OTHER_START_OVER_HINT;
+  return { ...explainRefusal(message), fix };
 }
 
 function explainFailedDial({ dialCode, reason }: DialFailure, ends: LinkEnds): LinkFailure {
@@ -141,14 +149,15 @@ function explainSecurityOffHere(ends: LinkEnds): LinkFailure {
 const explainSecurityOffThere = (ends: LinkEnds): LinkFailure => ({
   cause: 'INVITATION_NEEDED',
   message: 'this peer requires security, but that peer has security off, or is another kind of server',
-  fix: `at that peer, ${SET_SECURITY} and restart it; ${describeInvitation(ends)}; ${REPEAT_AT_OTHERS}`,
+  // That peer has no secure cluster, so it is the newcomer even before this peer has members.
+  fix: `at that peer, ${SET_SECURITY} and restart it; ${describeInvitation({ ...ends, hasMembers: true })}; ${REPEAT_AT_OTHERS}`,
 });
 
 const explainNotMembers = (ends: LinkEnds): LinkFailure => ({
   cause: 'INVITATION_NEEDED',
   message: DIAL_FAILURES.notMembers,
   // The handshake reveals the cluster name only to a member.
-  fix: `if their cluster.name differs, restart the new peer with the name of the other and an empty dataDir; ${describeInvitation(ends)}. This merges their data. Alternatively, give both the same cluster.secretFile`,
+  fix: `${describeInvitation(ends)}. This merges their data. Alternatively, give both the same cluster.secretFile; only if join reports CLUSTER_MISMATCH, restart the new peer with the cluster.name of the other and an empty dataDir, and invite it again`,
 });
 
 /** A cluster invites the newcomer, provided that the newcomer can dial it. */

@@ -47,6 +47,18 @@ export function explainLastFailure(
   });
 }
 
+/** Whether another address of the same peer, such as `localhost` for `127.0.0.1`, has failed in the same way. */
+export function isFailureRepeated(
+  { addresses }: ReplicaCore,
+  { record, lastFailure }: KnownAddress,
+): boolean {
+  if (record.id === undefined) return false;
+  return [...addresses.active()].some((other) => {
+    const isAlias = other.record.id === record.id && other.record.url !== record.url;
+    return isAlias && other.lastFailure?.reason === lastFailure?.reason;
+  });
+}
+
 /** Returns up to `count` addresses, earliest first. The addresses that are already due keep their order. */
 function takeEarliest(candidates: KnownAddress[], count: number, now: number): KnownAddress[] {
   if (count <= 0) return [];

@@ -17,7 +17,7 @@ import {
 } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js';
-import { addToView, Dialer, explainLastFailure } from './dialer.js';
+import { addToView, Dialer, explainLastFailure, isFailureRepeated } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
 import { expireRefusedPeers, hasData } from './generation-check.js';
 import { HelloExchange, createDuplicateIdError } from './hello-exchange.js';
@@ -408,6 +408,7 @@ export class Overlay implements Component {
     let level: 'info' | 'debug' = 'debug';
     if (isFirst && !isUnverified) level = 'info';
     else if (isFirst || cause !== previous?.cause) level = this.#pickLogLevel(this.#failureLogBudget, turn);
+    if (level !== 'debug' && address && isFailureRepeated(this.#core, address)) level = 'debug';
     turn.log(
       level,
       'dial-failed',

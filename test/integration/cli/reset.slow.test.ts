@@ -74,6 +74,11 @@ test('lists first, refuses while a peer runs, and then deletes the data and keys
   expect(await run('reset')).toMatchObject({ code: 0, stdout: 'nothing to delete\n' });
 }, 60_000);
 
+test('names every peer that runs', async () => {
+  await Promise.all([start('one'), start('two')]);
+  expect((await run('reset')).stderr).toMatch(/one is in use .*two is in use .*stop those peers/);
+}, 60_000);
+
 test('with a config, deletes only that peer, and lets a decommissioned peer join again', async () => {
   const one = await start('one');
   const two = await start('two', { peers: [one.url] });
@@ -87,8 +92,8 @@ test('with a config, deletes only that peer, and lets a decommissioned peer join
   expect(headline.hint).toBe(describeAbsentPeer(two.id));
   expect(await one.cli('decommission', 'two')).toMatchObject({ code: 0 });
   await two.start();
-  await eventually('the log names the command', () => two.log.includes('<its config> reset'));
-  expect((await two.cli('status')).stdout).toContain('<its config> reset');
+  await eventually('the log names the command', () => two.log.includes(`${two.config} reset ${ACCEPT}`));
+  expect((await two.cli('status')).stdout).toContain(`${two.config} reset ${ACCEPT}`);
   await two.kill('SIGTERM');
 
   expect(await run('two', 'reset', ACCEPT)).toMatchObject({ code: 0 });

@@ -147,7 +147,7 @@ describeAsRoot('a new user (root only)', () => {
     const mistakes = [
       [`faketime -f +2h ${joinAt(3031)}`, /local clock is 7\d{3} s ahead.*still valid/],
       [`node cli.js join '${line.slice(0, 80)}'`, /is truncated.*copy the whole invitation/],
-      [`node cli.js join '${expired}'`, /has expired.*run invite again/],
+      [`node cli.js join '${expired}'`, /has expired.*ask for a new invitation/],
       [joinAt(3032), /host or port in the invitation is wrong, you can edit it/],
       [joinAt(8000), /not a peer of a secure cluster.*check the port/],
       [joinAt(3001), /not a peer of a secure cluster.*check the port/],

@@ -187,7 +187,7 @@ describeAsRoot('two machines (root only)', () => {
     await Promise.all([here.start(LOOPBACK), there.start(LOOPBACK)]);
     const fix = await expectCause('LOOPBACK_ONLY', 0);
     await follow(fix);
-    expect(fix).toContain('each other peer that links to them needs the same change and an invitation');
+    expect(fix).toContain('disconnects each other peer whose security is off, until it gets the same change');
     await neighbour.start(SECURE);
     await there.run('node cli.js two invite');
     await neighbour.run('node cli.js three join "<invitation>"');
@@ -202,6 +202,7 @@ describeAsRoot('two machines (root only)', () => {
     copyFileSync(join(ROOT, 'configs/host1.json'), join(folder, 'one/host1.json'));
     await Promise.all([here.start(LOOPBACK), there.start(config)]);
     const { stderr } = await here.cli(`addPeer ${THAT_URL}`);
+    expect(stderr).toMatch(/to edit nothing.*disconnects it from the other local peers.*fix: /s);
     let joiner = here;
     for (const [, where, command = ''] of stderr.matchAll(/^ {4}(here|there): +(.*)$/gm)) {
       const host = where === 'here' ? here : there;
@@ -229,10 +230,10 @@ describeAsRoot('two machines (root only)', () => {
     });
   });
 
-  test('the first printed fix works for secure clusters with different names', async () => {
+  test('the printed fix works for secure clusters with different names', async () => {
     await Promise.all([here.start(SECURE), there.start({ ...SECURE, cluster: 'shop' })]);
     const fix = await expectCause('INVITATION_NEEDED', 4);
-    expect(fix).toMatch(/^if their cluster.name differs, restart the new peer with/);
+    expect(fix).toMatch(/^run .* invite.*only if join reports CLUSTER_MISMATCH, restart the new peer with/);
     await here.start({ cluster: 'shop', dataDir: 'empty' });
     await follow(fix);
     await expectLinked();
@@ -244,6 +245,40 @@ describeAsRoot('two machines (root only)', () => {
     expect((await here.cli('getPeers --json')).stdout).toBe('[]\n');
     await here.start({ cluster: { name: 'shop' }, dataDir: 'empty' });
     expect((await here.cli(`addPeer ${THAT_URL}`)).stdout).toBe('OK\n');
+  });
+
+  test('the peer that has security off is always the one to join', async () => {
+    await Promise.all([here.start(SECURE), there.start(INSECURE)]);
+    expect(await expectCause('INVITATION_NEEDED', 4)).toContain('invite` here');
+  });
+
+  test('a browser is told the HTTPS address, unless the host name is refused', async () => {
+    await there.start(SECURE);
+    const curl = `${requireProgram('curl')} -s --noproxy "*" ${THAT_URL}`;
+    const page = `${curl} -H "Accept: text/html"`;
+    expect(await here.run(page)).toMatch(`This peer needs HTTPS. Open https://${getHost(1)}:${PORT}/\n`);
+    expect(await here.run(`${page} -H "Host: evil.example"`)).not.toContain('evil');
+    expect(JSON.parse(await here.run(curl))).toMatchObject({ code: 'FORBIDDEN' });
+  });
+
+  test('commands name the peer that has the port of a copied config', async () => {
+    const copy = new Host(0, 'copy');
+    copy.configure({});
+    await here.start();
+    expect((await copy.cli('start')).stderr).toContain(`the peer one has port ${PORT}`);
+    expect((await copy.cli('set city Lyon')).stderr).toBe('note: one has this port, and gets the command\n');
+    expect((await here.cli('get city')).stderr).toBe('');
+  });
+
+  test('a stopped peer with two addresses is reported once', async () => {
+    const neighbour = new Host(0, 'three');
+    await neighbour.start({ port: PORT + 1 });
+    await here.start({ peers: [`localhost:${PORT + 1}`], log: { level: 'debug' } });
+    await here.run('node cli.js one set city Lyon --acks 2');
+    await neighbour.peer?.kill();
+    await here.peer?.waitForOutput(`cannot reach http://localhost:${PORT + 1}`);
+    await here.peer?.waitForOutput(`cannot reach http://127.0.0.1:${PORT + 1}`);
+    expect(here.peer?.text.match(/"level":[34]0.*"dial-failed"/g)).toHaveLength(1);
   });
 
   test('commands print no loopback address for a peer on another machine', async () => {

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 
@@ -67,4 +68,50 @@ test('a crash of the inviter gives no use back', async () => {
   await teacher.kill();
   await teacher.start();
   expect((await cli(['join', invitation], { cwd: createLaptop() })).stderr).toContain('restarted');
+});
+
+test('join refuses to merge the last class into the next one, and leaves the invitation unused', async () => {
+  const [former, student, other] = [
+    await configure('former'),
+    await configure('student'),
+    await configure('other'),
+  ];
+  await former.start();
+  await student.cli('join', (await former.cli('invite')).stdout);
+  await student.start();
+  await student.cli('wait', '--synced');
+  await student.kill('SIGTERM');
+  await student.start();
+  expect(student.log).not.toContain('seeds-replaced');
+  const invitation = await invite(1);
+  const refusal = { code: 4, stderr: expect.stringMatching(/"former".*reset --accept-data-loss.*--merge/) };
+  expect(await student.cli('join', invitation)).toMatchObject(refusal);
+  await student.kill();
+  expect(await student.cli('join', invitation)).toMatchObject(refusal);
+  expect(await other.cli('join', invitation)).toMatchObject({ code: 0 });
+  expect(await student.cli('join', '--merge', await invite(1))).toMatchObject({ code: 0 });
+  await former.kill();
+});
+
+test('a member needs no option for an inviter that joined while it was offline', async () => {
+  const [absent, helper] = [await configure('absent'), await configure('helper')];
+  await absent.cli('join', await invite(1));
+  await helper.cli('join', await invite(1));
+  await helper.start();
+  await eventually('it knows all members', async () =>
+    (await helper.cli('getPeers')).stdout.includes('absent'),
+  );
+  expect(await absent.cli('join', (await helper.cli('invite')).stdout)).toMatchObject({ code: 0 });
+  await helper.kill();
+});
+
+test('the log of an evicted student has one command, which names its config', async () => {
+  const student = await configure('evicted');
+  await student.cli('join', await invite(1));
+  await teacher.cli('removePeer', 'evicted', '--evict');
+  await student.start();
+  await eventually('the student is refused', () => student.log.includes('permanently evicted'));
+  expect(student.log).not.toContain('config>');
+  expect(student.log).toMatch(/evicted.json reset --accept-data-loss/);
+  await student.kill();
 });
