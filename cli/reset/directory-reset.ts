@@ -4,21 +4,20 @@ import type { Config } from '../../src/config/config.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { isDefaultDirectory } from '../../src/node/former-directory.js';
 import { type DirectoryLock, lockDirectory } from '../../src/storage/lock/directory-lock.js';
-import { leave, type LeftPath, type Target } from './find-targets.js';
+import { describeKeptPath, type KeptPath, type Target } from './find-targets.js';
 import { type Entry, findOwnFiles, isRealFolder, listEntries, readHead, SUBFOLDERS } from './own-files.js';
 
 const LOCK_NAME = /^(shared\/)?(lock|in-use(\..*)?)$/;
-const STOP_HINT = 'stop that peer, and run reset again. Nothing was deleted';
 
 /** The deletion of one peer's files. Call `lock` first, and `release` in any case. */
 export class DirectoryReset {
   readonly directory: string;
   files: readonly Entry[] = [];
-  left: readonly LeftPath[] = [];
+  left: readonly KeptPath[] = [];
   readonly #config: Config | undefined;
   readonly #locks: DirectoryLock[] = [];
   /** The lock files of macOS, and `.gitignore` unless it still hides a file. */
-  #lastFiles: readonly Entry[] = [];
+  #filesDeletedLast: readonly Entry[] = [];
 
   constructor({ directory, config }: Target) {
     this.directory = directory;
@@ -42,33 +41,28 @@ export class DirectoryReset {
     const gitignore = others.filter((entry) => entry.name === '.gitignore' && hasContent(entry, /^\*\n$/));
     const foreign = others.filter((entry) => !locks.includes(entry) && !gitignore.includes(entry));
     const lockFiles = locks.filter(({ isFile }) => isFile);
-    this.#lastFiles = foreign.length === 0 ? [...gitignore, ...lockFiles] : lockFiles;
-    this.left = foreign.map(({ path }) => leave(path));
+    this.#filesDeletedLast = foreign.length === 0 ? [...gitignore, ...lockFiles] : lockFiles;
+    this.left = foreign.map(({ path }) => describeKeptPath(path));
   }
 
   async #takeLocks(): Promise<void> {
     const { directory } = this;
     const entries = listEntries(directory);
-    const endangered = entries.find((entry) => isUsedByLock(entry) && !isLock(entry));
-    if (endangered) {
-      const message = `${endangered.path} is not Rumeur's, but the lock of the directory needs its name`;
+    const foreignLockFile = entries.find((entry) => isUsedByLock(entry) && !isLock(entry));
+    if (foreignLockFile) {
+      const message = `${foreignLockFile.path} is not Rumeur's, but the lock of the directory needs its name`;
       throw new RumeurError('INVALID_STATE', message, { hint: 'move it away. Nothing was deleted' });
     }
     const isShared = findOwnFiles(directory).some(({ name }) => name === 'shared/owner');
-    try {
-      if (isShared) this.#locks.push(await lockDirectory(join(directory, 'shared')));
-      this.#locks.push(await lockDirectory(directory));
-    } catch (error) {
-      if (!(error instanceof RumeurError) || error.code !== 'IN_USE') throw error;
-      throw new RumeurError('IN_USE', error.message, { hint: STOP_HINT, cause: error });
-    }
+    if (isShared) this.#locks.push(await lockDirectory(join(directory, 'shared')));
+    this.#locks.push(await lockDirectory(directory));
   }
 
   /** Deletes `files`, releases the lock, and removes the folders of Rumeur that have become empty. */
   async delete(): Promise<void> {
     const { directory, files } = this;
     if (files.length === 0) return;
-    for (const { path } of [...files, ...this.#lastFiles]) unlinkSync(path);
+    for (const { path } of [...files, ...this.#filesDeletedLast]) unlinkSync(path);
     await this.release();
     const used = SUBFOLDERS.filter((folder) => files.some(({ name }) => name.startsWith(`${folder}/`)));
     for (const folder of used) removeIfEmpty(join(directory, folder));

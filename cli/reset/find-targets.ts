@@ -19,29 +19,29 @@ export interface Target {
 }
 
 /** A path that the command does not delete. */
-export interface LeftPath {
+export interface KeptPath {
   readonly path: string;
   readonly reason: string;
 }
 
-export function leave(path: string): LeftPath {
+export function describeKeptPath(path: string): KeptPath {
   const isLink = lstatSync(path).isSymbolicLink();
   return { path, reason: isLink ? 'a symbolic link' : "not recognised as Rumeur's data" };
 }
 
 /** Returns the directory of the named config. Without one, returns those of all peers in the working directory. */
-export async function findTargets(cliSession: CliSession): Promise<{ targets: Target[]; left: LeftPath[] }> {
+export async function findTargets(cliSession: CliSession): Promise<{ targets: Target[]; left: KeptPath[] }> {
   const candidates: Target[] = [];
   if (cliSession.hasNamedConfig || hasDefaultPeer()) {
     const config = await cliSession.config(addPortDefault);
     candidates.push({ directory: config.dataDir, config });
   }
-  const left: LeftPath[] = [];
+  const left: KeptPath[] = [];
   const folders = cliSession.hasNamedConfig ? [] : DATA_FOLDERS.map((folder) => resolve(folder));
   for (const folder of folders.filter((path) => existsSync(path))) {
     const link = [dirname(folder), folder].find((path) => path !== process.cwd() && !isRealFolder(path));
     if (link !== undefined) {
-      left.push(leave(link));
+      left.push(describeKeptPath(link));
       continue;
     }
     for (const name of readdirSync(folder).sort()) {
@@ -53,7 +53,7 @@ export async function findTargets(cliSession: CliSession): Promise<{ targets: Ta
   const targets: Target[] = [];
   for (const target of candidates.filter(({ directory }) => existsSync(directory))) {
     const { directory: path, config } = target;
-    if (!isRealFolder(path)) left.push(leave(path));
+    if (!isRealFolder(path)) left.push(describeKeptPath(path));
     else if (!config && isUnusedCopy(path)) left.push({ path, reason: COPY_REASON });
     else targets.push(target);
   }
