@@ -12,9 +12,9 @@ import { findTargets, type KeptPath } from '../reset/find-targets.js';
 /** A data directory can be a home directory. `--json` lists all paths. */
 const MAX_LISTED_PATHS = 20;
 
-const CLUSTER_WARNING = `Writes that no other peer has are lost. A cluster that goes on elsewhere keeps its data, and waits for a
-deleted peer until you run \`${PROGRAM_NAME} <its config> decommission <name>\` at one of its peers.
-A deleted peer that connects to it again is a new peer, and fetches that data. If secure, it needs a new invitation.`;
+const CLUSTER_WARNING = `Writes that no other peer has are lost. If other peers of the cluster still run, they keep their data, and wait
+for a deleted peer until you run \`${PROGRAM_NAME} <its config> decommission <name>\` at one of them.
+A deleted peer that connects to them again is a new peer, and fetches that data. If secure, it needs a new invitation.`;
 
 interface Report {
   readonly isDeleted: boolean;
@@ -28,28 +28,34 @@ export const command: CommandModule = {
     options: [['--accept-data-loss', 'perform the deletion']],
     details: `Without a config, covers the default peer and every peer in .rumeur and configs/.rumeur of the working
       directory. Refuses while one of them runs. Without --accept-data-loss, only lists what it would delete, and
-      exits with 4. Leaves configs, backups, symbolic links and other files. If a peer's cluster goes on
-      elsewhere, decommission the peer first: that cluster would wait for it.`,
+      exits with 4. Leaves configs, backups, symbolic links and other files. If other peers of the cluster
+      keep running, decommission the peer first, or they wait for it.`,
     examples: ['reset', 'reset --accept-data-loss', 'config1 reset --accept-data-loss'],
   },
 
   async run({ cliSession, options }) {
-    const isDeleted = options['acceptDataLoss'] === true;
+    const shouldDelete = options['acceptDataLoss'] === true;
     const { targets, left } = await findTargets(cliSession);
     const resets = targets.map((target) => new DirectoryReset(target));
     try {
       // Take all locks first, so that one running peer prevents the whole deletion.
       await lockAll(resets);
-      for (const reset of isDeleted ? resets : []) await explainDiskErrors(reset, reset.delete());
+      if (shouldDelete) {
+        for (const reset of resets) await explainDiskErrors(reset, reset.delete());
+      }
     } finally {
       for (const reset of resets) await reset.release();
     }
     const directories = resets
       .filter(({ files }) => files.length > 0)
       .map(({ directory, files }) => ({ path: directory, files: files.map(({ name }) => name) }));
-    const report = { isDeleted, directories, left: [...left, ...resets.flatMap((reset) => reset.left)] };
+    const report = {
+      isDeleted: shouldDelete,
+      directories,
+      left: [...left, ...resets.flatMap((reset) => reset.left)],
+    };
     await printResult(cliSession, report, () => formatReport(report, cliSession.self));
-    return isDeleted || directories.length === 0 ? EXIT.done : EXIT.refused;
+    return shouldDelete || directories.length === 0 ? EXIT.done : EXIT.refused;
   },
 };
 

@@ -152,7 +152,8 @@ test('a temporary peer that has only read stops without a member', async () => {
 });
 
 test('a temporary peer that knows no other peer reports its writes without waiting', async () => {
-  const alone = await peers.open('alone', { ...insecure, temporary: true, handoverTimeoutMs: 600_000 });
+  const alone = await processes.start('alone', { port: 0, temporary: true, handoverTimeoutMs: 600_000 });
   await alone.set('city', 'Lyon');
-  await expect(alone.close()).rejects.toMatchObject({ code: 'QUORUM_NOT_REACHED', details: { atRisk: 1 } });
+  expect(await alone.kill('SIGTERM')).toBe(5);
+  await eventually('the log is complete', () => alone.log.includes('"event":"handover-failed","atRisk":1'));
 });
