@@ -1,0 +1,43 @@
+/**
+ * `rumeur/local`: a copy of one prefix of a leader bucket, which a web page reads and writes without a network.
+ * It is a client, not a replica, and uses only the public API of `rumeur/client`.
+ *
+ * The design follows Replicache. A device stores the confirmed rows and a queue of writes, and shows the rows with
+ * the queue replayed on top. An upload is the same replay, sent as one conditional batch. Read `merge.ts` and
+ * `receipt.ts` first.
+ *
+ * @packageDocumentation
+ */
+import type { Json } from '../client/connect.js';
+import { checkBrowser } from './browser.js';
+import { LocalCopy } from './local-copy.js';
+import type { LocalBucket, LocalOptions } from './types.js';
+import { checkOptions } from './validation.js';
+
+export { CONFLICT } from './merge.js';
+export type * from './types.js';
+
+/**
+ * Opens the copy that this browser profile has stored, and syncs it in the background. It needs no network.
+ *
+ * ```ts
+ * const todos = await openLocal<Todo>({
+ *   name: userId,
+ *   bucket: 'todos',
+ *   prefix: `${userId}/`,
+ *   connect: () => connect(url, { token: fetchToken }),
+ * });
+ * ```
+ *
+ * The snapshot's `error` reports what only a peer can tell, such as a bucket that is not a leader bucket.
+ * @throws `ARGUMENT_INVALID`; `INVALID_STATE` without IndexedDB or HTTPS, or if a newer version has stored the
+ *   data; `DISK_FAILED` or `DISK_FULL` if the browser refuses its storage
+ */
+export async function openLocal<T = Json>(options: LocalOptions): Promise<LocalBucket<T>> {
+  checkOptions(options);
+  checkBrowser();
+  const copy = new LocalCopy(options);
+  await copy.open();
+  const { get, getSnapshot, subscribe, set, batch, dismiss, close } = copy;
+  return { get, getSnapshot, subscribe, set, delete: copy.delete, batch, dismiss, close } as LocalBucket<T>;
+}

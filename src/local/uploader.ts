@@ -1,0 +1,197 @@
+/**
+ * Sends the oldest pending writes as one batch, together with the next receipt. Each key has `ifVersion`, so the
+ * batch commits only on the rows that it was merged with. The uploader never changes the queue: the feed delivers
+ * the receipt, so a lost reply needs no care.
+ */
+import type { Database, ErrorCode, KeyChange } from '../client/connect.js';
+import { RumeurError } from '../client/connect-browser.js';
+import { getReceiptKey, type Receipt } from './receipt.js';
+import { getRow, listPending, type RejectionCode, type State, type Write } from './records.js';
+import { Replay } from './replay.js';
+import type { Resolve } from './types.js';
+import { getBackoffMs, type Waiter } from './waiter.js';
+
+const MAX_WRITES_PER_UPLOAD = 200;
+/** The errors that one write can cause. Any other error pauses the upload, and rejects nothing. */
+const REFUSALS: readonly ErrorCode[] = [
+  'ARGUMENT_INVALID',
+  'KEY_INVALID',
+  'VALUE_INVALID',
+  'TOO_LARGE',
+  'FORBIDDEN',
+  'LIMIT_REACHED',
+];
+/** Losing a race now and then is normal. The status reports this many in a row. */
+const REPORTED_RACES = 3;
+
+export interface UploadOptions {
+  readonly db: Database;
+  readonly state: State;
+  readonly bucket: string;
+  readonly prefix: string;
+  readonly resolve: Resolve;
+  readonly signal: AbortSignal;
+  /** It is notified when the state or `isLive` changes. */
+  readonly waiter: Waiter;
+  readonly isLive: () => boolean;
+  /** How long the feed may take to deliver a write that the peer has. */
+  readonly feedTimeoutMs: number;
+  /** Receives the reason why the queue cannot advance, and `undefined` when it has advanced. */
+  readonly onBlocked: (error: RumeurError | undefined) => void;
+}
+
+type ConditionalChange = KeyChange & { readonly ifVersion: string | null };
+
+interface Upload {
+  readonly receipt: ConditionalChange;
+  readonly changes: readonly ConditionalChange[];
+  /** The writes that the peer has not refused yet. */
+  readonly candidates: readonly Write[];
+}
+
+export class Uploader {
+  readonly #options: UploadOptions;
+  /** How many writes the next upload tries. Halving it finds the write that the peer refuses. */
+  #count = MAX_WRITES_PER_UPLOAD;
+  /** The refused writes at the head of the queue, which the next receipt rejects. */
+  readonly #refused = new Map<string, ErrorCode>();
+  #failures = 0;
+
+  constructor(options: UploadOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Resolves if the browser has evicted the rows.
+   * @throws `TIMEOUT` or `NOT_LEADER` if another peer may serve this device better; the reason of the signal
+   */
+  async run(): Promise<void> {
+    const { state, signal, waiter, isLive, onBlocked } = this.#options;
+    for (;;) {
+      if (listPending(state).length === 0) onBlocked(undefined);
+      await waiter.waitUntil(() => isLive() && listPending(state).length > 0, signal);
+      // Without the rows, each edit would look like the edit of a deleted key.
+      if (state.meta.cursor === undefined) return;
+      let upload: Upload;
+      try {
+        upload = this.#buildUpload();
+      } catch (error) {
+        await this.#pause(error as RumeurError);
+        continue;
+      }
+      await this.#send(upload);
+    }
+  }
+
+  /** @throws the error of `resolve`, if it concerns the first write */
+  #buildUpload(): Upload {
+    const { state, prefix, resolve } = this.#options;
+    const replay = new Replay(state.pages, resolve);
+    const rejected: Record<string, RejectionCode> = {};
+    const candidates: Write[] = [];
+    let last: string | undefined;
+    for (const write of listPending(state)) {
+      const refusal = this.#refused.get(write.id);
+      if (refusal !== undefined) {
+        rejected[write.id] = refusal;
+      } else {
+        if (candidates.length >= this.#count && last !== undefined) break;
+        try {
+          if (!replay.apply(write)) rejected[write.id] = 'CONFLICT';
+        } catch (error) {
+          if (last === undefined) throw error;
+          break;
+        }
+        candidates.push(write);
+      }
+      last = write.id;
+    }
+    const toChange = (key: string, value: unknown): ConditionalChange => {
+      const ifVersion = this.#getVersion(key);
+      return value === undefined ? { key, ifVersion, deleted: true } : { key, ifVersion, value };
+    };
+    const receipt = toChange(getReceiptKey(prefix, state), {
+      last: last as string,
+      rejected,
+    } satisfies Receipt);
+    const changes = [...replay.values].map(([key, value]) => toChange(key, value));
+    return { receipt, changes, candidates };
+  }
+
+  async #send(upload: Upload): Promise<void> {
+    const { db, bucket, signal, onBlocked } = this.#options;
+    try {
+      await db.batch([upload.receipt, ...upload.changes] as KeyChange<never>[], { bucket, signal });
+    } catch (error) {
+      signal.throwIfAborted();
+      await this.#handleFailure(upload, error as RumeurError);
+      return;
+    }
+    await this.#waitForChange([upload.receipt]);
+    this.#refused.clear();
+    this.#count = Math.min(MAX_WRITES_PER_UPLOAD, Math.max(1, 2 * this.#count));
+    this.#failures = 0;
+    onBlocked(undefined);
+  }
+
+  async #handleFailure(upload: Upload, error: RumeurError): Promise<void> {
+    // The peer may be cut off from the leader.
+    if (error.code === 'NOT_LEADER') throw error;
+    if (error.code === 'PRECONDITION_FAILED') await this.#handleRace(upload);
+    else if (REFUSALS.includes(error.code)) await this.#handleRefusal(upload, error);
+    else await this.#pause(error);
+  }
+
+  /** Another writer was first, so the next upload must merge with its value. */
+  async #handleRace({ receipt, changes }: Upload): Promise<void> {
+    const key = await this.#waitForChange([receipt, ...changes]);
+    const hasAdvanced = key === receipt.key;
+    this.#failures = hasAdvanced ? 0 : this.#failures + 1;
+    if (hasAdvanced) this.#options.onBlocked(undefined);
+    if (this.#failures < REPORTED_RACES) return;
+    const message = `others rewrite the key "${key}" faster than this device can upload it`;
+    const hint = 'the pending writes wait until they stop. Give each writer a key of its own';
+    this.#options.onBlocked(new RumeurError('PRECONDITION_FAILED', message, { hint, details: { key } }));
+  }
+
+  async #handleRefusal({ candidates }: Upload, error: RumeurError): Promise<void> {
+    const [first] = candidates;
+    if (candidates.length > 1) {
+      this.#count = Math.ceil(candidates.length / 2);
+      return;
+    }
+    if (first) {
+      // The next upload is only a receipt. If the peer accepts that, this write was at fault.
+      this.#refused.set(first.id, error.code);
+      this.#count = 0;
+      return;
+    }
+    this.#count = MAX_WRITES_PER_UPLOAD;
+    // The first receipt of a device is a new key. If the user is at the cap, a later delete may make room for it.
+    const hasUntriedWrites = listPending(this.#options.state).some(({ id }) => !this.#refused.has(id));
+    if (error.code === 'LIMIT_REACHED' && hasUntriedWrites) return;
+    this.#refused.clear();
+    await this.#pause(error);
+  }
+
+  async #pause(error: RumeurError): Promise<void> {
+    const { signal, waiter, onBlocked } = this.#options;
+    onBlocked(error);
+    this.#failures++;
+    await waiter.waitUntil(() => false, signal, getBackoffMs(this.#failures));
+  }
+
+  /** Returns the first of these keys for which the feed delivers another version. @throws `TIMEOUT` */
+  async #waitForChange(changes: readonly ConditionalChange[]): Promise<string> {
+    const { signal, waiter, feedTimeoutMs } = this.#options;
+    const findChanged = () => changes.find(({ key, ifVersion }) => this.#getVersion(key) !== ifVersion);
+    await waiter.waitUntil(() => findChanged() !== undefined, signal, feedTimeoutMs);
+    const changed = findChanged();
+    if (changed) return changed.key;
+    throw new RumeurError('TIMEOUT', 'the feed has not delivered the result of an upload');
+  }
+
+  #getVersion(key: string): string | null {
+    return getRow(this.#options.state.pages, key)?.version ?? null;
+  }
+}
