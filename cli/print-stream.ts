@@ -40,6 +40,12 @@ export function printStream<N extends StreamName>(
   });
 }
 
+interface StatusFields {
+  readonly status?: StreamStatus;
+  readonly url?: string;
+  readonly cause?: RumeurError;
+}
+
 async function printItems<N extends StreamName>(
   stream: ResumingStream,
   { activity, format }: PrintedStream<N>,
@@ -49,14 +55,15 @@ async function printItems<N extends StreamName>(
   for (;;) {
     const result = await stream.next();
     if (result.done) return;
-    const { status, url = '' } = result.value as { status?: StreamStatus; url?: string };
-    if (status) printDiagnostic(describeStatus(status, url));
+    const { status, url = '', cause } = result.value as StatusFields;
+    if (status) printDiagnostic(describeStatus(status, url, cause));
     else await print(format(result.value as unknown as ItemOf<N, 'stored'>));
     if (status === 'reconnected') printDiagnostic(`${activity} at ${url}`);
   }
 }
 
-function describeStatus(status: StreamStatus, url: string): string {
+function describeStatus(status: StreamStatus, url: string, cause: RumeurError | undefined): string {
+  if (cause) return `cannot resume yet: ${cause.message}`;
   if (status === 'disconnected') return `lost the connection to ${url}; reconnecting`;
   if (status === 'reconnected') return `reconnected to ${url}; resuming`;
   return 'messages may be missing here';

@@ -233,12 +233,13 @@ export class CallGuard {
 /** Returns the next item, and reports the statuses before it. */
 async function readItem(
   source: StreamSource,
-  onStatus: (status: StreamStatus) => void,
+  onStatus: NonNullable<StreamOptions['onStatus']>,
 ): Promise<IteratorResult<StreamItem, unknown>> {
   for (;;) {
     const result = await source.next();
     if (result.done || !('status' in result.value)) return result;
-    onStatus(result.value['status'] as StreamStatus);
+    const { status, cause } = result.value;
+    onStatus(status as StreamStatus, cause as RumeurError | undefined);
   }
 }
 

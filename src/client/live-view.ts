@@ -133,17 +133,23 @@ export class View<T> implements LiveView<T> {
     const limit = parseMaxBytes(maxBytes);
     if (getAbortSignal(options)?.aborted) return;
     const guard = this.#guard;
+    let disconnectError: RumeurError | undefined;
     const follower: FeedFollower<Item> = {
       open: (streamOptions) => {
         const feedOptions = { ...streamOptions, bucket, prefix, since: 'start' };
         return guard.stream('watch', [], feedOptions, (item) => item, { purpose: 'view' });
       },
       onPage: (page) => this.#apply(page, limit),
-      onDisconnect: () => this.#reportOutage(),
+      onDisconnect: (error) => {
+        // A plain outage leaves the error of the last load in place.
+        const isNewCause = error !== disconnectError;
+        disconnectError = error;
+        this.#reportOutage(error, isNewCause);
+      },
       onFailure: (error) => {
         this.#entries.startReload();
         if (!isTemporaryFailure(error)) throw error;
-        this.#reportOutage(error);
+        this.#reportOutage(error, error.code !== this.#error?.code);
       },
     };
     whenAborted(this.#stopped.signal, guard.lifetime.onClose(this.close));
@@ -171,7 +177,7 @@ export class View<T> implements LiveView<T> {
     if (!isComplete || this.#stopped.signal.aborted) return;
     const hasChanged = this.#entries.commit();
     const status = isStale ? 'stale' : 'live';
-    if (hasChanged || this.#status !== status) this.#publish(status);
+    if (hasChanged || this.#status !== status || this.#error) this.#publish(status);
   }
 
   async #toEntry(row: KeyValue<string>): Promise<SizedEntry<T>> {
@@ -185,8 +191,7 @@ export class View<T> implements LiveView<T> {
     if (this.#status === 'live' && this.#snapshot?.status === 'stale') this.#publish('live');
   };
 
-  #reportOutage(error?: RumeurError): void {
-    const isNewCause = error !== undefined && error.code !== this.#error?.code;
+  #reportOutage(error: RumeurError | undefined, isNewCause: boolean): void {
     if (this.#status !== 'live' && !isNewCause) return;
     this.#publish(this.#status === 'loading' ? 'loading' : 'stale', error);
   }

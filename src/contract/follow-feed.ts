@@ -42,8 +42,11 @@ export interface FeedFollower<Item> {
   open(options: StreamOptions): AsyncIterable<Item>;
   /** An error that it throws counts as a failure of the feed. */
   onPage(page: ChangePage<Item>): MaybePromise<void>;
-  /** The feed has lost its peer or a holder, or has fallen behind. It will resume without missing a change. */
-  onDisconnect?(): void;
+  /**
+   * The feed has lost its peer or a holder, or has fallen behind. It will resume without missing a change.
+   * @param error as for `onStatus`. The method is called again whenever it changes.
+   */
+  onDisconnect?(error: RumeurError | undefined): void;
   /** The feed has ended. A new one follows, unless this method throws. */
   onFailure(error: RumeurError): void;
 }
@@ -81,10 +84,10 @@ async function* readPages<Item extends Position>(
   signal: AbortSignal,
 ): AsyncGenerator<ChangePage<Item>> {
   let hasCaughtUp = false;
-  const onStatus = (status: StreamStatus): void => {
+  const onStatus = (status: StreamStatus, error?: RumeurError): void => {
     if (status !== 'disconnected' || signal.aborted) return;
     hasCaughtUp = false;
-    follower.onDisconnect?.();
+    follower.onDisconnect?.(error);
   };
   const changes: ChangePage<Item>['changes'][number][] = [];
   for await (const item of follower.open({ signal, onStatus })) {

@@ -59,6 +59,7 @@ interface NewCall<T> extends Pick<QueuedCall, 'bytes' | 'signal'> {
   readonly attempt: (endpoint: ClusterEndpoint, call: PendingCall<T>) => Promise<T>;
   /** Whether the call resumes a stream. No caller waits for it. */
   readonly isResuming: boolean;
+  readonly onWait?: StreamStart['onWait'] | undefined;
 }
 
 /** The state of one call, across its attempts. */
@@ -173,7 +174,7 @@ export class ClusterInvoker implements Invoker {
   }
 
   async #run<T>(
-    { route, bytes, signal, attempt, isResuming }: NewCall<T>,
+    { route, bytes, signal, attempt, isResuming, onWait }: NewCall<T>,
     streams?: Promise<unknown>,
     session?: SessionRouting,
   ): Promise<T> {
@@ -200,6 +201,7 @@ export class ClusterInvoker implements Invoker {
       deadline,
       attempt,
       isResuming,
+      onWait,
       ticket,
       ageAtExpiryMs: 0,
     };
@@ -292,7 +294,9 @@ export class ClusterInvoker implements Invoker {
     this.#throwIfEnded(call);
     const isRefused = call.isResuming ? pool.isRefusedForGood : pool.isRefusedSince(call.startedAt);
     if (isRefused) throw pool.explainOutage();
-    if (!call.isResuming) {
+    if (call.isResuming) {
+      call.onWait?.(pool.findRefusal());
+    } else {
       pool.probeDuringOutage();
       if (this.#failFast && !pool.isConnected) throw pool.explainOutage();
     }
@@ -364,7 +368,7 @@ export class ClusterInvoker implements Invoker {
   }
 
   #startStream(name: StreamName, args: ArgsOf<StreamName>, start: StreamStart): Promise<void> {
-    const { options, isResuming, receiver } = start;
+    const { options, isResuming, receiver, onWait } = start;
     const route = describeCall(name, args, options);
     const header = { session: start.sessionToken };
     const attempt: NewCall<void>['attempt'] = async (endpoint, { deadline, failure }) => {
@@ -385,6 +389,7 @@ export class ClusterInvoker implements Invoker {
       signal: receiver.signal,
       attempt,
       isResuming,
+      onWait,
     });
     // A stream that starts from a cursor misses no write, however late it starts. One that resumes without
     // a cursor reports a gap.

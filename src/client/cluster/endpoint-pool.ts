@@ -405,12 +405,20 @@ export class EndpointPool {
     return !this.#listed.some(({ error }) => error && isTokenFunctionError(error));
   }
 
+  /** Returns the refusal of a listed endpoint, unless another endpoint accepts calls. */
+  findRefusal(): RumeurError | undefined {
+    if (this.#available.length > 0) return undefined;
+    const refused = this.#listed.filter(({ isUp, error }) => !isUp && error && REFUSALS.includes(error.code));
+    // The endpoints fail at different times, and only the latest failure describes the present.
+    return refused.sort((a, b) => b.failedAt - a.failedAt)[0]?.error;
+  }
+
   /** Returns the error for a call that found no endpoint. */
   explainOutage(hint = this.#options.outageHint ?? OUTAGE_HINT): RumeurError {
+    const refusal = this.findRefusal();
+    if (refusal) return refusal;
     const down = this.#listed.filter(({ isUp }) => !isUp);
     const errors = down.flatMap(({ error }) => error ?? []);
-    const refusal = errors.find(({ code }) => REFUSALS.includes(code));
-    if (refusal && this.#available.length === 0) return refusal;
     const reasons = errors.slice(0, MAX_QUOTED_FAILURES).map(({ message }) => message);
     return new RumeurError(
       'PEER_UNREACHABLE',

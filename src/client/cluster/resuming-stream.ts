@@ -22,6 +22,8 @@ import { isRecord } from '../../model/base/is-json.js';
 const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED', 'READ_ONLY'];
 /** The errors after which a stream tries to resume again. Its former connection may still count towards a limit. */
 const TEMPORARY: readonly ErrorCode[] = [...RESUMABLE, 'TIMEOUT', 'LIMIT_REACHED'];
+/** The errors of a plain outage, which the status `disconnected` already describes. */
+const OUTAGE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'TIMEOUT'];
 /** How many bytes of changes the stream remembers since its cursor, so that it can skip their repetition. */
 const MAX_RECENT_BYTES = 2 ** 20;
 /** A feed pauses when its buffer holds more than this many unread bytes. */
@@ -34,6 +36,8 @@ export interface StreamStart {
   readonly sessionToken: string | undefined;
   readonly isResuming: boolean;
   readonly receiver: StreamReceiver;
+  /** Call it repeatedly while the stream waits for an endpoint, with the refusal that causes the wait, if any. */
+  readonly onWait: (refusal: RumeurError | undefined) => void;
 }
 
 type StartStream = (start: StreamStart) => Promise<void>;
@@ -63,6 +67,8 @@ export class ResumingStream implements StreamSource {
   readonly #ended = new ConditionVariable();
   #hasBeenUpToDate = false;
   #isDisconnected = false;
+  /** The error that the last status has reported. */
+  #cause: RumeurError | undefined;
   #isEnded = false;
 
   /** @param start starts the stream at some endpoint. It is called at once, and again for each failover. */
@@ -119,7 +125,12 @@ export class ResumingStream implements StreamSource {
         onItem: (item) => (this.#isFeed ? this.#addToPage(item) : this.#receive(item)),
         onError: resolve,
       };
-      start({ ...this.#describePosition(), isResuming: this.firstUrl !== undefined, receiver }).catch(reject);
+      const onWait: StreamStart['onWait'] = (refusal) => {
+        // A paused feed may wait briefly without any outage.
+        if (refusal || this.#isDisconnected) this.#reportDisconnect(refusal);
+      };
+      const isResuming = this.firstUrl !== undefined;
+      start({ ...this.#describePosition(), isResuming, receiver, onWait }).catch(reject);
     });
   }
 
@@ -137,7 +148,7 @@ export class ResumingStream implements StreamSource {
     const isTemporary = error.retryable || TEMPORARY.includes(error.code) || isTokenFunctionError(error);
     if (this.firstUrl === undefined || !isTemporary) throw error;
     // A paused feed learns only now that its connection has closed.
-    this.#reportDisconnect();
+    this.#reportDisconnect(OUTAGE.includes(error.code) ? undefined : error);
     if (!this.#isEnded) await waitAtMost(this.#ended.wait(), getBackoffMs(RESUME_BACKOFF, failures));
   }
 
@@ -153,8 +164,9 @@ export class ResumingStream implements StreamSource {
     await this.#emptied.wait();
   }
 
-  #reportDisconnect(): void {
-    if (!this.#isDisconnected) this.#report('disconnected');
+  #reportDisconnect(cause?: RumeurError): void {
+    const isNew = !this.#isDisconnected || cause?.message !== this.#cause?.message;
+    if (isNew) this.#report('disconnected', cause);
     this.#isDisconnected = true;
   }
 
@@ -170,8 +182,9 @@ export class ResumingStream implements StreamSource {
     if (cursor === undefined) this.#report('gap');
   }
 
-  #report(status: StreamStatus): void {
-    this.#buffer.push({ status, url: this.#url }, 0);
+  #report(status: StreamStatus, cause?: RumeurError): void {
+    this.#cause = cause;
+    this.#buffer.push({ status, url: this.#url, cause }, 0);
   }
 
   /** An unfinished page may end inside a batch, and the next peer may send a cursor before the rest. */

@@ -1,3 +1,4 @@
+import type { RumeurError } from '../../model/base/errors.js';
 import type { BucketPolicy } from './bucket-policy.js';
 import type { ExplainedWrite, ReplacedWrite } from '../schemas/kv-replies.js';
 import type { PeerRef } from '../schemas/shared-reply-fields.js';
@@ -331,8 +332,12 @@ export interface StreamOptions extends AbortOption {
   /**
    * Called between two items, when the reader reaches the position of the event. If it throws, the stream ends
    * with that error. By default, a gap causes the warning `MESSAGES_LOST`.
+   *
+   * With `disconnected`, `error` is what keeps the stream from resuming, unless that is a plain outage. If the `token`
+   * function fails, it is `UNAUTHENTICATED`, and its `cause` is what the function threw. The status `disconnected`
+   * repeats whenever that error appears, changes or goes away.
    */
-  readonly onStatus?: ((status: StreamStatus) => void) | undefined;
+  readonly onStatus?: ((status: StreamStatus, error?: RumeurError) => void) | undefined;
 }
 
 /** The options of `changes` and `watch`. */

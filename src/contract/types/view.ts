@@ -27,7 +27,7 @@ export interface ViewSnapshot<T = Json> {
   /** In the UTF-8 byte order of their keys. An unchanged entry stays the same object, unless the feed repeats it. */
   readonly entries: readonly KeyValue<T>[];
   readonly status: ViewStatus;
-  /** The error that has stopped the view, or its last load. */
+  /** The error that has stopped the view or its last load, or that keeps a `stale` view from resuming. */
   readonly error: RumeurError | undefined;
 }
 
