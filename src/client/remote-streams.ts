@@ -8,8 +8,8 @@ import type { RumeurError } from '../model/base/errors.js';
 import type { Connection } from './connection.js';
 import { createLostError } from './connection-errors.js';
 
-/** A `change` or `message` event, or a `failed` event with an `error` field. */
-type StreamEvent = StreamItem & { readonly id: string };
+/** A `change` or `message` event, a `changes` event with `items`, or a `failed` event with an `error` field. */
+type StreamEvent = StreamItem & { readonly id: string; readonly items?: readonly StreamItem[] };
 
 /** Receives one stream from one connection. */
 export interface StreamReceiver {
@@ -33,7 +33,7 @@ export class RemoteStreams {
 
   constructor(connection: Connection) {
     this.#connection = connection;
-    for (const name of ['change', 'message', 'failed']) {
+    for (const name of ['change', 'changes', 'message', 'failed']) {
       connection.onEvent(name, (event: StreamEvent) => this.#receive(event));
     }
     connection.onEvent('gap', ({ id }: StreamEvent) => this.#receive({ id, status: 'gap' }));
@@ -47,14 +47,17 @@ export class RemoteStreams {
   }
 
   #receive(event: StreamEvent): void {
-    const { id, ...item } = event;
-    const listener = this.#listeners.get(id);
-    if (!listener) {
+    const { id, items, ...item } = event;
+    if (!this.#listeners.has(id)) {
       if (this.#starting > 0) this.#early.push(event);
       return;
     }
-    if ('error' in item) this.#fail(id, this.#connection.parseError(item['error']));
-    else listener.onItem(item);
+    if ('error' in item) {
+      this.#fail(id, this.#connection.parseError(item['error']));
+      return;
+    }
+    // Any item may stop the stream, which removes its listener.
+    for (const each of items ?? [item]) this.#listeners.get(id)?.onItem(each);
   }
 
   #fail(id: string, error: RumeurError): void {

@@ -189,10 +189,14 @@ export class ResumingStream implements StreamSource {
 
   /** An unfinished page may end inside a batch, and the next peer may send a cursor before the rest. */
   #addToPage(item: StreamItem): void {
-    this.#page.push(item);
     const endsPage = 'cursor' in item || 'partialCursor' in item || 'status' in item;
-    if (!endsPage) return;
-    for (const pageItem of this.#page.splice(0)) this.#receive(pageItem);
+    if (!endsPage) {
+      this.#page.push(item);
+      return;
+    }
+    // The cursor of the page covers these changes, so no resumed feed repeats them.
+    for (const change of this.#page.splice(0)) this.#buffer.push(change, measureItem(change));
+    this.#receive(item);
     if (this.#buffer.bytes > MAX_FEED_BUFFER_BYTES) this.#current.abort();
   }
 

@@ -12,6 +12,7 @@ import { formatChange } from '../../contract/value-codec.js';
 import { type Backlog, createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
 import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
+import { splitRows } from './split-rows.js';
 import { WrittenChanges } from './written-changes.js';
 import { unlessAborted } from '../../contract/abort.js';
 import type { Options } from '../../contract/shared-options.js';
@@ -39,7 +40,7 @@ type WatchClient = Caller<StreamService | 'pubsub'> & {
 /** Receives the events that the peer sends to one client. */
 export interface WatchListener {
   readonly backlog: Backlog;
-  emit(event: 'change' | 'message' | 'gap' | 'failed', body: object): void;
+  emit(event: 'change' | 'changes' | 'message' | 'gap' | 'failed', body: object): void;
   /** Emits `failed` for an internal error. It also logs the error. */
   internalError(thrown: unknown, event: string, id: string): void;
 }
@@ -162,28 +163,38 @@ export class ConnectionWatches {
   async #sendFeed(
     id: string,
     feed: AsyncIterable<FeedBatch>,
-    { raw = false, purpose }: Options,
+    options: Options,
     stopped: AbortSignal,
   ): Promise<void> {
+    const { purpose } = options;
     const maxBacklog = this.#client.limits.clientBufferBytes / 2;
     const { backlog } = this.#listener;
     const waitForDrain = () => unlessAborted(stopped, () => backlog.whenDrained()).catch(() => undefined);
     for await (const batch of feed) {
-      const { rows, isInterrupted } = batch;
       if (!this.#stops.has(id)) return;
-      rows.forEach((row, i) => {
-        const isLastRow = i === rows.length - 1;
-        const cursorField = isLastRow ? toBatchEnd(batch, purpose) : {};
-        if (purpose === 'cache') this.#listener.emit('change', { id, key: row.key, ...cursorField });
-        else this.#send(id, row, raw, cursorField);
-      });
-      if (isInterrupted && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
+      this.#sendRows(id, batch, options);
+      if (batch.isInterrupted && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
       const marker = toUpToDateItem(batch, purpose);
       if (marker) this.#listener.emit('change', { id, ...marker });
       // Wait only once, so that the client's other streams cannot starve a cache or a view.
       if (purpose && backlog.bytes > MAX_LIVE_BACKLOG_BYTES) await waitForDrain();
       // Backpressure: stop reading from the store until the client has caught up.
       while (this.#stops.has(id) && backlog.bytes > maxBacklog) await waitForDrain();
+    }
+  }
+
+  /** Sends the changes of a page. The last one has the cursor. */
+  #sendRows(id: string, batch: FeedBatch, { raw = false, purpose }: Options): void {
+    const lastRow = batch.rows.at(-1);
+    const toItem = (row: RowChange): object => {
+      const item = purpose === 'cache' ? { key: row.key } : this.#format(row, raw);
+      return row === lastRow ? { ...item, ...toBatchEnd(batch, purpose) } : item;
+    };
+    if (this.#client.isLibrary) {
+      for (const rows of splitRows(batch.rows))
+        this.#listener.emit('changes', { id, items: rows.map(toItem) });
+    } else {
+      for (const row of batch.rows) this.#send(id, () => toItem(row));
     }
   }
 
@@ -275,14 +286,17 @@ export class ConnectionWatches {
       this.#overflow();
       return;
     }
-    this.#send(id, change, raw, {});
+    this.#send(id, () => this.#format(change, raw));
     this.#cursorCaches.get(id)?.countDelivery();
   }
 
-  #send(id: string, change: RowChange, raw: boolean, extraFields: object): void {
-    const format = (value: string): object => ({ value: this.#client.codec.decode(value, { raw }) });
+  #format(change: RowChange, raw: boolean): object {
+    return formatChange(change, (value) => ({ value: this.#client.codec.decode(value, { raw }) }));
+  }
+
+  #send(id: string, buildItem: () => object): void {
     try {
-      this.#listener.emit('change', { id, ...formatChange(change, format), ...extraFields });
+      this.#listener.emit('change', { id, ...buildItem() });
     } catch (thrown) {
       this.#listener.internalError(thrown, 'watch', id);
     }
