@@ -56,7 +56,10 @@ const SERVER_EVENTS = {
   failed: z
     .strictObject({ event: z.string(), id: z.string().exactOptional(), error })
     .describe('an event without an ack has failed, or a watch has ended'),
-} satisfies Record<Parameters<WatchListener['emit']>[0], z.ZodType>;
+} satisfies Record<PlainEvent, z.ZodType>;
+
+/** Only a library client receives `changes`. */
+type PlainEvent = Exclude<Parameters<WatchListener['emit']>[0], 'changes'>;
 
 export interface AsyncApi {
   readonly asyncapi: '3.0.0';
