@@ -42,3 +42,7 @@ export const MAX_FAILURES = 3;
 export const LISTING_INTERVAL_MS = 5_000;
 /** A client that is unused for this long probes only once in `LISTING_INTERVAL_MS`, to cost the peers little. */
 export const UNUSED_AFTER_MS = 10_000;
+/** An idle client with one connection probes this often, to notice that its peer is frozen or cut off. */
+export const IDLE_PROBE_INTERVAL_MS = 20_000;
+/** Such a client asks for the list of peers this often, and whenever it connects. */
+export const RARE_LISTING_INTERVAL_MS = 600_000;

@@ -11,10 +11,13 @@ import { EphemeralKeys } from './ephemeral-keys.js';
 import { Lifetime } from './lifetime.js';
 import type { ClientPlatform } from './platform/client-platform.js';
 import { checkNoCallback, refuseCallbacks } from './refuse-callbacks.js';
-import { TokenSource } from './token-source.js';
+import { readSubject, TokenSource } from './token-source.js';
 import { isRecord } from '../model/base/is-json.js';
 
-export type ConnectArguments = [target: string | (EndpointOptions & ConnectOptions), options?: ConnectOptions | undefined];
+export type ConnectArguments = [
+  target: string | (EndpointOptions & ConnectOptions),
+  options?: ConnectOptions | undefined,
+];
 
 /** Implements `connect` for a platform. */
 export async function openClient(
@@ -31,7 +34,12 @@ export async function openClient(
   }
   const timeoutMs = checkOptions(options);
   // `resolveUrl` rejects a target that is not a string either.
-  return openDatabase({ endpoints: [{ url: target as string }], discover: false }, options, timeoutMs, platform);
+  return openDatabase(
+    { endpoints: [{ url: target as string }], discover: false },
+    options,
+    timeoutMs,
+    platform,
+  );
 }
 
 async function openDatabase(
@@ -42,14 +50,20 @@ async function openDatabase(
 ): Promise<ClusterDatabase> {
   const { token, tls, failFast, onWarning } = options;
   const hasToken = token !== undefined;
+  const settings = parseEndpointOptions(endpoints, (address) => resolveUrl(address, options));
+  const { createConnection, firstToken = '' } = await prepareConnections(options, timeoutMs, platform);
+  // The devices of users are many, and pay for each probe. Only connected endpoints can be compared, though.
+  const isUserDevice = platform.isBrowser ?? readSubject(firstToken) !== undefined;
+  const comparesEndpoints = endpoints.balance !== undefined || endpoints.zone !== undefined;
   const { pool, invoker, session } = createRemoteClient({
-    ...parseEndpointOptions(endpoints, (address) => resolveUrl(address, options)),
+    ...settings,
+    keepsOneConnection: isUserDevice && !comparesEndpoints,
     timeoutMs,
     failFast,
     onWarning,
     needsTls: hasToken || tls !== undefined,
     hasToken,
-    createConnection: await prepareConnections(options, timeoutMs, platform),
+    createConnection,
   });
   await pool.open(options);
   const cacheSettings = { cache: parseCacheRules(options.cache), timeoutMs, onWarning: session.onWarning };
@@ -60,19 +74,24 @@ async function openDatabase(
 }
 
 /**
- * Returns the function that creates the connections of one client. They share the results of a token function.
+ * Returns the function that creates the connections of one client, and its first token. The connections share the
+ * results of a token function.
  * @throws `UNAUTHENTICATED` if the token function fails
  */
 async function prepareConnections(
   { token, tls, onWarning = console.warn }: ConnectOptions,
   timeoutMs: number,
   platform: ClientPlatform,
-): Promise<(url: string) => Connection> {
+): Promise<{ createConnection: (url: string) => Connection; firstToken: string | undefined }> {
   const options = { timeoutMs, isLibrary: true, platform, socket: { ...(tls as object) } };
   const create = (url: string, getCredentials: () => object) =>
     new Connection(io, url, { ...options, getCredentials });
-  if (typeof token !== 'function') return (url) => create(url, () => ({ token }));
+  if (typeof token !== 'function') {
+    return { createConnection: (url) => create(url, () => ({ token })), firstToken: token };
+  }
   const tokens = new TokenSource(token, timeoutMs, onWarning);
-  await tokens.open();
-  return (url) => tokens.createConnection((getCredentials) => create(url, getCredentials));
+  return {
+    createConnection: (url) => tokens.createConnection((getCredentials) => create(url, getCredentials)),
+    firstToken: await tokens.open(),
+  };
 }

@@ -29,11 +29,12 @@ export class TokenSource {
     this.#onWarning = onWarning;
   }
 
-  /** Gets the first token. @throws `UNAUTHENTICATED` */
-  async open(): Promise<void> {
+  /** Returns the first token. @throws `UNAUTHENTICATED` */
+  async open(): Promise<string> {
     const result = await this.#fetch();
     if (typeof result !== 'string') throw result;
     this.#isOpen = true;
+    return result;
   }
 
   /** Calls `create`, and supplies the new connection with its first token and with each later one. */
@@ -111,7 +112,7 @@ export class TokenSource {
 }
 
 /** Returns the unverified subject of a JWT, or `undefined` for any other text. */
-function readSubject(token: string): string | undefined {
+export function readSubject(token: string): string | undefined {
   const [, payload = ''] = token.split('.');
   try {
     const json = atob(payload.replaceAll('-', '+').replaceAll('_', '/'));

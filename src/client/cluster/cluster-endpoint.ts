@@ -17,13 +17,15 @@ import type { EndpointInfo } from './options.js';
 import { isPeerFailure } from './retry-rules.js';
 import type { OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
 import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
-import { LISTING_INTERVAL_MS, REDIAL_INTERVAL_MS } from '../client-limits.js';
+import { REDIAL_INTERVAL_MS } from '../client-limits.js';
 import { CircuitBreaker } from './circuit-breaker.js';
 import { isRecord } from '../../model/base/is-json.js';
 
 /** What an endpoint needs from its pool. */
 export interface EndpointHost {
   readonly timeoutMs: number;
+  /** How often a probe asks for the list of peers. */
+  readonly listingIntervalMs: number;
   readonly session: PlainSession;
   createConnection(url: string): Connection;
   countEndpoints(): number;
@@ -53,6 +55,9 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   stoppingAt = -Infinity;
   /** The latest time at which a write that was sent may still be executed. */
   writesExpireAt = -Infinity;
+  /** When the last probe or dial started, and whether it is pending. */
+  probedAt = -Infinity;
+  isProbing = false;
   rttMs: number | null = null;
   lastRttMs = 0;
   silentMs = 0;
@@ -69,9 +74,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   #sinceListingMs = 0;
   /** The calls without a reply. Unlike `inFlight`, it includes those that block, such as a lock request. */
   #pendingCalls = 0;
-  #isProbing = false;
   #idleMs = 0;
-  #probedAt = -Infinity;
   /** How much longer a drain waits for the calls in flight. `undefined` unless the endpoint is draining. */
   #drainMs: number | undefined;
 
@@ -87,7 +90,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   get circuit(): EndpointInfo['circuit'] {
     if (this.#breaker.isClosed) return 'closed';
-    return this.#isProbing ? 'half-open' : 'open';
+    return this.isProbing ? 'half-open' : 'open';
   }
 
   get isLone(): boolean {
@@ -111,7 +114,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
         return;
       }
     }
-    if (this.#isProbing) {
+    if (this.isProbing) {
       // An attempt to connect has its own time limit, so it does not count as silence.
       if (this.connection) this.silentMs += TICK_MS;
       return;
@@ -127,7 +130,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   /** Probes even if the circuit is open, but at most once in `REDIAL_INTERVAL_MS`. */
   forceProbe(): void {
-    if (performance.now() - this.#probedAt >= REDIAL_INTERVAL_MS) void this.#runProbe();
+    if (performance.now() - this.probedAt >= REDIAL_INTERVAL_MS) void this.#runProbe();
   }
 
   /** Replaces the connection at once, even if the circuit is open. */
@@ -138,10 +141,10 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   async #runProbe(): Promise<void> {
-    if (this.#isProbing) return;
-    this.#isProbing = true;
+    if (this.isProbing) return;
+    this.isProbing = true;
     this.#idleMs = 0;
-    this.#probedAt = performance.now();
+    this.probedAt = performance.now();
     let report: PeerReport | undefined;
     try {
       report = await (this.connection ? this.#refresh(this.connection) : this.#connect());
@@ -149,7 +152,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     } catch (thrown) {
       this.#recordFailure(toRumeurError(thrown));
     }
-    this.#isProbing = false;
+    this.isProbing = false;
     this.isStale = false;
     this.#host.onChange(this, report);
   }
@@ -196,7 +199,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   async #refresh(connection: Connection): Promise<PeerReport | undefined> {
-    const listsPeers = this.#sinceListingMs >= LISTING_INTERVAL_MS || this.isJoining;
+    const listsPeers = this.#sinceListingMs >= this.#host.listingIntervalMs || this.isJoining;
     if (listsPeers) this.#sinceListingMs = 0;
     try {
       this.report = await this.#requestReport(connection, listsPeers, Infinity);

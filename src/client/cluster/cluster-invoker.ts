@@ -234,7 +234,10 @@ export class ClusterInvoker implements Invoker {
     const preferred = affinity && call.startedAt < affinity.until ? affinity.endpoint : undefined;
     const endpoint = this.#pool.select(call.route, call.tried, preferred);
     if (!endpoint) return 'no-endpoint';
-    if (call.tried?.has(endpoint)) return 'all-tried';
+    if (call.tried?.has(endpoint)) {
+      const isDialling = this.#needsOtherPeer(call) && this.#pool.dialUntried(call.tried);
+      return isDialling ? 'no-endpoint' : 'all-tried';
+    }
     const sentAt = performance.now();
     try {
       const value = await call.attempt(endpoint, call);
@@ -250,6 +253,12 @@ export class ClusterInvoker implements Invoker {
       }
       return 'failed';
     }
+  }
+
+  /** Whether the last failure justifies a new connection. A limit of the user would apply there too. */
+  #needsOtherPeer<T>({ failure }: PendingCall<T>): boolean {
+    if (failure?.error.code === 'LIMIT_REACHED') return false;
+    return failure?.verdict === 'wait' || failure?.verdict === 'elsewhere';
   }
 
   #waitForEarlierCalls<T>(call: PendingCall<T>, streams: Promise<unknown> | undefined): Promise<void> {

@@ -9,6 +9,8 @@
  * 1. It receives calls while it is silent, and is given up much later (health.ts).
  * 2. Failed calls do not open its circuit (`ClusterEndpoint.send`).
  * 3. Without discovery, it is probed only while it receives calls (`#getProbeIntervalMs`).
+ *
+ * With `keepsOneConnection`, the pool probes only its connected endpoint, and `SingleConnection` dials the others.
  */
 import type { LibraryLimits } from '../../contract/client-handshake.js';
 import type {
@@ -37,16 +39,20 @@ import {
   isImpaired,
   judgeState,
   mergeLeaders,
+  reachesMajority,
   PROBE_INTERVAL_MS,
   SUSPECT_AFTER_MS,
   TICK_MS,
 } from './health.js';
 import { isOnlyHolder, listHolders } from './holders.js';
 import type { ClusterSettings, EndpointInfo } from './options.js';
+import { SingleConnection } from './single-connection.js';
 import {
+  IDLE_PROBE_INTERVAL_MS,
   LISTING_INTERVAL_MS,
   MAX_QUOTED_FAILURES,
   MAX_STEP_DOWN_MS,
+  RARE_LISTING_INTERVAL_MS,
   REBALANCE_MS,
   UNUSED_AFTER_MS,
 } from '../client-limits.js';
@@ -68,6 +74,8 @@ export interface PoolOptions
   extends ClusterSettings, ClientSecurity, Pick<EndpointHost, 'timeoutMs' | 'session' | 'createConnection'> {
   /** Replaces the hint for a call that finds no endpoint. */
   readonly outageHint?: string;
+  /** Whether to connect to one endpoint at a time. Default: to all. */
+  readonly keepsOneConnection?: boolean;
 }
 
 const isDiscovered = (endpoint: ClusterEndpoint): boolean => endpoint.listedAt !== undefined;
@@ -80,6 +88,7 @@ export class EndpointPool {
   readonly #options: PoolOptions;
   readonly #host: EndpointHost;
   readonly #balancer: Balancer<ClusterEndpoint>;
+  readonly #single: SingleConnection | undefined;
   #endpoints: ClusterEndpoint[];
   /** The endpoints that accept calls, and the healthy ones among them. */
   #available: ClusterEndpoint[] = [];
@@ -94,12 +103,19 @@ export class EndpointPool {
   /** How long the client has had no call, no stream and no ephemeral key. */
   #unusedMs = 0;
   #hasCallsSinceTick = false;
+  #hasWaitsSinceTick = false;
+  /** When a peer that reaches a majority last listed the others. */
+  #listedAt = -Infinity;
 
   constructor(options: PoolOptions) {
     this.#options = options;
     this.#balancer = new Balancer(options.balance ?? 'latency', Math.random);
+    const hasChoice = options.discover === true || options.endpoints.length > 1;
+    if (options.keepsOneConnection && hasChoice)
+      this.#single = new SingleConnection(options.endpoints.length);
     this.#host = {
       ...options,
+      listingIntervalMs: this.#single ? RARE_LISTING_INTERVAL_MS : LISTING_INTERVAL_MS,
       countEndpoints: () => this.#endpoints.length,
       admit: (endpoint, report) => this.#admit(endpoint, report),
       onChange: (endpoint, report) => {
@@ -114,14 +130,14 @@ export class EndpointPool {
 
   /**
    * Dials all endpoints. Resolves when each has connected or failed, or one second after the first has
-   * connected.
+   * connected. With `keepsOneConnection`, it dials them in turn until one connects.
    * @throws `CLUSTER_MISMATCH`; the errors of `Connection.open` if no endpoint connects
    */
   async open({ waitForReady = true }: Pick<ConnectOptions, 'waitForReady'> = {}): Promise<void> {
     const waitMs = waitForReady ? this.#options.timeoutMs : 0;
     const deadline = performance.now() + waitMs;
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
-    for (const endpoint of this.#endpoints) endpoint.probe();
+    this.#dialNow();
     let deadlineTick = Infinity;
     while (this.#ticks < deadlineTick && this.#isOpening(deadline)) {
       if (waitForReady) this.probeDuringOutage();
@@ -142,6 +158,7 @@ export class EndpointPool {
   }
 
   #isOpening(deadline: number): boolean {
+    if (this.#single && this.#endpoints.some(({ report }) => report)) return false;
     // The first attempt at each endpoint has its own time limit.
     if (this.#endpoints.some(({ report, error }) => !report && !error)) return true;
     if (performance.now() >= deadline) return false;
@@ -160,7 +177,21 @@ export class EndpointPool {
   /** While every endpoint is down, a waiting caller matters more than the backoff of the open circuits. */
   probeDuringOutage(): void {
     if (this.isConnected) return;
-    for (const endpoint of this.#endpoints) endpoint.forceProbe();
+    this.#dialNow();
+  }
+
+  #dialNow(): void {
+    if (this.#single) {
+      const isCallerWaiting = true;
+      this.#single.dial(this.#endpoints, isCallerWaiting);
+    } else {
+      for (const endpoint of this.#endpoints) endpoint.forceProbe();
+    }
+  }
+
+  /** Returns whether a connection to an endpoint outside `tried` is being opened for a call. */
+  dialUntried(tried: ReadonlySet<ClusterEndpoint>): boolean {
+    return this.#single?.dialForCall(this.#endpoints.filter((endpoint) => !tried.has(endpoint))) ?? false;
   }
 
   /** Resolves at the next tick, or sooner if an endpoint has changed. */
@@ -178,6 +209,19 @@ export class EndpointPool {
     preferred?: ClusterEndpoint,
   ): ClusterEndpoint | undefined {
     this.#markUsed();
+    const endpoint = this.#choose(route, tried, preferred);
+    if (!this.#single) return endpoint;
+    if (endpoint) this.#single.lastUsed = endpoint;
+    else this.#hasWaitsSinceTick = true;
+    if (route.target === 'first') this.#single.dialForCall(this.#endpoints.slice(0, 1));
+    return endpoint;
+  }
+
+  #choose(
+    route: CallRoute,
+    tried: ReadonlySet<ClusterEndpoint> | undefined,
+    preferred: ClusterEndpoint | undefined,
+  ): ClusterEndpoint | undefined {
     const { target } = route;
     if (target === 'pinned' && !this.#pinned) this.#pin();
     if (target === 'pinned' || target === 'first') {
@@ -214,6 +258,7 @@ export class EndpointPool {
     this.#hasCallsSinceTick = true;
     if (!wasUnused) return;
     for (const endpoint of this.#endpoints) {
+      if (this.#single && !endpoint.connection) continue;
       endpoint.isStale = true;
       endpoint.probe();
     }
@@ -283,8 +328,9 @@ export class EndpointPool {
     this.#unusedMs = isInUse ? 0 : this.#unusedMs + TICK_MS;
     const probeIntervalMs = this.#getProbeIntervalMs();
     this.#hasCallsSinceTick = false;
+    this.#hasWaitsSinceTick = false;
     // A peer blocks an address that keeps sending a bad token. The next call of a refused client dials again.
-    const mayDial = !this.isRefusedForGood;
+    const mayDial = !this.#single && !this.isRefusedForGood;
     for (const endpoint of all) {
       if (endpoint.connection || mayDial) endpoint.tick(probeIntervalMs);
     }
@@ -297,16 +343,24 @@ export class EndpointPool {
       }
       // An endpoint from the options has no `listedAt`, so it never counts as departed.
       const { listedAt = now, connection } = endpoint;
-      const hasDeparted = !connection && now - listedAt > DEPARTED_AFTER_MS;
+      // A client with one connection gets a list only rarely.
+      const checkedAt = this.#single ? this.#listedAt : now;
+      const hasDeparted = !connection && checkedAt - listedAt > DEPARTED_AFTER_MS;
       // During an outage no peer lists any endpoint, so a missing listing proves nothing.
       if (hasDeparted && this.#available.length > 0) {
         this.#remove(endpoint);
       }
     }
     this.#update();
+    this.#single?.closeSpares(this.#endpoints, this.#healthy.length > 0 ? this.#healthy : this.#available);
   }
 
   #getProbeIntervalMs(): number {
+    if (this.#single) {
+      const isAwaited = this.#hasWaitsSinceTick || this.#endpoints.some(({ inFlight }) => inFlight > 0);
+      if (isAwaited || this.#available.length === 0) return PROBE_INTERVAL_MS;
+      return this.#hasCallsSinceTick ? LISTING_INTERVAL_MS : IDLE_PROBE_INTERVAL_MS;
+    }
     const [first] = this.#endpoints;
     if (first?.isLone && !this.#options.discover) {
       return this.#hasCallsSinceTick || first.inFlight > 0 ? LISTING_INTERVAL_MS : Infinity;
@@ -337,6 +391,7 @@ export class EndpointPool {
     if (this.#available.length > 0) this.#leaders = mergeLeaders(all);
     const hasLostPinned = this.#pinned && !this.#findPinned();
     if (hasLostPinned && !this.isClosed) this.#pin();
+    if (this.#single && !this.isClosed && !this.isRefusedForGood) this.#single.dial(all);
     this.#change.notify();
   }
 
@@ -358,6 +413,7 @@ export class EndpointPool {
 
   #discover(source: string, report: PeerReport): void {
     const now = performance.now();
+    if (reachesMajority(report)) this.#listedAt = now;
     const peers = listDialablePeers({ url: source, report }, this.#options);
     // Start at a random peer, so that the clients of a large cluster use different peers.
     const start = Math.floor(Math.random() * peers.length);
@@ -380,7 +436,7 @@ export class EndpointPool {
       const endpoint = new ClusterEndpoint(url, 1, this.#host);
       endpoint.listedAt = now;
       this.#endpoints = [...this.#endpoints, endpoint];
-      endpoint.probe();
+      if (!this.#single) endpoint.probe();
     }
   }
 
@@ -430,7 +486,8 @@ export class EndpointPool {
   describe(): EndpointInfo[] {
     return this.#endpoints.map((endpoint) => {
       const { url, circuit, rttMs, inFlight, requests, error, report } = endpoint;
-      const state = judgeState(endpoint, this.#endpoints);
+      const isIdle = this.#single && !endpoint.connection && this.isConnected;
+      const state = isIdle ? 'idle' : judgeState(endpoint, this.#endpoints);
       return {
         url,
         state,

@@ -38,6 +38,9 @@ const isResponsive = ({ isStale, silentMs }: ObservedEndpoint): boolean =>
 export const acceptsCalls = (endpoint: ObservedEndpoint): boolean =>
   endpoint.isUp && (endpoint.isLone === true || isResponsive(endpoint));
 
+export const reachesMajority = ({ reachable, known }: Pick<PeerReport, 'known' | 'reachable'>): boolean =>
+  2 * reachable > known;
+
 /** Returns the shortest silence after which the client may close the connection, in milliseconds. */
 export const getFrozenAfterMs = ({ isLone }: ObservedEndpoint): number =>
   isLone ? LONE_FROZEN_AFTER_MS : FROZEN_AFTER_MS;
@@ -56,9 +59,8 @@ export function judgeState(
  */
 export function isImpaired({ report }: ObservedEndpoint, all: readonly ObservedEndpoint[]): boolean {
   if (!report?.isServing) return true;
-  const { reachable, known } = report;
-  const reachesMajority = 2 * reachable > known;
-  if (reachesMajority) return false;
+  if (reachesMajority(report)) return false;
+  const { reachable } = report;
   return all.some((other) => other.isUp && other.report && other.report.reachable > reachable);
 }
 

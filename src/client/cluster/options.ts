@@ -2,7 +2,7 @@
 import type { Database } from '../../contract/database.js';
 import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
 
-/** The maximum number of listed endpoints. The client keeps one connection to each. */
+/** The maximum number of listed endpoints. The client may keep a connection to each. */
 const MAX_LISTED_ENDPOINTS = 64;
 const BALANCE_RULES = ['latency', 'round-robin', 'weighted'] as const;
 
@@ -14,6 +14,9 @@ export interface EndpointOptions {
   /**
    * The addresses of 1 to 64 peers of one cluster, in the same form as the URL of a single peer. A `weight`
    * applies only with `balance: 'weighted'`.
+   *
+   * A client in a browser or with a JWT keeps one connection, and dials another endpoint only when its peer fails.
+   * Any other client connects to all endpoints, and so does one that sets `balance` or `zone`.
    */
   readonly endpoints: readonly (
     | string
@@ -48,8 +51,9 @@ export interface EndpointInfo {
    * - `degraded`: the peer is slow to respond, is catching up, rejects writes, or is cut off from most other
    *   peers. The client prefers healthy endpoints.
    * - `down`: the client has no connection, the peer is stopping, or the circuit is not closed.
+   * - `idle`: the client keeps one connection, and has it to another endpoint.
    */
-  readonly state: 'healthy' | 'degraded' | 'down';
+  readonly state: 'healthy' | 'degraded' | 'down' | 'idle';
   /** The circuit breaker. Unless it is `closed`, the endpoint receives only probes. */
   readonly circuit: 'closed' | 'open' | 'half-open';
   /** The average round-trip time of the probes, in milliseconds. `null` until a connection has had a reply. */

@@ -3,7 +3,7 @@ import { explainHttpFailure } from './http-failure.js';
 import type { ClientPlatform } from './client-platform.js';
 import type { FailedAttempt } from './socket-internals.js';
 
-export const BROWSER_PLATFORM: ClientPlatform = { explainFailure };
+export const BROWSER_PLATFORM: ClientPlatform = { isBrowser: true, explainFailure };
 
 /** Explains a failed attempt in a browser, which hides network and certificate errors from scripts. */
 async function explainFailure(attempt: FailedAttempt): Promise<ErrorBody> {

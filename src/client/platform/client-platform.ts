@@ -4,6 +4,7 @@ import type { FailedAttempt } from './socket-internals.js';
 
 /** The parts of a `Connection` that differ between Node.js and browsers. */
 export interface ClientPlatform {
+  readonly isBrowser?: true;
   /**
    * Sets the HTTP agent for one attempt to connect. It destroys the sockets when that connection has ended.
    * @param customAgent the caller's agent, if any
