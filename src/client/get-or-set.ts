@@ -6,28 +6,16 @@
  */
 import { unlessAborted } from '../contract/abort.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { BucketOption, GetOrSetOptions, Loader } from '../contract/types/options.js';
-import type { InvalidateFilter } from '../contract/wildcard-pattern.js';
+import type { GetOrSetOptions, Loader } from '../contract/types/options.js';
 import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../model/base/ids.js';
 import { hashText } from '../model/base/session-token.js';
 import { selectRows } from './sessions/select-rows.js';
 import { CallGuard } from './call-guard.js';
-import type { DatabaseSession, Lifetime } from './lifetime.js';
 import { requestLock } from './locks/request-lock.js';
+import { type Load, LOADS } from './running-loads.js';
 import type { KeyValueStore } from '../contract/database.js';
 import type { ReplyOf } from '../contract/operations/operation-map.js';
-
-interface Load {
-  readonly tags: GetOrSetOptions['tags'];
-  /** Aborted when the last waiter has aborted. */
-  readonly controller: AbortController;
-  /** The stored text. Each waiter decodes its own copy. */
-  text?: Promise<string | undefined>;
-  waiters: number;
-  /** The session in which the load reads and writes. */
-  readonly session: DatabaseSession | undefined;
-}
 
 type Encode = (key: string, value: unknown) => MaybePromise<string>;
 
@@ -37,12 +25,6 @@ type JoinLoad = (
   options: GetOrSetOptions,
   hasWaited?: boolean,
 ) => Promise<string | undefined>;
-
-/**
- * The running loads of each database, by `bucket/key`. The sessions of a database share them. Each load has
- * at least one waiting caller.
- */
-const LOADS = new WeakMap<Lifetime, Map<string, Load>>();
 
 const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? value : undefined);
 const toFirstText = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => rows[0]?.value ?? undefined;
@@ -152,31 +134,5 @@ async function extendSession({ invoker, lifetime }: CallGuard, load: Load, key: 
   } else {
     // An embedded peer has no session, but a read reaches the copy that its load has used.
     await invoker.call('get', [key], { bucket });
-  }
-}
-
-/**
- * Keeps the matching loads from storing their results. Later callers start a new load.
- * @param options the options of the deleting call. If `key` is absent, a load must match the `tag` and the
- *   `prefix`. A `pattern` counts as a prefix up to its first `*`, which at worst causes an extra load.
- */
-export function discardLoads(guard: CallGuard, options: unknown, key?: unknown): void {
-  const loads = LOADS.get(guard.lifetime.root);
-  if (!loads?.size) return;
-  const {
-    bucket = guard.bucket ?? DEFAULT_BUCKET,
-    tag,
-    prefix,
-    pattern,
-  } = Object(options) as BucketOption & InvalidateFilter;
-  if (typeof key === 'string') {
-    loads.delete(`${bucket}/${key}`);
-    return;
-  }
-  const keyPattern = prefix ?? pattern ?? '';
-  const idPrefix = `${bucket}/${keyPattern}`.split('*')[0] as string;
-  for (const [id, { tags }] of loads) {
-    const matchesTag = !tag || tags?.includes(tag);
-    if (matchesTag && id.startsWith(idPrefix)) loads.delete(id);
   }
 }

@@ -21,7 +21,8 @@ import type { BucketSchema } from '../contract/value-codec.js';
 import { createAsyncStream } from './async-stream.js';
 import { applySchema, encodeWithSchema, refuseComputedWrite } from './bucket-schema.js';
 import { type CallGuard, type CallOptions, copyItem } from './call-guard.js';
-import { createGetOrSet, discardLoads } from './get-or-set.js';
+import { createGetOrSet } from './get-or-set.js';
+import { discardLoads } from './running-loads.js';
 import { readRows } from './pagination.js';
 import type {
   ArgsOf,

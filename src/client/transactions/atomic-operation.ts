@@ -2,7 +2,7 @@ import { encodeValue } from '../../contract/key-value-validation.js';
 import type { AtomicOperation } from '../../contract/types/transaction-builders.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type CallGuard, copyItem } from '../call-guard.js';
-import { discardLoads } from '../get-or-set.js';
+import { discardLoads } from '../running-loads.js';
 import { checkNoCallback } from '../refuse-callbacks.js';
 import type { TransactionItem } from '../../contract/types/transactions.js';
 

@@ -6,7 +6,7 @@ import { describeType } from '../../contract/json-validation.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { CallGuard } from '../call-guard.js';
-import { discardLoads } from '../get-or-set.js';
+import { discardLoads } from '../running-loads.js';
 import { QueuePlace } from './conflict-queues.js';
 import {
   checkOptionNames,
