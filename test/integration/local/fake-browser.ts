@@ -1,0 +1,29 @@
+/** Gives Node.js the globals that `rumeur/local` needs. The tests in test/system/browser use the real ones. */
+import 'fake-indexeddb/auto';
+
+interface LockOptions {
+  readonly steal?: true;
+  readonly signal?: AbortSignal;
+}
+
+/** Settles when the latest request for each lock has ended. */
+const lastRequests = new Map<string, Promise<unknown>>();
+/** Rejects the request that holds each lock. */
+const holders = new Map<string, (error: Error) => void>();
+
+function requestLock(name: string, { steal }: LockOptions, hold: () => Promise<unknown>): Promise<unknown> {
+  if (steal) holders.get(name)?.(new Error('the lock was stolen'));
+  const turn = steal ? undefined : lastRequests.get(name);
+  const request = new Promise((resolve, reject) => {
+    void Promise.resolve(turn).then(() => {
+      holders.set(name, reject);
+      return hold().then(resolve);
+    });
+  });
+  lastRequests.set(name, Promise.allSettled([request]));
+  return request;
+}
+
+const navigator = { locks: { request: requestLock }, storage: { persist: () => Promise.resolve(true) } };
+Object.defineProperty(globalThis, 'navigator', { value: navigator, configurable: true });
+Object.assign(globalThis, { addEventListener: () => undefined });

@@ -1,0 +1,252 @@
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { randomUUID } from 'node:crypto';
+import { openDB } from 'idb';
+import { type Database, type Peer, RumeurError } from '../../../src/index.js';
+import { type LocalBucket, type LocalOptions, openLocal, type Resolve } from '../../../src/local/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+import './fake-browser.js';
+
+type Changes = readonly { readonly key: string; readonly deleted?: true }[];
+type SendBatch = (changes: Changes, send: () => Promise<unknown>) => Promise<unknown>;
+
+const BUCKET = { bucket: 'todos' };
+const fixture = new PeerFixture();
+const opened: LocalBucket[] = [];
+let peer: Peer;
+let user: string;
+
+beforeAll(async () => {
+  peer = await fixture.open('peer', { buckets: { todos: { policy: 'leader', voters: 1 } } });
+  await peer.whenReady();
+});
+afterAll(() => fixture.close());
+beforeEach(() => {
+  user = randomUUID();
+});
+afterEach(() => Promise.all(opened.splice(0).map((local) => local.close())));
+
+const toKey = (name: string): string => `${user}/${name}`;
+const read = (name: string): Promise<unknown> => peer.get(toKey(name), BUCKET);
+const sendUnchanged: SendBatch = (_, send) => send();
+const addCounts: Resolve = ({ base, mine, theirs }) => Number(theirs) + Number(mine) - Number(base);
+
+async function open(options: Partial<LocalOptions> = {}, sendBatch = sendUnchanged): Promise<LocalBucket> {
+  const connect = (): Promise<Database> => {
+    const db = peer.session();
+    const batch = (changes: Changes, batchOptions: object): Promise<unknown> =>
+      sendBatch(changes, () => db.batch(changes as never, batchOptions));
+    return Promise.resolve({ ...db, batch } as Database);
+  };
+  const local = await openLocal({ name: user, prefix: toKey(''), connect, ...BUCKET, ...options });
+  opened.push(local);
+  return local;
+}
+
+const openOffline = (options: Partial<LocalOptions> = {}): Promise<LocalBucket> =>
+  open({ ...options, connect: () => Promise.reject(new RumeurError('PEER_UNREACHABLE', 'offline')) });
+
+async function synced(local: LocalBucket): Promise<LocalBucket> {
+  await eventually('the queue is empty', () => {
+    const { status, pending } = local.getSnapshot();
+    return status === 'live' && pending === 0;
+  });
+  return local;
+}
+
+const waitForError = (local: LocalBucket, code: string): Promise<unknown> =>
+  eventually(`the status reports ${code}`, () => local.getSnapshot().error?.code === code);
+
+/** Stores these values at the peer and on the device, and returns the device without a network. */
+async function goOfflineWith(values: Record<string, number | object>): Promise<LocalBucket> {
+  for (const [name, value] of Object.entries(values)) await peer.set(toKey(name), value, BUCKET);
+  const local = await synced(await open());
+  await local.close();
+  return openOffline();
+}
+
+test('a write shows at once, survives a restart offline, and uploads in order', async () => {
+  const first = await openOffline();
+  const writes = [1, 2, 3].map((n) => first.set(toKey('k'), n));
+  expect(first.getSnapshot().entries).toEqual([{ key: toKey('k'), value: 3, isPending: true }]);
+  await first.close();
+  await Promise.all(writes);
+
+  const second = await openOffline();
+  await waitForError(second, 'PEER_UNREACHABLE');
+  expect(second.getSnapshot()).toMatchObject({ status: 'loading', pending: 3, isPersistent: true });
+  await second.close();
+
+  const third = await synced(await open());
+  expect(await read('k')).toBe(3);
+  expect(third.getSnapshot().entries).toEqual([{ key: toKey('k'), value: 3, isPending: false }]);
+});
+
+test('a conflict rejects its whole batch and no other write, until the application insists', async () => {
+  const offline = await goOfflineWith({ a: 1 });
+  const changes = [
+    { key: toKey('a'), value: 2 },
+    { key: toKey('b'), value: 2 },
+  ];
+  const id = await offline.batch(changes);
+  await offline.set(toKey('c'), 3);
+  await offline.close();
+  await peer.set(toKey('a'), 9, BUCKET);
+
+  const local = await synced(await open());
+  expect(local.getSnapshot().rejected).toEqual([{ id, code: 'CONFLICT', changes }]);
+  expect(await read('b')).toBeUndefined();
+  expect(await read('c')).toBe(3);
+  await local.batch(changes);
+  await local.dismiss(id);
+  await synced(local);
+  expect(await read('a')).toBe(2);
+  expect(local.getSnapshot().rejected).toEqual([]);
+});
+
+test('an upload that arrives twice and loses its replies applies once', async () => {
+  const offline = await goOfflineWith({ n: 0 });
+  await offline.set(toKey('n'), 1);
+  await offline.close();
+  await peer.set(toKey('n'), 10, BUCKET);
+  const sendTwice: SendBatch = async (_, send) => {
+    await Promise.allSettled([send(), send()]);
+    throw new RumeurError('OUTCOME_UNKNOWN', 'the reply was lost');
+  };
+  await synced(await open({ resolve: addCounts }, sendTwice));
+  expect(await read('n')).toBe(11);
+});
+
+test('a refused write is rejected alone', async () => {
+  const offline = await openOffline();
+  for (const name of ['a', 'k'.repeat(2000), 'b']) await offline.set(toKey(name), 1);
+  await offline.close();
+  const { entries, rejected } = (await synced(await open())).getSnapshot();
+  expect(entries.map(({ key }) => key)).toEqual([toKey('a'), toKey('b')]);
+  expect(rejected).toMatchObject([{ code: 'KEY_INVALID' }]);
+});
+
+test('a token that may not write pauses the queue, and rejects nothing', async () => {
+  let mayWrite = false;
+  const local = await open({}, (_, send) =>
+    mayWrite ? send() : Promise.reject(new RumeurError('FORBIDDEN', 'no')),
+  );
+  await Promise.all([local.set(toKey('a'), 1), local.set(toKey('b'), 1)]);
+  await waitForError(local, 'FORBIDDEN');
+  mayWrite = true;
+  await synced(local);
+  expect(local.getSnapshot().rejected).toEqual([]);
+  await eventually('the error has gone', () => local.getSnapshot().error === undefined);
+});
+
+test('at the cap, a later delete makes room for the first receipt of a device', async () => {
+  const offline = await goOfflineWith({ old: 1 });
+  await offline.set(toKey('new'), 1);
+  await offline.delete(toKey('old'));
+  await offline.close();
+  const refuseGrowth: SendBatch = (changes, send) => {
+    const deletes = changes.filter(({ deleted }) => deleted).length;
+    const grows = changes.length - deletes > deletes;
+    return grows ? Promise.reject(new RumeurError('LIMIT_REACHED', 'full')) : send();
+  };
+  const local = await synced(await open({}, refuseGrowth));
+  expect(local.getSnapshot().rejected).toMatchObject([
+    { code: 'LIMIT_REACHED', changes: [{ key: toKey('new') }] },
+  ]);
+  expect(await read('old')).toBeUndefined();
+});
+
+test('the status names a key that others rewrite faster than the device uploads', async () => {
+  await peer.set(toKey('hot'), { tick: 0 }, BUCKET);
+  let tick = 0;
+  let isContended = true;
+  const overtake: SendBatch = async (_, send) => {
+    if (isContended) await peer.set(toKey('hot'), { tick: ++tick }, BUCKET);
+    return send();
+  };
+  const local = await synced(await open({}, overtake));
+  await local.set(toKey('hot'), { tick: 0, title: 'mine' });
+  await waitForError(local, 'PRECONDITION_FAILED');
+  expect(local.getSnapshot().error?.details).toEqual({ key: toKey('hot') });
+  isContended = false;
+  await synced(local);
+  expect(await read('hot')).toEqual({ tick, title: 'mine' });
+});
+
+test('a resolve that throws keeps its write pending and visible, and earlier writes upload', async () => {
+  const offline = await goOfflineWith({ n: 0 });
+  await offline.set(toKey('earlier'), 1);
+  await offline.set(toKey('n'), 1);
+  await offline.close();
+  await peer.set(toKey('n'), 10, BUCKET);
+
+  const broken = await open({ resolve: () => JSON.parse('{') as unknown });
+  await waitForError(broken, 'ARGUMENT_INVALID');
+  expect(broken.getSnapshot()).toMatchObject({ pending: 1, rejected: [] });
+  expect(broken.get(toKey('n'))).toBe(1);
+  await broken.close();
+  await synced(await open({ resolve: addCounts }));
+  expect(await read('n')).toBe(11);
+});
+
+test.each(['default', 'missing'])('the bucket %s is refused with a config that works', async (bucket) => {
+  const local = await open({ bucket });
+  await local.set(toKey('a'), 1);
+  await eventually('the status has an error', () => local.getSnapshot().error);
+  expect(local.getSnapshot().error?.hint).toContain(`"${bucket}": { "policy": "leader"`);
+  expect(local.getSnapshot().pending).toBe(1);
+});
+
+test('bad input is refused, and changes nothing', async () => {
+  const local = await openOffline();
+  const untyped = local.batch as (...args: unknown[]) => Promise<unknown>;
+  const key = toKey('a');
+  await expect(local.set('other/a', 1)).rejects.toMatchObject({ code: 'KEY_INVALID' });
+  await expect(local.set(toKey('~receipt/a'), 1)).rejects.toMatchObject({ code: 'KEY_INVALID' });
+  await expect(untyped([{ key, value: 1 }, { key: toKey('b') }])).rejects.toMatchObject({
+    code: 'VALUE_INVALID',
+  });
+  await expect(untyped([{ key, value: 1, ttlMs: 5 }])).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+  await expect(untyped([{ key, value: 1 }], { ttlMs: 5 })).rejects.toMatchObject({
+    code: 'ARGUMENT_INVALID',
+  });
+  await expect(open({ connect: undefined as never })).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+  expect(local.getSnapshot()).toMatchObject({ entries: [], pending: 0 });
+});
+
+test('the data of a newer version is refused, and stays', async () => {
+  const local = await openOffline();
+  await local.set(toKey('a'), 1);
+  const newer = await openDB(`rumeur ${JSON.stringify([user, 'todos', toKey('')])}`, 2);
+  await expect(local.set(toKey('b'), 1)).rejects.toMatchObject({ code: 'INVALID_STATE' });
+  await expect(open()).rejects.toMatchObject({ code: 'INVALID_STATE' });
+  expect(await newer.count('writes')).toBe(1);
+});
+
+test('two tabs share their writes and status, and an erase closes both', async () => {
+  const one = await open();
+  const two = await open();
+  await one.set(toKey('a'), 1);
+  await synced(one);
+  await eventually('the other tab has the write', () => two.get(toKey('a')));
+  await one.close({ erase: true });
+  await eventually('the other tab is empty', () => two.getSnapshot().entries.length === 0);
+  expect(two.getSnapshot().status).toBe('closed');
+  await expect(two.set(toKey('a'), 2)).rejects.toMatchObject({ code: 'CLOSED' });
+  expect((await openOffline()).getSnapshot().entries).toEqual([]);
+});
+
+test('a snapshot is sorted and frozen, and keeps its unchanged entries', async () => {
+  const local = await goOfflineWith({ a: { done: false }, c: { done: false } });
+  await waitForError(local, 'PEER_UNREACHABLE');
+  const before = local.getSnapshot();
+  expect(local.getSnapshot()).toBe(before);
+  expect(Object.isFrozen(before.entries[0]?.value)).toBe(true);
+  let notifications = 0;
+  local.subscribe(() => notifications++);
+  await local.set(toKey('b'), 1);
+  const { entries } = local.getSnapshot();
+  expect(entries.map(({ key }) => key)).toEqual(['a', 'b', 'c'].map(toKey));
+  expect(entries[0]).toBe(before.entries[0]);
+  expect(notifications).toBe(1);
+});
