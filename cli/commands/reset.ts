@@ -91,8 +91,9 @@ function formatReport({ isDeleted, directories, left }: Report, self: string): s
     const count = pluralize(files.length, 'file');
     return `${isDeleted ? 'deleted' : 'would delete'} ${count} of Rumeur in ${formatPath(path)}${keyNote}`;
   });
-  if (directories.length === 0)
-    lines.push(`nothing to delete. For data outside .rumeur, name a config that has its dataDir`);
+  if (directories.length === 0) {
+    lines.push('nothing to delete. For data outside .rumeur, name a config that has its dataDir');
+  }
   for (const { path, reason } of left.slice(0, MAX_LISTED_PATHS)) {
     lines.push(`${isDeleted ? 'left' : 'would leave'} ${formatPath(path)}: ${reason}`);
   }

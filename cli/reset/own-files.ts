@@ -25,7 +25,7 @@ const BLANK = /^\0*$/;
 /** Text has no zero bytes, unless it is UTF-16, which starts with a byte order mark. */
 const NOT_TEXT = /^$|^(?!\xff\xfe)[^]*\0/;
 /** All P-256 keys start alike in PKCS #8. */
-const KEY_START = /^-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEH/;
+const KEY_START = '-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEH';
 
 type Signature = readonly [path: RegExp, content: RegExp];
 
@@ -118,7 +118,7 @@ function findKeyFiles(directory: string, files: readonly Entry[]): Entry[] {
   ];
   if (proofs.length === 0) return [];
   // A damaged file is still the peer's, but an intact key or certificate of another kind is not.
-  const isForeignPem = (head: string): boolean => head.includes('-----END') && !KEY_START.test(head);
+  const isForeignPem = (head: string): boolean => head.includes('-----END') && !head.startsWith(KEY_START);
   const rest = Object.values(paths)
     .flatMap(find)
     .filter((file) => !proofs.includes(file) && !isForeignPem(readHead(file)));

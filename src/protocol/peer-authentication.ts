@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
-import { DIAL_FAILURES, KEY_EVICTED } from '../model/links/dial-failures.js';
+import { DIAL_FAILURES, type DialCode } from '../model/links/dial-failures.js';
 import { findFreeName } from '../model/security/find-free-name.js';
 import { findPeerPath } from '../model/security/admission-paths.js';
 import type { Labels } from '../model/placement/selectors.js';
@@ -84,7 +84,7 @@ const REJECTIONS = {
     DIAL_FAILURES.notMembers,
     'run invite on a member and join on the new peer, or give both the same cluster.secretFile',
   ],
-  evicted: ['PEER_REFUSED', KEY_EVICTED, `${START_OVER_HINT}, with a new invitation`],
+  evicted: ['PEER_REFUSED', 'the key was permanently evicted', `${START_OVER_HINT}, with a new invitation`],
   full: [
     'LIMIT_REACHED',
     `${DIAL_FAILURES.clusterFull} (${MAX_PERMANENT_PEERS}, including the evicted ones)`,
@@ -427,9 +427,10 @@ function createRejectionError(
 ): RumeurError {
   const [code, message, hint] = REJECTIONS[refused];
   const isOtherEvicted = refused === 'evicted' && rejectedBy === 'this peer';
+  const dialCode: DialCode = isOtherEvicted ? 'otherKeyEvicted' : 'keyEvicted';
   return new RumeurError(code, `refused by ${rejectedBy}: ${message}`, {
     hint: isOtherEvicted ? OTHER_START_OVER_HINT : hint,
-    details: { refused },
+    details: refused === 'evicted' ? { refused, dialCode } : { refused },
   });
 }
 

@@ -12,6 +12,8 @@ export const DIAL_FAILURES = {
   notMembers: 'the two peers are not members of the same cluster',
   otherClusterName: 'the two peers are configured with different cluster names',
   handshakeRefused: 'refused in the secure handshake',
+  keyEvicted: 'refused by the remote peer: the key was permanently evicted',
+  otherKeyEvicted: 'refused by this peer: the key was permanently evicted',
   clusterFull: 'the cluster has reached the limit on permanent peers',
   notReady: 'not ready: the peer is starting, stopping or waiting for its disk (503)',
   notAPeer: 'not a Rumeur peer',
@@ -34,6 +36,3 @@ export const createDialFailure = (dialCode: DialCode): Required<DialFailure> => 
   reason: DIAL_FAILURES[dialCode],
   dialCode,
 });
-
-/** The reason of a `handshakeRefused` failure, if one of the two peers was evicted. */
-export const KEY_EVICTED = 'the key was permanently evicted';

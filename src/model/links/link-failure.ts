@@ -8,7 +8,7 @@
 import { describeAbsentPeer, OTHER_START_OVER_HINT, START_OVER_HINT } from '../base/absent-peer-hints.js';
 import { isLoopbackUrl } from '../base/address-checks.js';
 import { DEMO_CLUSTER, STOP_DEMO_HINT } from '../base/demo-cluster.js';
-import { DIAL_FAILURES, type DialFailure, KEY_EVICTED } from './dial-failures.js';
+import { DIAL_FAILURES, type DialFailure } from './dial-failures.js';
 
 const REFUSALS = [
   'INVITATION_NEEDED',
@@ -57,19 +57,11 @@ export const isRefusal = ({ cause }: LinkFailure): boolean => REFUSALS.some((ref
 export function explainLinkFailure(failed: FailedLink, ends: LinkEnds): LinkFailure {
   const { code, reason } = failed;
   if (code === 'EVICTED') return { ...explainRefusal(reason), fix: START_OVER_HINT };
-  if (reason.includes(KEY_EVICTED)) return explainEvictedKey(reason);
   if (code === undefined) return explainFailedDial(failed, ends);
   if (code === 'CLUSTER_MISMATCH') return explainOtherCluster(reason, ends);
   if (code === 'GENERATION_MISMATCH') return explainGenerationMismatch(reason);
   if (code === 'TIMEOUT') return explainUnreachable(reason, ends);
   return explainRefusal(reason);
-}
-
-/** The reason ends with the hint of the handshake, which knows which of the two peers was refused. */
-function explainEvictedKey(reason: string): LinkFailure {
-  const message = reason.slice(0, reason.indexOf(KEY_EVICTED) + KEY_EVICTED.length);
-  const fix = reason.includes(START_OVER_HINT) ? START_OVER_HINT : OTHER_START_OVER_HINT;
-  return { ...explainRefusal(message), fix };
 }
 
 function explainFailedDial({ dialCode, reason }: DialFailure, ends: LinkEnds): LinkFailure {
@@ -80,6 +72,10 @@ function explainFailedDial({ dialCode, reason }: DialFailure, ends: LinkEnds): L
   if (dialCode === 'notSecure') return explainSecurityOffThere(ends);
   if (dialCode === 'notMembers') return explainNotMembers(ends);
   if (dialCode === 'otherClusterName') return explainOtherCluster(DIAL_FAILURES.otherClusterName, ends);
+  if (dialCode === 'keyEvicted') return { ...explainRefusal(DIAL_FAILURES[dialCode]), fix: START_OVER_HINT };
+  if (dialCode === 'otherKeyEvicted') {
+    return { ...explainRefusal(DIAL_FAILURES[dialCode]), fix: OTHER_START_OVER_HINT };
+  }
   if (dialCode === 'clusterFull') return { ...explainRefusal(reason), cause: 'LIMIT_REACHED' };
   if (dialCode === 'handshakeRefused' || dialCode === 'forbidden') return explainRefusal(reason);
   return explainUnreachable(reason, ends);
@@ -169,7 +165,7 @@ function describeInvitation(ends: LinkEnds): string {
 }
 
 function explainOtherCluster(message: string, { url }: LinkEnds): LinkFailure {
-  // The refusal has no field for the two cluster names. Its message quotes them.
+  // eslint-disable-next-line rumeur/no-error-text -- A `goodbye` has no field for the two cluster names.
   const isDemo = message.includes(`'${DEMO_CLUSTER}'`);
   const fix = `if the address is wrong, run \`rumeur <config> removePeer ${url}\`. Otherwise restart the new peer with the cluster.name of the other and an empty dataDir`;
   return { cause: 'CLUSTER_MISMATCH', message, fix: isDemo ? STOP_DEMO_HINT : fix };

@@ -31,8 +31,8 @@ test('after kill -9 of the peer and of the CLI, another run finishes every count
   const ports = await findFreePorts(2);
   const gossip = { dialBackoffMs: [20, 200] } as const;
   const [a, b] = await Promise.all([
-    cluster.start('a', { port: ports[0] as number, peers: ports, buckets, gossip }),
-    cluster.start('b', { port: ports[1] as number, peers: ports, buckets, gossip }),
+    cluster.start('a', { port: ports[0], peers: ports, buckets, gossip }),
+    cluster.start('b', { port: ports[1], peers: ports, buckets, gossip }),
   ]);
   const waitForWrites = (bucket: string) =>
     eventually('the restore has begun', async () => (await b.status()).buckets[bucket]?.keys, {

@@ -27,7 +27,7 @@ const ignore = (): void => undefined;
 
 async function createApplication(page: string): Promise<RequestListener> {
   const scripts = await serveClient();
-  track({ close: () => Promise.resolve(scripts.close()) });
+  track({ close: () => Promise.resolve().then(() => scripts.close()) });
   return ({ url = '' }, response) => {
     if (url.endsWith('.js')) {
       request(scripts.origin + url, (script) => script.pipe(response.writeHead(200, script.headers))).end();

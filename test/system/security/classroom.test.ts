@@ -71,11 +71,9 @@ test('a crash of the inviter gives no use back', async () => {
 });
 
 test('join refuses to merge the last class into the next one, and leaves the invitation unused', async () => {
-  const [former, student, other] = [
-    await configure('former'),
-    await configure('student'),
-    await configure('other'),
-  ];
+  const former = await configure('former');
+  const student = await configure('student');
+  const other = await configure('other');
   await former.start();
   await student.cli('join', (await former.cli('invite')).stdout);
   await student.start();
@@ -94,7 +92,8 @@ test('join refuses to merge the last class into the next one, and leaves the inv
 });
 
 test('a member needs no option for an inviter that joined while it was offline', async () => {
-  const [absent, helper] = [await configure('absent'), await configure('helper')];
+  const absent = await configure('absent');
+  const helper = await configure('helper');
   await absent.cli('join', await invite(1));
   await helper.cli('join', await invite(1));
   await helper.start();

@@ -287,8 +287,9 @@ test('the health checks have the severities of doctor', () => {
   const otherChecks =
     /^(CONNECTOR_.*|PEER_(UNREACHABLE|STALLED)|.*_SLOW|EVENT_LOOP_BLOCKED|HOLDER_.*|CALLER_.*)$/;
   const shared = Object.entries(CODES).filter(([code]) => code in HEALTH_FIXES || otherChecks.test(code));
-  for (const [code, [, severity]] of shared)
+  for (const [code, [, severity]] of shared) {
     expect(`${code} ${getSeverity(code)}`).toBe(`${code} ${severity}`);
+  }
 });
 
 test('counts set members apart from keys, and omits the state of connectors', () => {
