@@ -5,17 +5,19 @@
  * The keys under one write grant form an *area*. With `{sub}`, an area belongs to one subject, and otherwise all
  * subjects share it. The peer counts an area when it is first written. It then adds what each write adds, and
  * counts again to learn of deletes, expiries and the writes of other peers.
+ *
+ * An estimate may admit a write, but never refuses one. A write that seems not to fit waits for the pending
+ * writes of its area, for the leader's commits and for a new count. If that takes too long, its error is retryable.
  */
 import QuickLRU from 'quick-lru';
 import type { Config } from '../../config/config.js';
+import { sleep } from '../../contract/abort.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Action } from '../../contract/operation.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { TokenBucket } from '../../model/base/token-bucket.js';
 import type { Cell } from '../../model/cell.js';
 import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
 import { toUserName } from '../../model/placement/stored-names.js';
@@ -24,48 +26,30 @@ import { PRESENT, toSetMemberKey } from '../../model/policies/set.js';
 import { covers, type Grant, SOME_KEY } from '../../model/security/grant.js';
 import { filterVisible, type ReadClock } from '../../model/ttl.js';
 import type { StoredValue } from '../../model/base/stored-value.js';
-import { estimateOpSize, type RawPutOp } from '../../model/write-op.js';
+import { checkPrecondition, estimateOpSize, type PutOp, type RawPutOp } from '../../model/write-op.js';
+import { dotToText } from '../../model/vector/dot.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import { measureEntries } from '../kv/reads/rows.js';
 import { findTraits } from '../../contract/operations/operation-table.js';
+import {
+  add,
+  findExceeded,
+  type Growth,
+  type KeyChange,
+  NO_USAGE,
+  StorageArea,
+  type StoredKey,
+  type Usage,
+} from './storage-area.js';
 
 const MAX_AREAS = 16_384;
 /** A deleted or expired key stays in the heap until it is collected. An area has this much extra room for those. */
 const MAX_DELETED_KEYS = 10_000;
 const RECOUNT_AFTER_MS = 5000;
-/** Limits how many keys the counts of one area visit, because each write at the cap asks for a count. */
-const COUNT_RATE = { burst: 100_000, perMs: 10 };
-/** What a count costs even if it finds no key, in visited keys. */
-const COUNT_OVERHEAD = 50;
-
-/** `keys` counts the keys that have a value. `indexed` also counts the deleted and expired ones. */
-type Usage = Record<'keys' | 'bytes' | 'indexed', number>;
-
-/** The most that a key can use once its pending writes have ended. */
-interface Reservation {
-  readonly bucket: BucketName;
-  readonly key: string;
-  readonly usage: Usage;
-  readonly writes: number;
-}
-
-/** What one write adds to an area. */
-interface Growth {
-  readonly added: Usage;
-  readonly reservations: Map<string, Reservation>;
-}
-
-interface Area {
-  readonly grant: Grant;
-  /** The last count, plus the growth by the writes that it may have missed. */
-  estimate: Usage;
-  /** By bucket and key, so that concurrent writes of one key count once. */
-  readonly reservations: Map<string, Reservation>;
-  readonly countBudget: TokenBucket;
-  countedAt: number;
-}
+/** How long a write may wait to learn whether it fits. With the default cap, a count is at most 2 s away. */
+const MAX_ROOM_WAIT_MS = 3000;
 
 /** A call of a subject, with its parsed arguments. */
 interface SubjectCall {
@@ -78,25 +62,11 @@ interface SubjectCall {
   readonly options: Options;
 }
 
-const DIMENSIONS = ['keys', 'bytes', 'indexed'] as const;
-const createUsage = (): Usage => ({ keys: 0, bytes: 0, indexed: 0 });
-
-/** Adds to `total` by how much `after` exceeds `before`. */
-function addGrowth(total: Usage, after: Usage, before = createUsage()): void {
-  for (const name of DIMENSIONS) total[name] += Math.max(0, after[name] - before[name]);
-}
-
-function reserve(area: Area, { added, reservations }: Growth): void {
-  addGrowth(area.estimate, added);
-  for (const [id, reservation] of reservations) area.reservations.set(id, reservation);
-}
-
-function release(area: Area, { reservations }: Growth): void {
-  for (const id of reservations.keys()) {
-    const held = area.reservations.get(id);
-    if (held && held.writes > 1) area.reservations.set(id, { ...held, writes: held.writes - 1 });
-    else area.reservations.delete(id);
-  }
+/** One try to admit a call. Times are from `performance.now`. */
+interface Attempt {
+  readonly arrivedAt: number;
+  /** Set if the call has just waited for the writes that were pending or committed at this time. */
+  readonly settledSince?: number;
 }
 
 export class SubjectStorage {
@@ -107,9 +77,9 @@ export class SubjectStorage {
   readonly #clock: ReadClock;
   readonly #cap: Usage;
   /** The map keeps up to twice its `maxSize`. */
-  readonly #areas = new QuickLRU<string, Area>({ maxSize: MAX_AREAS / 2 });
+  readonly #areas = new QuickLRU<string, StorageArea>({ maxSize: MAX_AREAS / 2 });
   /** By caller id. Each entry belongs to a pending request. */
-  readonly #waitingForSort = new Map<string, Promise<void>>();
+  readonly #waiting = new Map<string, Promise<unknown>>();
 
   /** @param maxWriteBytes the limit on the pending writes of all callers */
   constructor(
@@ -132,21 +102,45 @@ export class SubjectStorage {
    * @throws `LIMIT_REACHED`, `MEMORY_FULL` or `OVERLOADED` for a write
    */
   run<R>(call: SubjectCall, start: () => MaybePromise<R>): MaybePromise<R> {
+    return this.#run(call, start, { arrivedAt: performance.now() });
+  }
+
+  #run<R>(call: SubjectCall, start: () => MaybePromise<R>, attempt: Attempt): MaybePromise<R> {
     const { callerId = '' } = call.auth;
     // Later calls must not overtake a write that waits.
-    const waiting = this.#waitingForSort.get(callerId);
-    if (waiting) return waiting.then(() => this.run(call, start));
+    const waiting = this.#waiting.get(callerId);
+    if (waiting) return waiting.then(() => this.#run(call, start, attempt));
     if (call.operation.access === 'read') return start();
     const bucket = this.#engine.bucket(getBucket(call.options));
     // A count needs the keys in order. The peer sorts a bucket only once, in short steps.
     const sorting = this.#reads.whenOrdered(bucket.name);
-    if (!sorting) return this.#admit(call, bucket, start);
-    const sorted = sorting.finally(() => this.#waitingForSort.delete(callerId));
-    this.#waitingForSort.set(callerId, sorted);
-    return this.run(call, start);
+    if (sorting)
+      return this.#runAfter(
+        sorting.then(() => attempt),
+        call,
+        start,
+      );
+    return this.#admit(call, bucket, start, attempt);
   }
 
-  #admit<R>(write: SubjectCall, bucket: BucketState, start: () => MaybePromise<R>): Promise<R> {
+  /** Holds back the caller's later calls until `wait` has ended. Its error fails only this call. */
+  #runAfter<R>(wait: Promise<Attempt>, call: SubjectCall, start: () => MaybePromise<R>): Promise<R> {
+    const { callerId = '' } = call.auth;
+    const ended = wait.finally(() => this.#waiting.delete(callerId));
+    const result = ended.then((attempt) => this.#run(call, start, attempt));
+    this.#waiting.set(
+      callerId,
+      ended.catch(() => undefined),
+    );
+    return result;
+  }
+
+  #admit<R>(
+    write: SubjectCall,
+    bucket: BucketState,
+    start: () => MaybePromise<R>,
+    attempt: Attempt,
+  ): Promise<R> {
     const ops = listOps(write, bucket.policy);
     const bytes = ops.reduce((total, op) => total + estimateOpSize(op), 0);
     const { callerId } = write.auth;
@@ -156,56 +150,96 @@ export class SubjectStorage {
         hint: 'retry, or send smaller writes',
       });
     }
-    if (isLeaderSetAdd(write, bucket.policy)) this.#checkLeaderSet(write, bucket);
+    const overfillsSet = isLeaderSetAdd(write, bucket.policy) && this.#overfillsLeaderSet(write, bucket);
+    if (overfillsSet && attempt.settledSince !== undefined) throw createCapError('keys', this.#cap.keys);
     const growths = this.#measureGrowths(write, bucket, ops);
-    for (const [area, { added }] of growths) this.#checkRoom(area, added);
-    for (const [area, growth] of growths) reserve(area, growth);
+    for (const [area, growth] of growths) {
+      if (!overfillsSet && this.#hasRoom(area, growth, bucket, attempt)) continue;
+      const counted = area.findSettledUsage(bucket.name, attempt.arrivedAt);
+      const isCopyCurrent = counted !== undefined || attempt.settledSince !== undefined;
+      if (isCopyCurrent) this.#checkPreconditions(write, bucket, ops);
+      const exceeded = counted && findExceeded(counted, growth, this.#cap);
+      if (exceeded) throw createCapError(exceeded, this.#cap[exceeded]);
+      return this.#runAfter(this.#settle(area, bucket, attempt), write, start);
+    }
+    return this.#start(growths, callerId, bytes, start);
+  }
+
+  #start<R>(
+    growths: ReadonlyMap<StorageArea, Growth>,
+    callerId: string | undefined,
+    bytes: number,
+    start: () => MaybePromise<R>,
+  ): Promise<R> {
+    for (const [area, growth] of growths) area.reserve(growth);
     this.pendingBytes.charge(callerId, bytes);
-    const run = async (): Promise<R> => start();
-    return run().finally(() => {
+    const end = (hasSucceeded: boolean): void => {
       this.pendingBytes.charge(callerId, -bytes);
-      for (const [area, growth] of growths) release(area, growth);
-    });
+      const isReadable = this.#engine.state.error === undefined;
+      for (const [area, growth] of growths) {
+        area.pendingWrites.delete(ended);
+        area.release(growth, hasSucceeded && isReadable);
+      }
+    };
+    const run = async (): Promise<R> => start();
+    const result = run();
+    const ended = result.then(
+      () => end(true),
+      () => end(false),
+    );
+    for (const area of growths.keys()) area.pendingWrites.add(ended);
+    return ended.then(() => result);
   }
 
   /** A count sees a set in a leader bucket as one key, so the cap applies to the members of each such set. */
-  #checkLeaderSet({ args }: SubjectCall, bucket: BucketState): void {
+  #overfillsLeaderSet({ args }: SubjectCall, bucket: BucketState): boolean {
     const [key, added] = args as [string, string[]];
     const value = filterVisible(this.#reads.reader.cell(bucket, key), this.#clock).at(-1)?.value;
     const stored = value?.startsWith('[') ? (JSON.parse(value) as unknown[]) : [];
     const { size } = new Set([...stored, ...added]);
-    if (size > stored.length && size > this.#cap.keys) throw createCapError('keys', this.#cap.keys);
+    return size > stored.length && size > this.#cap.keys;
   }
 
-  /** Returns what a write adds to each area. A delete may fail, so only a count finds what it has freed. */
-  #measureGrowths(write: SubjectCall, bucket: BucketState, ops: readonly RawPutOp[]): Map<Area, Growth> {
+  #measureGrowths(
+    write: SubjectCall,
+    bucket: BucketState,
+    ops: readonly RawPutOp[],
+  ): Map<StorageArea, Growth> {
     const { subjectGrants = [] } = write.auth;
+    const { usesConsensus, storesSetMembers } = bucket.policy;
     const name = toUserName(bucket.name);
-    // A write with a context may add a sibling, and replace nothing.
-    const keepsValue = write.options.context !== undefined || isLeaderSetAdd(write, bucket.policy);
-    const growths = new Map<Area, Growth>();
+    const changesByArea = new Map<StorageArea, Map<string, KeyChange>>();
     for (const op of ops) {
       const cell = this.#reads.reader.cell(bucket, op.key);
-      // The removal of an absent set member stores no tombstone.
-      const addsNothing = op.value === null && (cell.length > 0 || bucket.policy.storesSetMembers);
-      if (addsNothing) continue;
-      this.#checkHeap();
       // The grant covers the key of a set, and not always the store keys of its members.
       const key = typeof write.args[0] === 'string' ? write.args[0] : op.key;
       const grant = subjectGrants.find((candidate) => covers(candidate, 'write', name, key));
       if (!grant) throw new RumeurError('INTERNAL', 'no grant covers an authorized write');
       const area = this.#getArea(grant);
-      const growth = getOrCreate(growths, area, () => ({ added: createUsage(), reservations: new Map() }));
-      const id = `${bucket.name}:${op.key}`;
-      const pending = area.reservations.get(id);
-      const reserved = growth.reservations.get(id) ?? pending;
-      const before = reserved?.usage ?? this.#measure(cell);
-      const usage = predictUsage(before, op, keepsValue);
-      addGrowth(growth.added, usage, before);
-      const writes = (pending?.writes ?? 0) + 1;
-      growth.reservations.set(id, { bucket: bucket.name, key: op.key, usage, writes });
+      const changes = getOrCreate(changesByArea, area, () => new Map<string, KeyChange>());
+      // The removal of an absent set member stores no tombstone.
+      if (op.value === null && cell.length === 0 && storesSetMembers) continue;
+      if (op.value !== null || cell.length === 0) this.#checkHeap();
+      // Each op of a batch sees the earlier ones, so only the first op of a key can pin its stored value.
+      const earlier = changes.get(op.key);
+      const isPinned = earlier?.isPinned ?? (usesConsensus && this.#hasVersion(cell, op.ifVersion));
+      const storedKey = { bucket: bucket.name, key: op.key };
+      const stored = this.#measure(cell);
+      const before = earlier?.after ?? area.findReserved(storedKey) ?? stored;
+      // A write with a context may add a sibling, and replace nothing.
+      const hasContext = (op.context ?? write.options.context) !== undefined;
+      const after = predictUsage(before, op, hasContext || isLeaderSetAdd(write, bucket.policy));
+      changes.set(op.key, { bucket: bucket.name, key: op.key, stored, after, isPinned });
     }
+    const growths = new Map<StorageArea, Growth>();
+    for (const [area, changes] of changesByArea) growths.set(area, area.measureGrowth([...changes.values()]));
     return growths;
+  }
+
+  #hasVersion(cell: Cell, version: string | null | undefined): boolean {
+    if (typeof version !== 'string') return false;
+    const current = filterVisible(cell, this.#clock).at(-1);
+    return current !== undefined && dotToText(current) === version;
   }
 
   #measure(cell: Cell): Usage {
@@ -229,67 +263,106 @@ export class SubjectStorage {
     );
   }
 
-  #checkRoom(area: Area, growth: Usage): void {
+  /** Counts the area again if that is due and its budget allows it. */
+  #hasRoom(area: StorageArea, growth: Growth, bucket: BucketState, { settledSince }: Attempt): boolean {
+    const addsNothing = Object.values(growth.net).every((amount) => amount <= 0);
+    if (addsNothing) return true;
+    const isSettled = settledSince !== undefined;
+    // A follower may still have keys that the leader has deleted.
+    const mayBeStale = bucket.policy.usesConsensus && !isSettled;
+    const trusted = mayBeStale ? { ...growth, freed: NO_USAGE } : growth;
+    const fits = (usage: Usage): boolean => findExceeded(usage, trusted, this.#cap) === undefined;
     const now = performance.now();
-    const findExceeded = (): keyof Usage | undefined =>
-      DIMENSIONS.find((name) => growth[name] > 0 && area.estimate[name] + growth[name] > this.#cap[name]);
-    const needsCount = now - area.countedAt > RECOUNT_AFTER_MS || findExceeded() !== undefined;
-    if (needsCount && area.countBudget.readyAt(now) <= now) {
-      area.estimate = this.#count(area);
-      area.countBudget.spend(now, COUNT_OVERHEAD + area.estimate.indexed);
-      area.countedAt = now;
+    // A count before the wait could not refuse the write, and would use up the budget for the one that can.
+    const canDecide = isSettled || fits(area.reducedEstimate);
+    const isDue = now - area.countedAt > RECOUNT_AFTER_MS || !fits(area.estimate);
+    if (isDue && canDecide && area.countBudget.readyAt(now) <= now) {
+      const usage = this.#count(area.grant);
+      area.recordCount(usage, now);
+      if (isSettled) area.settledCount = { since: settledSince, bucket: bucket.name, usage };
     }
-    const exceeded = findExceeded();
-    if (exceeded) throw createCapError(exceeded, this.#cap[exceeded]);
+    return fits(area.reducedEstimate);
   }
 
-  #getArea(grant: Grant): Area {
+  /** A batch with an outdated version may fit once the client has read the keys again. */
+  #checkPreconditions({ options }: SubjectCall, bucket: BucketState, ops: readonly RawPutOp[]): void {
+    if (!bucket.policy.usesConsensus) return;
+    const { reader } = this.#reads;
+    const { idempotencyKey } = options;
+    // The first attempt of a repeated write may have changed the versions itself.
+    if (idempotencyKey !== undefined && reader.readRecords(bucket, idempotencyKey).length > 0) return;
+    const checked = new Set<string>();
+    for (const op of ops) {
+      if (checked.has(op.key)) continue;
+      checked.add(op.key);
+      checkPrecondition(filterVisible(reader.cell(bucket, op.key), this.#clock), op as PutOp);
+    }
+  }
+
+  /** Waits until a count can tell whether a write fits. @throws `OVERLOADED`, or the error of a read barrier */
+  async #settle(area: StorageArea, bucket: BucketState, attempt: Attempt): Promise<Attempt> {
+    const { arrivedAt } = attempt;
+    const deadline = arrivedAt + MAX_ROOM_WAIT_MS;
+    // The first wait ignores the budget, because a pending delete may make room without a count.
+    const isFirstWait = attempt.settledSince === undefined;
+    const now = performance.now();
+    const readyAt = isFirstWait ? now : area.countBudget.readyAt(now);
+    if (readyAt >= deadline) throw createUndecidedError();
+    if (readyAt > now) await sleep(Math.ceil(readyAt - now));
+    const settledSince = performance.now();
+    const writes = [...area.pendingWrites];
+    if (bucket.policy.usesConsensus) {
+      writes.push(this.#engine.propose(bucket.name, { do: 'read', keys: [] }, MAX_ROOM_WAIT_MS));
+    }
+    await waitUntil(deadline, Promise.all(writes));
+    return { arrivedAt, settledSince };
+  }
+
+  #getArea(grant: Grant): StorageArea {
     const { bucket, key, isPrefix } = grant;
     const id = `${bucket}:${key}${isPrefix ? '*' : ''}`;
     const known = this.#areas.get(id);
     if (known) return known;
-    const countBudget = new TokenBucket(performance.now(), COUNT_RATE);
-    const area: Area = {
-      grant,
-      estimate: createUsage(),
-      reservations: new Map(),
-      countBudget,
-      countedAt: -Infinity,
-    };
+    const area = new StorageArea(grant, this.#measureKey);
     this.#areas.set(id, area);
     return area;
   }
 
+  readonly #measureKey = ({ bucket, key }: StoredKey): Usage =>
+    this.#measure(this.#engine.state.view.get(bucket, key));
+
   /** Counts an area in all buckets and shards of this peer. It stops early if the area is full. */
-  #count({ grant, reservations }: Area): Usage {
+  #count(grant: Grant): Usage {
     const { view } = this.#engine.state;
     // The members of a set follow its key, after the character U+0000.
     const range = grant.isPrefix ? { prefix: grant.key } : { from: grant.key, to: `${grant.key}\u0001` };
-    const usage = createUsage();
+    let usage = NO_USAGE;
     for (const { name } of this.#engine.buckets()) {
       if (!covers(grant, 'write', toUserName(name), SOME_KEY)) continue;
       // The write has waited only for its own bucket. A later count includes this one.
       const isSorting = this.#reads.whenOrdered(name) !== undefined;
       if (isSorting) continue;
       for (const cell of view.cells(name, excludeIdempotencyRecords(range))) {
-        addGrowth(usage, this.#measure(cell));
-        if (usage.indexed > this.#cap.indexed) return { ...this.#cap };
+        usage = add(usage, this.#measure(cell));
+        if (usage.indexed > this.#cap.indexed) return usage;
       }
-    }
-    // The store may already have a write that has not ended.
-    for (const { bucket, key, usage: reserved } of reservations.values()) {
-      addGrowth(usage, reserved, this.#measure(view.get(bucket, key)));
     }
     return usage;
   }
 }
 
-/** Returns the most that a key uses after a write, whether that write succeeds or not. */
+function waitUntil(deadline: number, work: Promise<unknown>): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(createUndecidedError()), deadline - performance.now());
+    void work.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
+/** Returns what a key uses if the op succeeds. */
 function predictUsage(before: Usage, op: RawPutOp, keepsValue: boolean): Usage {
-  if (op.value === null) return { ...before, indexed: 1 };
-  const written = measureEntries([op]);
-  const bytes = keepsValue ? before.bytes + written : Math.max(before.bytes, written);
-  return { keys: 1, bytes, indexed: 1 };
+  const kept = keepsValue ? before : NO_USAGE;
+  if (op.value === null) return { ...kept, indexed: 1 };
+  return { keys: 1, bytes: kept.bytes + measureEntries([op]), indexed: 1 };
 }
 
 /** A leader bucket stores a set as one array. */
@@ -298,17 +371,18 @@ const isLeaderSetAdd = ({ operation }: SubjectCall, { usesConsensus }: Policy): 
 
 /** Describes a write as puts and deletes. The value of a counter is too small to matter. */
 function listOps(
-  { operation: { name }, args }: SubjectCall,
+  { operation: { name }, args, options: { ifVersion } }: SubjectCall,
   { storesSetMembers }: Policy,
 ): readonly RawPutOp[] {
   const key = args[0] as string;
+  const condition = ifVersion === undefined ? {} : { ifVersion };
   const listMemberOps = (value: StoredValue | null): RawPutOp[] =>
     (args[1] as string[]).map((member) => ({ key: toSetMemberKey(key, member), value }));
   switch (findTraits(name)?.effect) {
     case 'batch':
       return args[0] as RawPutOp[];
     case 'put':
-      return [{ key, value: args[1] as StoredValue }];
+      return [{ key, value: args[1] as StoredValue, ...condition }];
     case 'delete':
       return [{ key, value: null }];
     case 'increment':
@@ -324,10 +398,15 @@ function listOps(
   }
 }
 
+const createUndecidedError = (): RumeurError =>
+  new RumeurError('OVERLOADED', 'nothing was written: the peer cannot tell yet whether the user has room', {
+    hint: 'retry in a few seconds',
+  });
+
 function createCapError(dimension: keyof Usage, cap: number): RumeurError {
   if (dimension === 'indexed') {
     return new RumeurError(
-      'LIMIT_REACHED',
+      'OVERLOADED',
       `nothing was written: the user has ${cap} keys, including deleted ones`,
       {
         hint: 'retry once the peer has collected the deleted keys; `status` names any peer that delays this',

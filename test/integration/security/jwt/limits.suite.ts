@@ -125,7 +125,7 @@ describe('limits', () => {
       const deleteAbsent = (round: number) =>
         ann.batch(listPairs(`users/ann/${round}.`, 1000).map(([key]) => ({ key, deleted: true })));
       for (let round = 0; round < 10; round++) await deleteAbsent(round);
-      await expect(deleteAbsent(10)).rejects.toMatchObject(AT_CAP);
+      await expect(deleteAbsent(10)).rejects.toMatchObject({ code: 'OVERLOADED', retryable: true });
     });
 
     test('outlasts a restart, and applies at another peer', async () => {
