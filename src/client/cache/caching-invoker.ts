@@ -24,9 +24,8 @@ import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation
 import type { CacheStats } from '../../contract/types/cache.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isRecord } from '../../model/base/is-json.js';
-import { CallGuard } from '../call-guard.js';
+import type { CallGuard } from '../call-guard.js';
 import { getBucketOption, getTextOption, listCallKeys } from '../flow/call-keys.js';
-import { Lifetime } from '../lifetime.js';
 import type { ParsedCacheRule } from './cache-rules.js';
 import { type CachedRow, PrefixCache } from './prefix-cache.js';
 
@@ -53,11 +52,14 @@ export class CachingInvoker implements Invoker {
 
   /**
    * Waits until each feed has started. A cache whose bucket is temporarily unavailable starts later.
+   * @param guard opens the feeds at `base`
    * @throws `FORBIDDEN`, `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`; `base` is then closed
    */
-  static async open(base: Invoker, settings: CacheSettings): Promise<Invoker> {
+  static async open(base: Invoker, guard: CallGuard, settings: CacheSettings): Promise<Invoker> {
     const invoker = new CachingInvoker(base, settings);
-    const starts = invoker.#caches.map((cache) => waitAtMost(invoker.#startFeed(cache), settings.timeoutMs));
+    const starts = invoker.#caches.map((cache) =>
+      waitAtMost(invoker.#startFeed(cache, guard), settings.timeoutMs),
+    );
     const refusal = (await Promise.all(starts)).find(Boolean);
     invoker.#isOpening = false;
     if (!refusal) return invoker;
@@ -66,13 +68,17 @@ export class CachingInvoker implements Invoker {
   }
 
   /** Resolves after the first attempt, with its error if no retry can cure it. */
-  #startFeed(cache: PrefixCache): Promise<RumeurError | undefined> {
+  #startFeed(cache: PrefixCache, guard: CallGuard): Promise<RumeurError | undefined> {
     const { bucket, prefix } = cache.rule;
-    const guard = new CallGuard(this.#base, new Lifetime(), bucket);
     return new Promise((resolve) => {
       const follower: FeedFollower<ItemOf<'watch', 'stored'>> = {
         open: (options) =>
-          guard.stream('watch', [], options, (item) => item, { prefix, since: 'now', purpose: 'cache' }),
+          guard.stream('watch', [], options, (item) => item, {
+            bucket,
+            prefix,
+            since: 'now',
+            purpose: 'cache',
+          }),
         onPage({ changes, liveCursor }) {
           for (const { key } of changes) cache.invalidate(key);
           cache.setCursor(liveCursor);

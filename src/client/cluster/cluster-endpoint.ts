@@ -55,9 +55,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   stoppingAt = -Infinity;
   /** The latest time at which a write that was sent may still be executed. */
   writesExpireAt = -Infinity;
-  /** When the last probe or dial started, and whether it is pending. */
+  /** When the last probe or dial started. */
   probedAt = -Infinity;
-  isProbing = false;
   rttMs: number | null = null;
   lastRttMs = 0;
   silentMs = 0;
@@ -74,6 +73,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   #sinceListingMs = 0;
   /** The calls without a reply. Unlike `inFlight`, it includes those that block, such as a lock request. */
   #pendingCalls = 0;
+  #isProbing = false;
   #idleMs = 0;
   /** How much longer a drain waits for the calls in flight. `undefined` unless the endpoint is draining. */
   #drainMs: number | undefined;
@@ -90,7 +90,11 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   get circuit(): EndpointInfo['circuit'] {
     if (this.#breaker.isClosed) return 'closed';
-    return this.isProbing ? 'half-open' : 'open';
+    return this.#isProbing ? 'half-open' : 'open';
+  }
+
+  get isDialling(): boolean {
+    return this.#isProbing && !this.connection;
   }
 
   get isLone(): boolean {
@@ -114,7 +118,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
         return;
       }
     }
-    if (this.isProbing) {
+    if (this.#isProbing) {
       // An attempt to connect has its own time limit, so it does not count as silence.
       if (this.connection) this.silentMs += TICK_MS;
       return;
@@ -141,8 +145,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   async #runProbe(): Promise<void> {
-    if (this.isProbing) return;
-    this.isProbing = true;
+    if (this.#isProbing) return;
+    this.#isProbing = true;
     this.#idleMs = 0;
     this.probedAt = performance.now();
     let report: PeerReport | undefined;
@@ -152,7 +156,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     } catch (thrown) {
       this.#recordFailure(toRumeurError(thrown));
     }
-    this.isProbing = false;
+    this.#isProbing = false;
     this.isStale = false;
     this.#host.onChange(this, report);
   }

@@ -79,6 +79,8 @@ export interface PoolOptions
 }
 
 const isDiscovered = (endpoint: ClusterEndpoint): boolean => endpoint.listedAt !== undefined;
+const hasRefused = ({ error }: ClusterEndpoint): boolean =>
+  error !== undefined && REFUSALS.includes(error.code);
 
 export class EndpointPool {
   /** The limits of the peer that connected last. All peers of a cluster should have the same limits. */
@@ -450,9 +452,7 @@ export class EndpointPool {
   /** Whether every listed endpoint has refused this client since a time, so that waiting is pointless. */
   isRefusedSince(time: number): boolean {
     if (this.#available.length > 0) return false;
-    return this.#listed.every(
-      ({ error, failedAt }) => error && REFUSALS.includes(error.code) && failedAt >= time,
-    );
+    return this.#listed.every((endpoint) => hasRefused(endpoint) && endpoint.failedAt >= time);
   }
 
   /** Whether even a later attempt is pointless, unless the application or an operator changes something. */
@@ -464,7 +464,7 @@ export class EndpointPool {
   /** Returns the refusal of a listed endpoint, unless another endpoint accepts calls. */
   findRefusal(): RumeurError | undefined {
     if (this.#available.length > 0) return undefined;
-    const refused = this.#listed.filter(({ isUp, error }) => !isUp && error && REFUSALS.includes(error.code));
+    const refused = this.#listed.filter(hasRefused);
     // The endpoints fail at different times, and only the latest failure describes the present.
     return refused.sort((a, b) => b.failedAt - a.failedAt)[0]?.error;
   }

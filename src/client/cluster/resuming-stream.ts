@@ -60,7 +60,7 @@ export class ResumingStream implements StreamSource {
   /** The last change of each key since the cursor. */
   #recent = new Map<unknown, StreamItem>();
   #recentBytes = 0;
-  /** The value of `#recent` at the last failover. The resumed stream may repeat these changes. */
+  /** The value of `#recent` at the last failover. A resumed watch may repeat these changes. */
   #repeatable = new Map<unknown, StreamItem>();
   /** Notified when the reader has emptied the buffer. */
   readonly #emptied = new ConditionVariable();
@@ -208,13 +208,10 @@ export class ResumingStream implements StreamSource {
     }
     // The stream can resume from either kind of cursor.
     const { partialCursor, cursor = partialCursor, ...change } = item;
-    const isNew = 'key' in change && !this.#isRepeated(change);
-    const isMarker = !('key' in item || 'upToDate' in item);
     if (this.#isFeed) {
-      // The reader of a feed needs each cursor, even if its change is a repetition. Markers stay internal.
-      const endsPage = cursor !== undefined && !isMarker;
-      if (isNew || endsPage) this.#buffer.push(item, bytes);
-    } else if (isNew) {
+      // Markers stay internal.
+      if ('key' in item || 'upToDate' in item) this.#buffer.push(item, bytes);
+    } else if ('key' in item && !this.#isRepeated(change)) {
       this.#buffer.push(change, bytes);
     }
     // After an overflow, the cursor must not move past the dropped change.

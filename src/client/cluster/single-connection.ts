@@ -22,7 +22,7 @@ const isSound = (endpoint: ClusterEndpoint): boolean =>
 
 /** Returns the endpoint whose last probe is the oldest. A tie is random, so that clients spread over the peers. */
 function findNext(endpoints: readonly ClusterEndpoint[]): ClusterEndpoint | undefined {
-  const idle = endpoints.filter(({ connection, isProbing }) => !connection && !isProbing);
+  const idle = endpoints.filter(({ connection, isDialling }) => !connection && !isDialling);
   let next = idle[Math.floor(Math.random() * idle.length)];
   for (const endpoint of idle) {
     if (next && endpoint.probedAt < next.probedAt) next = endpoint;
@@ -64,8 +64,7 @@ export class SingleConnection {
 
   #getPauseMs(all: readonly ClusterEndpoint[], isCallerWaiting: boolean): number {
     // An address that swallows packets delays the next dial only briefly.
-    const isDialling = all.some(({ connection, isProbing }) => !connection && isProbing);
-    const minMs = isDialling ? SUSPECT_AFTER_MS : 0;
+    const minMs = all.some(({ isDialling }) => isDialling) ? SUSPECT_AFTER_MS : 0;
     const retries = this.#dials - this.#listedCount;
     if (retries < 0) return minMs;
     if (isCallerWaiting) return Math.max(minMs, REDIAL_INTERVAL_MS);
@@ -80,9 +79,8 @@ export class SingleConnection {
   dialForCall(candidates: readonly ClusterEndpoint[]): boolean {
     const now = performance.now();
     this.#neededAt = now;
-    const isPromising = ({ connection, isProbing, probedAt }: ClusterEndpoint): boolean =>
-      !connection && isProbing && now - probedAt < FROZEN_AFTER_MS;
-    if (candidates.some(isPromising)) return true;
+    if (candidates.some(({ isDialling, probedAt }) => isDialling && now - probedAt < FROZEN_AFTER_MS))
+      return true;
     const next = findNext(candidates.filter(({ failedAt }) => now - failedAt > LISTING_INTERVAL_MS));
     next?.forceProbe();
     return next !== undefined;
