@@ -92,8 +92,7 @@ export class CliSession {
    * @throws RumeurError `CONFIG_INVALID`; `ARGUMENT_INVALID` if neither provides a config
    */
   async config(addDefaults?: (fields: unknown) => unknown): Promise<Config> {
-    const { configFromEnv, loadConfig } = await import('../src/config/load-config.js');
-    const { EnvironmentOverrides } = await import('../src/config/environment.js');
+    const { configFromEnv, EnvironmentOverrides, loadConfig } = await import('./config-on-demand.js');
     const { env } = process;
     let file = this.#config;
     if (this.options.url === undefined) file ??= findDefaultConfig();

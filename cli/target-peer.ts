@@ -167,7 +167,7 @@ function readListenConfig(path: string): ListenConfig | undefined {
 }
 
 async function loadFullConfig(path: string): Promise<Config> {
-  const { loadConfig } = await import('../src/config/load-config.js');
+  const { loadConfig } = await import('./config-on-demand.js');
   return loadConfig(path, undefined, process.env);
 }
 

@@ -55,7 +55,7 @@ export const command: CommandModule = {
     // Listen for signals first, because Ctrl-C may arrive while the peer is still opening.
     const stopped = waitForShutdown();
     // Import lazily: the help needs none of these modules, and config errors are reported sooner.
-    const { EnvironmentOverrides } = await import('../../src/config/environment.js');
+    const { EnvironmentOverrides } = await import('../config-on-demand.js');
     for (const warning of new EnvironmentOverrides(process.env, { isOnlySource: false }).warnings) {
       printDiagnostic(`warning: ${warning}`);
     }
