@@ -14,8 +14,7 @@ import { LocalCopy } from './local-copy.js';
 import type { LocalBucket, LocalOptions } from './types.js';
 import { checkOptions } from './validation.js';
 
-export { CONFLICT } from './merge.js';
-export type * from './types.js';
+export * from './types.js';
 
 /**
  * Opens the copy that this browser profile has stored, and syncs it in the background. It needs no network.

@@ -5,10 +5,7 @@
 import { RumeurError } from '../client/connect-browser.js';
 import { copyJson, getField, isEqual, isRecord } from './json.js';
 import type { Change } from './records.js';
-import type { Conflict, Resolve } from './types.js';
-
-/** The result of `resolve` that rejects the write. */
-export const CONFLICT: unique symbol = Symbol.for('rumeur.conflict');
+import { CONFLICT, type Conflict, type Resolve } from './types.js';
 
 export const acceptIfEqual: Resolve = ({ mine, theirs }) => (isEqual(mine, theirs) ? mine : CONFLICT);
 

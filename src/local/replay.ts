@@ -1,6 +1,6 @@
-import { CONFLICT, merge } from './merge.js';
+import { merge } from './merge.js';
 import { getRow, type Pages, type Write } from './records.js';
-import type { Resolve } from './types.js';
+import { CONFLICT, type Resolve } from './types.js';
 
 /** Applies writes on top of the confirmed rows. The snapshot and the upload are both such a replay. */
 export class Replay {

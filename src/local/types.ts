@@ -1,5 +1,8 @@
 import type { AfterJson, BeforeJson, Database, ErrorCode, Json, RumeurError } from '../client/connect.js';
 
+/** The result of `resolve` that rejects the write. */
+export const CONFLICT: unique symbol = Symbol.for('rumeur.conflict');
+
 /** One value that this device and another writer have both changed. */
 export interface Conflict {
   readonly key: string;

@@ -1,8 +1,8 @@
 import { describe, expect, jest, test } from '@jest/globals';
 import fc from 'fast-check';
 import { copyJson, isEqual } from '../../../src/local/json.js';
-import { acceptIfEqual, CONFLICT, merge } from '../../../src/local/merge.js';
-import type { Resolve } from '../../../src/local/types.js';
+import { acceptIfEqual, merge } from '../../../src/local/merge.js';
+import { CONFLICT, type Resolve } from '../../../src/local/types.js';
 
 const mergeValues = (base: unknown, mine: unknown, theirs: unknown, resolve = acceptIfEqual): unknown =>
   merge({ key: 'k', base, value: mine }, theirs, resolve);
