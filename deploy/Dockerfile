@@ -16,7 +16,7 @@ RUN npm pkg set 'dependencies.@aws-sdk/client-s3=*' \
 FROM $BASE_IMAGE
 COPY --from=build /rumeur/node_modules /rumeur/node_modules
 COPY --from=build /rumeur/dist/bin /rumeur/dist/bin
-COPY --from=build /rumeur/dist/console/*.gz /rumeur/dist/console/LICENSES.txt /rumeur/dist/console/
+COPY --from=build /rumeur/dist/console/*.br /rumeur/dist/console/LICENSES.txt /rumeur/dist/console/
 COPY cli.js package.json LICENSE /rumeur/
 RUN chmod +x /rumeur/cli.js && ln -s /rumeur/cli.js /usr/local/bin/rumeur \
     && mkdir /data && chown 1000:1000 /data

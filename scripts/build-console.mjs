@@ -1,7 +1,7 @@
 // Bundles console/ into dist/console. The bundles contain their dependencies, so users need not install them.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
+import { brotliCompressSync, constants } from 'node:zlib';
 import { build } from 'esbuild';
 import { writeNotices } from './supply-chain/bundled.mjs';
 
@@ -43,20 +43,13 @@ const withoutStreams = {
   },
 };
 
-/** A peer never runs Socket.IO 2, so the console needs no advice on migrating from it. */
-const withoutMigrationAdvice = {
-  name: 'without-migration-advice',
-  setup(bundler) {
-    bundler.onLoad({ filter: /socket\.io-client.*[\\/]socket\.js$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8').replace(/"It seems you are trying [^"]*"/, '"invalid packet"'),
-    }));
-  },
-};
-
 /** Calls of `h` compress better than those of the automatic JSX runtime, which the tsconfig would select. */
 const CLASSIC_JSX = { jsxFactory: 'h', jsxFragment: 'Fragment', inject: ['preact'], tsconfigRaw: {} };
 
-/** Writes the gzipped bundles, and returns the esbuild metafile that lists their inputs. */
+/** The highest level, 11, takes twice as long and saves only 2%. */
+const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 10 } };
+
+/** Writes the compressed bundles, and returns the esbuild metafile that lists their inputs. */
 async function bundle(options) {
   const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,
@@ -72,7 +65,9 @@ async function bundle(options) {
     logLevel: 'warning',
     ...options,
   });
-  for (const { path, contents } of outputFiles) writeFileSync(`${path}.gz`, gzipSync(contents, { level: 9 }));
+  for (const { path, contents } of outputFiles) {
+    writeFileSync(`${path}.br`, brotliCompressSync(contents, BROTLI));
+  }
   return metafile;
 }
 
@@ -80,7 +75,7 @@ mkdirSync(`${ROOT}dist/console`, { recursive: true });
 const metafiles = await Promise.all([
   bundle({
     entryPoints: ['console/main.tsx', 'console/style.css'],
-    plugins: [withoutDefaultTransports, withoutStreams, withoutMigrationAdvice],
+    plugins: [withoutDefaultTransports, withoutStreams],
     ...CLASSIC_JSX,
   }),
   bundle({ entryPoints: ['src/reporting/space/measure-space.ts'] }),

@@ -150,7 +150,7 @@ test('concurrent commands in a fresh clone install once, and leave the other too
   rmSync(join(project, 'dist'), { recursive: true });
   cpSync(join(ROOT, 'cli.js'), join(project, 'cli.js'));
   write('output/bin/main.js', "import 'esbuild'; export const main = (args) => console.log(...args);");
-  write('output/console/main.js.gz', '');
+  write('output/console/main.js.br', '');
   write('output/.bundles-built', '');
   write(
     'scripts/build.mjs',

@@ -126,7 +126,7 @@ describe('the package', () => {
     const commonJs = [...exportedCommonJs, 'errors.cjs'];
     expect(top(inDist)).toEqual(['LICENSES.txt', 'bin', 'console', 'lib', 'types', ...commonJs].sort());
     expect(inDist).toEqual(
-      expect.arrayContaining(['console/worker.js.gz', 'console/LICENSES.txt', 'bin/LICENSES.txt']),
+      expect.arrayContaining(['console/worker.js.br', 'console/LICENSES.txt', 'bin/LICENSES.txt']),
     );
     const developmentFiles = packed.filter((path) =>
       /test(?!ing\.md)|\.tsbuildinfo|bench\/|internals\/|\.vitepress|\.rumeur/.test(path),

@@ -6,13 +6,14 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 // declarations would conflict.
 import modules from 'node:module';
 import { dirname, join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { promisify } from 'node:util';
+import { brotliDecompress, gzip } from 'node:zlib';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { matchesEtag } from './etag.js';
 
 const SCRIPT = '/console/main.js';
-/** The build output of `console/`. Each file is stored gzipped. */
+/** The build output of `console/`. Each file is stored compressed with Brotli. */
 const FILES: ReadonlyMap<string, string> = new Map([
   [SCRIPT, 'text/javascript'],
   ['/console/measure-space.js', 'text/javascript'],
@@ -21,8 +22,12 @@ const FILES: ReadonlyMap<string, string> = new Map([
 ]);
 /** The weight with which a client refuses an encoding: `;q=0` or `;q=0.0`, at the end of a list item. */
 const ZERO_WEIGHT = String.raw`;\s*q=0(\.0*)?(,|$)`;
-/** Matches `gzip` in `Accept-Encoding`, unless a zero weight follows. */
-const ACCEPTS_GZIP = new RegExp(String.raw`\bgzip\b(?!${ZERO_WEIGHT})`);
+/** The smallest comes first. Browsers accept Brotli only over HTTPS and from localhost. */
+const ENCODINGS = ['br', 'gzip'] as const;
+
+/** Whether `Accept-Encoding` names the encoding, without a zero weight. */
+const accepts = (header: string, encoding: string): boolean =>
+  new RegExp(String.raw`\b${encoding}\b(?!${ZERO_WEIGHT})`).test(header);
 
 /** Strangers can read the page, so its login command must contain no path. Nor does it then need escaping. */
 const PLAIN_WORDS = /^[\p{L}\p{N}_. -]+$/u;
@@ -30,7 +35,8 @@ const PLAIN_WORDS = /^[\p{L}\p{N}_. -]+$/u;
 type Report = (error: RumeurError, operation: string) => void;
 
 interface CachedFile {
-  readonly gzipped: Buffer;
+  readonly br: Buffer;
+  readonly gzip: Buffer;
   readonly plain: Buffer;
   readonly etag: string;
 }
@@ -95,16 +101,16 @@ export class ConsoleFiles {
   async #send(path: string, { headers }: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
       const file = await this.#load(path);
-      const useGzip = ACCEPTS_GZIP.test(headers['accept-encoding'] ?? '');
+      const encoding = ENCODINGS.find((name) => accepts(headers['accept-encoding'] ?? '', name));
       const isCached = matchesEtag(headers['if-none-match'], file.etag);
       const status = isCached ? HTTP_STATUS.notModified : HTTP_STATUS.ok;
       response.writeHead(status, {
         ...this.#headers,
         'content-type': `${FILES.get(path)}; charset=utf-8`,
         etag: file.etag,
-        ...(useGzip && { 'content-encoding': 'gzip' }),
+        ...(encoding && { 'content-encoding': encoding }),
       });
-      response.end(useGzip ? file.gzipped : file.plain);
+      response.end(file[encoding ?? 'plain']);
     } catch (thrown) {
       this.#sendMissing(thrown, response);
     }
@@ -127,8 +133,9 @@ async function read(path: string): Promise<CachedFile> {
   // module at different directory depths.
   const manifestPath = modules.createRequire(import.meta.url).resolve('rumeur/package.json');
   const root = dirname(manifestPath);
-  const gzipped = await readFile(join(root, 'dist', `${path}.gz`));
-  return { gzipped, plain: gunzipSync(gzipped), etag: `W/"${hash('sha256', gzipped, 'base64url')}"` };
+  const br = await readFile(join(root, 'dist', `${path}.br`));
+  const plain = await promisify(brotliDecompress)(br);
+  return { br, gzip: await promisify(gzip)(plain), plain, etag: `W/"${hash('sha256', br, 'base64url')}"` };
 }
 
 const MISSING = `The console is not in this build of Rumeur: dist/console is missing.
