@@ -51,7 +51,7 @@ describe.each([
     }));
     const select = (_route: unknown, tried?: Set<unknown>): unknown =>
       endpoints.find((endpoint) => !tried?.has(endpoint)) ?? endpoints[0];
-    const pool = { select, isLeaderBucket: () => false };
+    const pool = { select, dialUntried: () => false, isLeaderBucket: () => false };
     return new ClusterInvoker(pool as unknown as EndpointPool, { timeoutMs: clientTimeoutMs });
   }
 
