@@ -1,6 +1,7 @@
 // npm run chat and npm run todo: installs and builds if needed, then starts the named example.
 import { installAndBundle } from './setup.mjs';
 
-// The examples use Express, which is a development dependency.
-installAndBundle({ needsAllPackages: true });
-await import(`../examples/${process.argv[2]}/start.mjs`);
+const name = process.argv[2];
+// The chat uses Express, which is not among the basic packages.
+installAndBundle({ needsAllPackages: name === 'chat' });
+await import(`../examples/${name}/start.mjs`);

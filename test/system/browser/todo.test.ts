@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { appendFileSync, cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { eventuallyPasses } from '../../tools/eventually.js';
@@ -9,59 +10,155 @@ import { PeerFixture } from '../../tools/peer-fixture.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { launchChromium } from './chromium.js';
 
-async function startExample(fixture: PeerFixture) {
-  const [port = 0, peerPort = 0] = await findFreePorts(2);
-  const child = spawn(process.execPath, [join(ROOT, 'examples/todo/start.mjs')], {
+/** Runs a copy of the example, which a test may change. Express is not installed there. */
+async function startExample(fixture: PeerFixture, ports: readonly number[]) {
+  const [TODO_PORT, TODO_PORT_2, TODO_PEER] = ports.map(String);
+  const child = spawn(process.execPath, ['start.mjs'], {
     cwd: fixture.folder,
-    env: { ...process.env, TODO_PORT: String(port), TODO_PEER: String(peerPort) },
+    env: { ...process.env, TODO_PORT, TODO_PORT_2, TODO_PEER },
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   const exited = once(child, 'exit');
-  fixture.track({ close: () => child.kill() && exited });
+  const close = () => child.kill() && exited;
+  fixture.track({ close });
   await Promise.race([once(child.stdout, 'data'), exited]);
-  return { url: `http://localhost:${port}`, togglePeer: () => child.stdin.write('\n') };
+  const toggleNetwork = async (): Promise<void> => {
+    child.stdin.write('\n');
+    await once(child.stdout, 'data');
+  };
+  return { close, toggleNetwork };
+}
+
+/** Opens each device in a browser profile of its own, and adds the tasks. */
+async function openDevices(fixture: PeerFixture, titles: string[]) {
+  cpSync(join(ROOT, 'examples/todo'), fixture.folder, { recursive: true });
+  const modules = join(fixture.folder, 'node_modules');
+  mkdirSync(modules);
+  symlinkSync(ROOT, join(modules, 'rumeur'), 'junction');
+  symlinkSync(join(ROOT, 'node_modules/esbuild'), join(modules, 'esbuild'), 'junction');
+  const ports = await findFreePorts(3);
+  const example = await startExample(fixture, ports);
+  const browser = fixture.track(await launchChromium());
+  const errors: Error[] = [];
+  const open = async (port = 0): Promise<Page> => {
+    const page = await browser.newPage();
+    page.on('pageerror', (error) => errors.push(error));
+    await page.goto(`http://localhost:${port}`);
+    await page.evaluate('navigator.serviceWorker.ready');
+    return page;
+  };
+  const one = await open(ports[0]);
+  const two = await open(ports[1]);
+  for (const title of titles) await add(one, title);
+  await waitForList([one, two], 'Online', titles);
+  return { ...example, ports, one, two, errors };
 }
 
 const waitForList = (pages: Page[], status: string, titles: string[]) =>
   eventuallyPasses('the pages show the list', async () => {
     for (const page of pages) {
-      expect(await page.textContent('output')).toContain(status);
-      expect(await page.locator('li span').allTextContents()).toEqual(titles);
+      const inputs = await page.getByLabel('Title', { exact: true }).all();
+      expect(await Promise.all(inputs.map((input) => input.inputValue()))).toEqual(titles);
+      expect(await page.textContent('output')).toBe(status);
     }
   });
+
+const findTitle = (page: Page, title: string) => page.locator(`#todos [value="${title}"]`);
+const findCheckbox = (page: Page, name: string, checked = false) =>
+  page.getByRole('checkbox', { name, checked });
+const findRejected = (page: Page, hasText = '') => page.locator('#rejected li', { hasText });
 
 async function add(page: Page, title: string): Promise<void> {
   await page.getByLabel('New task').fill(title);
   await page.keyboard.press('Enter');
-  await page.getByText(title).waitFor();
+  await findTitle(page, title).waitFor();
 }
 
-test('the tabs of examples/todo agree, report an outage, and recover', async () => {
+async function rename(page: Page, from: string, to: string): Promise<void> {
+  await findTitle(page, from).fill(to);
+  await page.keyboard.press('Enter');
+  await findTitle(page, to).waitFor();
+}
+
+test('a device of examples/todo reloads and edits offline, and then keeps or drops each rejected edit', async () => {
   await using fixture = new PeerFixture();
-  const { url, togglePeer } = await startExample(fixture);
-  const context = await fixture.track(await launchChromium()).newContext();
-  const errors: Error[] = [];
-  context.on('weberror', (event) => errors.push(event.error()));
-  const one = await context.newPage();
-  const two = await context.newPage();
-  await one.goto(url);
-  await add(one, 'Water plants');
-  await two.goto(url);
-  await add(two, '<b>Buy tea</b>');
-  await add(one, 'Call Ada');
-  await two.getByRole('checkbox', { name: 'Water plants' }).click();
-  await one.getByRole('checkbox', { checked: true }).waitFor();
   const titles = ['Water plants', '<b>Buy tea</b>', 'Call Ada'];
-  await waitForList([one, two], 'Live', titles);
+  const { one, two, toggleNetwork, errors } = await openDevices(fixture, titles);
 
-  togglePeer();
-  await waitForList([one, two], 'Offline', titles);
+  await toggleNetwork();
+  await waitForList([two], 'Offline', titles);
+  await expect(fetch(two.url())).rejects.toThrow();
   await two.reload();
-  await waitForList([two], 'Cannot connect', []);
+  await waitForList([two], 'Offline', titles);
+  expect(await two.textContent('#reason')).not.toBe('');
 
-  togglePeer();
-  await waitForList([one, two], 'Live', titles);
-  await two.getByLabel('Delete Water plants').click();
-  await waitForList([one, two], 'Live', titles.slice(1));
+  await rename(two, 'Water plants', 'Water the roses');
+  await two.getByLabel('Delete <b>Buy tea</b>').click();
+  await findCheckbox(two, 'Call Ada').click();
+  await add(two, 'Book a train');
+  await rename(one, 'Water plants', 'Water the ferns');
+  await findCheckbox(one, 'Water the ferns').click();
+  await rename(one, '<b>Buy tea</b>', 'Buy green tea');
+  await rename(one, 'Call Ada', 'Call Ada at noon');
+  await waitForList([one], 'Online', ['Water the ferns', 'Buy green tea', 'Call Ada at noon']);
+  await two.reload();
+  await waitForList([two], 'Offline · 4 edits wait', ['Water the roses', 'Call Ada', 'Book a train']);
+
+  await toggleNetwork();
+  const others = ['Buy green tea', 'Call Ada at noon', 'Book a train'];
+  await waitForList([one, two], 'Online', ['Water the ferns', ...others]);
+  await findCheckbox(one, 'Call Ada at noon', true).waitFor();
+  expect(await findRejected(two).count()).toBe(2);
+  await findRejected(two, 'Water the roses').getByText('Keep mine').click();
+  await findRejected(two, '(deleted)').getByText('Drop mine').click();
+  await waitForList([one, two], 'Online', ['Water the roses', ...others]);
+  await two.locator('#rejected:empty').waitFor({ state: 'attached' });
+  // The kept edit was made before this task was done.
+  expect(await findCheckbox(one, 'Water the roses', true).count()).toBe(1);
   expect(errors).toEqual([]);
+}, 120_000);
+
+test('a title that the user is typing survives other edits, and overwrites none', async () => {
+  await using fixture = new PeerFixture();
+  const { one, two, errors } = await openDevices(fixture, ['Tea']);
+
+  await findTitle(two, 'Tea').fill('Green');
+  await findCheckbox(one, 'Tea').click();
+  await findCheckbox(two, 'Tea', true).waitFor();
+  await two.keyboard.type(' tea\n');
+  await findCheckbox(one, 'Green tea', true).waitFor();
+
+  await findTitle(two, 'Green tea').fill('Mint');
+  await rename(one, 'Green tea', 'Coffee');
+  await findCheckbox(two, 'Coffee', true).waitFor();
+  await two.keyboard.type(' tea\n');
+  await findRejected(two, 'Mint tea').waitFor();
+  await waitForList([one, two], 'Online', ['Coffee']);
+  await two.getByText('Drop mine').click();
+
+  await findTitle(two, 'Coffee').fill('Black');
+  await one.getByLabel('Delete Coffee').click();
+  await add(one, 'Milk');
+  await findTitle(two, 'Milk').waitFor();
+  await two.keyboard.type(' coffee\n');
+  await waitForList([one, two], 'Online', ['Milk']);
+  await findRejected(two, 'Black coffee').getByText('Keep mine').click();
+  await waitForList([one, two], 'Online', ['Black coffee', 'Milk']);
+  expect(errors).toEqual([]);
+}, 120_000);
+
+test('a new app.js arrives with the next reload, and then also loads offline', async () => {
+  await using fixture = new PeerFixture();
+  const { two, ports, close } = await openDevices(fixture, ['Tea']);
+  await close();
+  appendFileSync(join(fixture.folder, 'app.js'), `document.title = 'Version 2';`);
+  const { toggleNetwork } = await startExample(fixture, ports);
+
+  await two.reload();
+  await waitForList([two], 'Online', ['Tea']);
+  expect(await two.title()).toBe('Version 2');
+  await toggleNetwork();
+  await two.reload();
+  await waitForList([two], 'Offline', ['Tea']);
+  expect(await two.title()).toBe('Version 2');
 }, 120_000);
