@@ -155,7 +155,7 @@ function renderTodo(row, { key, value, isPending }) {
 /** @param {Element} row @param {RejectedWrite} write */
 function renderRejected(row, write) {
   const [change] = write.changes;
-  const cause = write.code === 'CONFLICT' ? 'changed elsewhere' : write.code;
+  const cause = write.code === 'CONFLICT' ? 'a conflict' : write.code;
   find('strong', row).textContent = `Not saved: ${cause}`;
   find('.mine', row).textContent = describe('value' in change ? change.value : undefined);
   find('.theirs', row).textContent = describe(todos.get(change.key));
