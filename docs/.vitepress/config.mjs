@@ -10,7 +10,7 @@ const PAGE = /^((docs|deploy)\/.+|[^/]+)\.md$/;
 const ORDER = {
   docs: 'index getting-started tour tour.fr consistency supported-range known-issues glossary',
   'docs/guides':
-    'without-redis nextjs embed client testing buckets caching changes views presence sessions idempotency locks transactions placement connectors sinks cluster sizing security proxies kubernetes monitoring backup import change-config move-peer replace-peer deploy upgrade troubleshooting',
+    'without-redis nextjs embed client testing buckets caching changes views offline presence sessions idempotency locks transactions placement connectors sinks cluster sizing security proxies kubernetes monitoring backup import change-config move-peer replace-peer deploy upgrade troubleshooting',
   'docs/reference': 'cli config library adapters http events errors status metrics logs limits permissions',
   'docs/internals':
     'architecture invariants replication gossip consensus transactions placement sessions connectors security ageing storage log-format backup-format protocol simulator robustness benchmarks decisions',

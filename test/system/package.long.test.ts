@@ -293,6 +293,7 @@ describe('the package', () => {
         import { RumeurStore } from 'rumeur/express-session';
         import { RumeurKeyvStore } from 'rumeur/keyv';
         import { RumeurLevel } from 'rumeur/level';
+        import { openLocal } from 'rumeur/local';
         import { RateLimiter, RumeurRateLimitStore } from 'rumeur/rate-limit';
         import { rumeurDriver } from 'rumeur/unstorage';
         declare const db: Database;
@@ -301,6 +302,7 @@ describe('the package', () => {
         new Keyv({ store: new RumeurKeyvStore(db) });
         createStorage({ driver: rumeurDriver(db) });
         export const value: Promise<string | undefined> = new RumeurLevel(db, 'level/').get('k');
+        void openLocal<number>({ name: 'n', bucket: 'b', prefix: '', connect: async () => db });
         // @ts-expect-error a window is needed
         new RateLimiter(db, { limit: 1 });
         // @ts-expect-error a database is needed
@@ -316,7 +318,7 @@ describe('the package', () => {
     }, 60_000);
   });
 
-  test.each(['index', 'client'])('loads no integration from the %s entry point', async (name) => {
+  test.each(['index', 'client'])('loads no integration and no local copy from the %s entry point', async (name) => {
     const { metafile } = await build({
       absWorkingDir: join(project, 'node_modules', 'rumeur'),
       entryPoints: [`dist/lib/${name}.js`, `dist/${name}.cjs`],
@@ -333,7 +335,7 @@ describe('the package', () => {
       .map((path) => readFileSync(join(project, 'node_modules', 'rumeur', path), 'utf8'))
       .join('');
     expect(code).toContain('// src/client/');
-    expect(code.match(/^\/\/ src\/integrations\/.*/gm)).toBeNull();
+    expect(code.match(/^\/\/ src\/(integrations|local)\/.*/gm)).toBeNull();
   });
 
   test('stores the data of the shipped configs in the working directory', async () => {

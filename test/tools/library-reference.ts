@@ -10,6 +10,7 @@ const LOCKS = 'contract/types/locks.ts';
 const BUILDERS = 'contract/types/transaction-builders.ts';
 const VIEW = 'contract/types/view.ts';
 const WAITS = 'contract/types/peer-waits.ts';
+const LOCAL = 'local/types.ts';
 const PEER = 'node/peer.ts';
 
 /** The types that only serve the compiler, the wire protocol or diagnostics. */
@@ -202,6 +203,13 @@ export const LIBRARY_SECTIONS = {
       renderHandle(BUILDERS, 'AtomicOperation'),
       renderHandle(BUILDERS, 'Transaction'),
       renderHandle(PEER, 'Snapshot'),
+    ),
+  local: () =>
+    joinParts(
+      renderFunction('local/index.ts', 'openLocal'),
+      renderDataType(findInterface(LOCAL, 'LocalOptions')),
+      renderDataType(findInterface(LOCAL, 'LocalBucket')),
+      renderDataType(findInterface(LOCAL, 'LocalSnapshot')),
     ),
   functions: () =>
     joinParts(

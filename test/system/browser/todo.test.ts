@@ -10,7 +10,7 @@ import { PeerFixture } from '../../tools/peer-fixture.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { launchChromium } from './chromium.js';
 
-/** Runs a copy of the example, which a test may change. Express is not installed there. */
+/** Runs the copy of the example in the fixture's folder, which a test may change. */
 async function startExample(fixture: PeerFixture, ports: readonly number[]) {
   const [TODO_PORT, TODO_PORT_2, TODO_PEER] = ports.map(String);
   const child = spawn(process.execPath, ['start.mjs'], {

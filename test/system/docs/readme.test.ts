@@ -40,6 +40,8 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/security.md javascript': 'test/system/stacks/react.long.test.ts',
   'docs/guides/security.md jsx': 'test/system/stacks/react.long.test.ts',
   'docs/guides/views.md jsx': 'test/system/stacks/react.long.test.ts',
+  'docs/guides/offline.md javascript': 'test/system/browser/offline-guide.test.ts',
+  'docs/guides/offline.md jsx': 'test/system/browser/offline-guide.test.ts',
   'docs/guides/testing.md js': 'test/system/stacks/test-runners.long.test.ts',
   'docs/guides/proxies.md nginx': 'test/system/http/proxies.test.ts',
   'docs/guides/proxies.md haproxy': 'test/system/http/proxies.test.ts',
