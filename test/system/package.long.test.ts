@@ -318,25 +318,28 @@ describe('the package', () => {
     }, 60_000);
   });
 
-  test.each(['index', 'client'])('loads no integration and no local copy from the %s entry point', async (name) => {
-    const { metafile } = await build({
-      absWorkingDir: join(project, 'node_modules', 'rumeur'),
-      entryPoints: [`dist/lib/${name}.js`, `dist/${name}.cjs`],
-      outdir: 'unused',
-      bundle: true,
-      platform: 'node',
-      packages: 'external',
-      write: false,
-      metafile: true,
-      logLevel: 'silent',
-    });
-    // The bundles name the source file of each module in a comment.
-    const code = Object.keys(metafile.inputs)
-      .map((path) => readFileSync(join(project, 'node_modules', 'rumeur', path), 'utf8'))
-      .join('');
-    expect(code).toContain('// src/client/');
-    expect(code.match(/^\/\/ src\/(integrations|local)\/.*/gm)).toBeNull();
-  });
+  test.each(['index', 'client'])(
+    'loads no integration and no local copy from the %s entry point',
+    async (name) => {
+      const { metafile } = await build({
+        absWorkingDir: join(project, 'node_modules', 'rumeur'),
+        entryPoints: [`dist/lib/${name}.js`, `dist/${name}.cjs`],
+        outdir: 'unused',
+        bundle: true,
+        platform: 'node',
+        packages: 'external',
+        write: false,
+        metafile: true,
+        logLevel: 'silent',
+      });
+      // The bundles name the source file of each module in a comment.
+      const code = Object.keys(metafile.inputs)
+        .map((path) => readFileSync(join(project, 'node_modules', 'rumeur', path), 'utf8'))
+        .join('');
+      expect(code).toContain('// src/client/');
+      expect(code.match(/^\/\/ src\/(integrations|local)\/.*/gm)).toBeNull();
+    },
+  );
 
   test('stores the data of the shipped configs in the working directory', async () => {
     const peer = spawn(bin, ['config1', 'start'], { cwd: project, stdio: ['ignore', 'pipe', 'inherit'] });
