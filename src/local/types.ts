@@ -51,7 +51,7 @@ export interface RejectedWrite<T = Json> {
   readonly id: string;
   /** `CONFLICT`, or the code with which the peer refused it, such as `TOO_LARGE` or `LIMIT_REACHED`. */
   readonly code: 'CONFLICT' | ErrorCode;
-  /** To insist, pass these to `batch`. */
+  /** To insist, pass these to `batch`. That replaces the whole values, also their newer fields. */
   readonly changes: readonly LocalChange<T>[];
 }
 
