@@ -1,8 +1,8 @@
 /** Copies the change feed of the prefix into the store. Only the feed settles a pending write. */
 import type { Database } from '../client/connect.js';
 import { RumeurError } from '../client/connect-browser.js';
-import { getReceiptKey, settleWrites } from './receipt.js';
-import { buildPages, listKeys, type Row } from './records.js';
+import { getReceiptKey, hasRejections, isUserKey, settleWrites } from './receipt.js';
+import { buildPages, type Edit, listKeys, type Row, type State } from './records.js';
 import type { Store } from './store.js';
 
 export interface DownloadOptions {
@@ -26,7 +26,7 @@ type StagedRows = Map<string, Row | undefined>;
  * @throws the errors of the client and of the store
  */
 export async function download(options: DownloadOptions): Promise<void> {
-  await checkLeader(options);
+  await checkLeaderBucket(options);
   const { cursor } = options.store.meta;
   try {
     await follow(options, cursor);
@@ -40,13 +40,13 @@ export async function download(options: DownloadOptions): Promise<void> {
 }
 
 /** Only a leader bucket serves a linearizable read. After it, the client starts no feed at a peer that is behind. */
-async function checkLeader({ db, store, bucket, prefix, signal }: DownloadOptions): Promise<void> {
+async function checkLeaderBucket({ db, store, bucket, prefix, signal }: DownloadOptions): Promise<void> {
   try {
     await db.entry(getReceiptKey(prefix, store), { bucket, signal, consistency: 'linearizable' });
   } catch (cause) {
     const { code } = cause as RumeurError;
     if (code !== 'UNSUPPORTED_BY_POLICY' && code !== 'BUCKET_UNKNOWN') throw cause;
-    throw new RumeurError(code, `rumeur/local needs a leader bucket, and '${bucket}' is none`, {
+    throw new RumeurError(code, `rumeur/local needs a leader bucket, and '${bucket}' is not one`, {
       hint: `add "buckets": { "${bucket}": { "policy": "leader", "voters": 3 } } to the config of each peer, with "voters": 1 for one peer. An existing bucket keeps its policy, so choose a new name`,
       cause,
     });
@@ -88,12 +88,16 @@ async function storeRows(
   from: string | undefined,
   to: string,
 ): Promise<boolean> {
+  // This tab may not know the id of its device yet, so it considers every receipt.
+  const rejects = [...staged].some(([key, row]) => !isUserKey(prefix, key) && hasRejections(row?.value));
   let isExpected = false;
-  await store.commit((state) => {
+  const buildEdit = (state: State): Edit | undefined => {
     isExpected = state.meta.cursor === from;
     if (!isExpected) return undefined;
     const receipt = staged.get(getReceiptKey(prefix, state))?.value;
     return { ...settleWrites(state, receipt), pages: buildPages(state.pages, staged), meta: { cursor: to } };
-  });
+  };
+  // The next upload replaces the receipt, so a rejection must first survive a power loss.
+  await store.commit(buildEdit, rejects ? 'strict' : 'relaxed');
   return isExpected;
 }

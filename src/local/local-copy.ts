@@ -7,7 +7,7 @@ import { type Edit, listPending, type State, type StoredWrite, type Write } from
 import { createClosedError, Store } from './store.js';
 import type { SyncStatus } from './sync.js';
 import { TabElection } from './tab-election.js';
-import type { LocalOptions, LocalSnapshot, LocalStatus, RejectedWrite } from './types.js';
+import type { LocalOptions, LocalSnapshot, LocalStatus, RejectedWrite, Resolve } from './types.js';
 import { checkFields, createArgumentError, parseChanges } from './validation.js';
 import { Waiter } from './waiter.js';
 
@@ -18,7 +18,7 @@ type Snapshot = LocalSnapshot<unknown>;
 
 /** Implements `LocalBucket`, without the types of the values. */
 export class LocalCopy {
-  readonly #options: LocalOptions;
+  readonly #options: LocalOptions & { readonly resolve: Resolve };
   readonly #name: string;
   readonly #store: Store;
   readonly #entries: EntryList;
@@ -38,7 +38,7 @@ export class LocalCopy {
 
   constructor(options: LocalOptions) {
     const { name, bucket, prefix, resolve = acceptIfEqual } = options;
-    this.#options = options;
+    this.#options = { ...options, resolve };
     this.#name = `rumeur ${JSON.stringify([name, bucket, prefix])}`;
     this.#entries = new EntryList(prefix, resolve);
     this.#store = new Store(this.#name, {
@@ -58,7 +58,6 @@ export class LocalCopy {
     }
     this.#election = new TabElection(this.#name, {
       ...this.#options,
-      resolve: this.#options.resolve ?? acceptIfEqual,
       store: this.#store,
       waiter: this.#waiter,
       onStatus: (status) => this.#setSyncStatus(status),

@@ -21,6 +21,9 @@ export const getReceiptKey = (prefix: string, { meta }: State): string =>
 export const isUserKey = (prefix: string, key: string): boolean =>
   key.startsWith(prefix) && !key.startsWith(RECEIPTS, prefix.length);
 
+export const hasRejections = (receipt: unknown): boolean =>
+  isRecord(receipt) && Object.keys(receipt['rejected'] ?? {}).length > 0;
+
 /** Removes the pending writes that a receipt covers, and marks the rejected ones. */
 export function settleWrites(state: State, receipt: unknown): Edit {
   if (!isRecord(receipt)) return {};

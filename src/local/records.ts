@@ -7,7 +7,7 @@ export interface Row {
   readonly version: string;
 }
 
-/** The rows whose keys have one hash. A page is replaced, and never changed. */
+/** The rows whose keys share a hash. A page is replaced, and never changed. */
 export type Page = ReadonlyMap<string, Row>;
 export type Pages = ReadonlyMap<number, Page>;
 

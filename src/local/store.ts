@@ -97,8 +97,9 @@ export class Store implements State {
     const channel = new browser.BroadcastChannel<'erase'>(this.#name);
     channel.postMessage('erase');
     channel.close();
+    // A frozen tab blocks the deletion until it runs or closes, so the data must go first.
+    await clearTables(this.#name).catch(ignore);
     const deleted = new Promise<void>((resolve, reject) => {
-      // A frozen tab blocks the deletion. The browser completes it as soon as that tab runs or closes.
       deleteDB(this.#name, { blocked: () => resolve() }).then(resolve, reject);
     });
     await deleted.catch(rethrowStorageError);
@@ -186,6 +187,16 @@ async function openConnection(name: string): Promise<Connection> {
     blocking: () => connection.close(),
   })) as Connection;
   return connection;
+}
+
+async function clearTables(name: string): Promise<void> {
+  const connection = await openConnection(name);
+  try {
+    const transaction = connection.transaction(TABLES, 'readwrite');
+    await Promise.all([transaction.done, ...TABLES.map((table) => transaction.objectStore(table).clear())]);
+  } finally {
+    connection.close();
+  }
 }
 
 export const createClosedError = (): RumeurError =>

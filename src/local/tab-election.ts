@@ -19,8 +19,6 @@ export class TabElection {
   readonly #closed = new AbortController();
   /** Ends this tab's sync, or its wait for the lock. */
   #candidacy = new AbortController();
-  /** Whether this tab syncs, and is connected. */
-  #isLive = false;
 
   /** @param options `onStatus` receives the status of whichever tab syncs */
   constructor(name: string, options: SyncOptions) {
@@ -30,14 +28,16 @@ export class TabElection {
     this.#channel.onmessage = ({ data: { isLive, error } }) => {
       options.onStatus({ isLive, error: error && new RumeurError(error.code, error.message, error) });
     };
-    // A new sync also connects at once, instead of after its pause.
-    const takeOver = (): void => {
-      if (!browser.document?.hidden && !this.#isLive) void this.#compete({ steals: true });
-    };
-    for (const event of ['visibilitychange', 'online']) {
-      browser.addEventListener(event, takeOver, { signal: this.#closed.signal });
-    }
-    void this.#compete({ steals: true });
+    const { signal } = this.#closed;
+    // A tab that was frozen may not know yet that it has lost the lock, so it always takes it.
+    browser.addEventListener('visibilitychange', () => this.#takeOverIfShown(), { signal });
+    // A new sync connects at once, instead of after its pause.
+    browser.addEventListener('online', () => this.#takeOverIfShown(), { signal });
+    void this.#compete({ steals: !browser.document?.hidden });
+  }
+
+  #takeOverIfShown(): void {
+    if (!browser.document?.hidden) void this.#compete({ steals: true });
   }
 
   close(): void {
@@ -49,7 +49,6 @@ export class TabElection {
   async #compete({ steals }: { readonly steals: boolean }): Promise<void> {
     this.#candidacy.abort();
     this.#candidacy = new AbortController();
-    this.#isLive = false;
     const { signal } = this.#candidacy;
     const sync = new Sync({ ...this.#options, onStatus: (status) => this.#report(status) }, signal);
     const hold = (): Promise<void> =>
@@ -59,15 +58,18 @@ export class TabElection {
         signal.addEventListener('abort', () => release());
         void sync.run();
       });
-    // The request rejects when another tab steals the lock.
-    await browser.navigator.locks
-      .request(this.#name, steals ? { steal: true } : { signal }, hold)
-      .catch(() => undefined);
-    if (!signal.aborted) void this.#compete({ steals: false });
+    try {
+      await browser.navigator.locks.request(this.#name, steals ? { steal: true } : { signal }, hold);
+    } catch (error) {
+      if (signal.aborted) return;
+      const wasStolen = (error as Error).name === 'AbortError';
+      // If the browser refuses the lock, this tab syncs without it.
+      if (wasStolen) void this.#compete({ steals: false });
+      else void sync.run();
+    }
   }
 
   #report(status: SyncStatus): void {
-    this.#isLive = status.isLive;
     this.#channel.postMessage({ isLive: status.isLive, error: status.error?.toBody() });
     this.#options.onStatus(status);
   }

@@ -22,7 +22,7 @@ const REFUSALS: readonly ErrorCode[] = [
   'LIMIT_REACHED',
 ];
 /** Losing a race now and then is normal. The status reports this many in a row. */
-const REPORTED_RACES = 3;
+const RACES_BEFORE_REPORT = 3;
 
 export interface UploadOptions {
   readonly db: Database;
@@ -45,15 +45,15 @@ type ConditionalChange = KeyChange & { readonly ifVersion: string | null };
 interface Upload {
   readonly receipt: ConditionalChange;
   readonly changes: readonly ConditionalChange[];
-  /** The writes that the peer has not refused yet. */
+  /** The writes that this upload tries to apply. */
   readonly candidates: readonly Write[];
 }
 
 export class Uploader {
   readonly #options: UploadOptions;
   /** How many writes the next upload tries. Halving it finds the write that the peer refuses. */
-  #count = MAX_WRITES_PER_UPLOAD;
-  /** The refused writes at the head of the queue, which the next receipt rejects. */
+  #maxWrites = MAX_WRITES_PER_UPLOAD;
+  /** The refused writes, which the next receipt rejects. */
   readonly #refused = new Map<string, ErrorCode>();
   #failures = 0;
 
@@ -95,7 +95,7 @@ export class Uploader {
       if (refusal !== undefined) {
         rejected[write.id] = refusal;
       } else {
-        if (candidates.length >= this.#count && last !== undefined) break;
+        if (candidates.length >= this.#maxWrites && last !== undefined) break;
         try {
           if (!replay.apply(write)) rejected[write.id] = 'CONFLICT';
         } catch (error) {
@@ -129,7 +129,7 @@ export class Uploader {
     }
     await this.#waitForChange([upload.receipt]);
     this.#refused.clear();
-    this.#count = Math.min(MAX_WRITES_PER_UPLOAD, Math.max(1, 2 * this.#count));
+    this.#maxWrites = Math.min(MAX_WRITES_PER_UPLOAD, Math.max(1, 2 * this.#maxWrites));
     this.#failures = 0;
     onBlocked(undefined);
   }
@@ -148,7 +148,7 @@ export class Uploader {
     const hasAdvanced = key === receipt.key;
     this.#failures = hasAdvanced ? 0 : this.#failures + 1;
     if (hasAdvanced) this.#options.onBlocked(undefined);
-    if (this.#failures < REPORTED_RACES) return;
+    if (this.#failures < RACES_BEFORE_REPORT) return;
     const message = `others rewrite the key "${key}" faster than this device can upload it`;
     const hint = 'the pending writes wait until they stop. Give each writer a key of its own';
     this.#options.onBlocked(new RumeurError('PRECONDITION_FAILED', message, { hint, details: { key } }));
@@ -157,21 +157,37 @@ export class Uploader {
   async #handleRefusal({ candidates }: Upload, error: RumeurError): Promise<void> {
     const [first] = candidates;
     if (candidates.length > 1) {
-      this.#count = Math.ceil(candidates.length / 2);
+      this.#maxWrites = Math.ceil(candidates.length / 2);
       return;
     }
     if (first) {
       // The next upload is only a receipt. If the peer accepts that, this write was at fault.
       this.#refused.set(first.id, error.code);
-      this.#count = 0;
+      this.#maxWrites = 0;
       return;
     }
-    this.#count = MAX_WRITES_PER_UPLOAD;
-    // The first receipt of a device is a new key. If the user is at the cap, a later delete may make room for it.
-    const hasUntriedWrites = listPending(this.#options.state).some(({ id }) => !this.#refused.has(id));
-    if (error.code === 'LIMIT_REACHED' && hasUntriedWrites) return;
+    // The peer refuses even the receipt, so no write is at fault.
     this.#refused.clear();
+    this.#maxWrites = MAX_WRITES_PER_UPLOAD;
     await this.#pause(error);
+    if (error.code === 'LIMIT_REACHED') this.#planRoomForReceipt();
+  }
+
+  /**
+   * The first receipt of a device is a new key, for which a user at the cap has no room. If a pending write
+   * deletes a key, the next upload ends with that write, and rejects the earlier ones that add a key.
+   */
+  #planRoomForReceipt(): void {
+    const pending = listPending(this.#options.state);
+    const exists = (key: string): boolean => this.#getVersion(key) !== null;
+    const addsKey = ({ changes }: Write) =>
+      changes.some(({ key, value }) => value !== undefined && !exists(key));
+    const freesKey = ({ changes }: Write) =>
+      changes.some(({ key, value }) => value === undefined && exists(key));
+    const end = pending.findIndex((write) => freesKey(write) && !addsKey(write));
+    if (end < 0) return;
+    for (const { id } of pending.slice(0, end).filter(addsKey)) this.#refused.set(id, 'LIMIT_REACHED');
+    this.#maxWrites = end + 1 - this.#refused.size;
   }
 
   async #pause(error: RumeurError): Promise<void> {

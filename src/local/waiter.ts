@@ -6,11 +6,8 @@ export class Waiter {
     for (const check of [...this.#checks]) check();
   }
 
-  /**
-   * @returns false if `limitMs` has passed first
-   * @throws the reason of the signal
-   */
-  async waitUntil(condition: () => boolean, signal: AbortSignal, limitMs?: number): Promise<boolean> {
+  /** Also resolves after `limitMs`. @throws the reason of the signal */
+  async waitUntil(condition: () => boolean, signal: AbortSignal, limitMs?: number): Promise<void> {
     await new Promise<void>((resolve) => {
       const finish = (): void => {
         clearTimeout(timer);
@@ -27,7 +24,6 @@ export class Waiter {
       check();
     });
     signal.throwIfAborted();
-    return condition();
   }
 }
 
@@ -35,7 +31,7 @@ export class Waiter {
 const FIRST_BACKOFF_MS = 250;
 const MAX_BACKOFF_MS = 10_000;
 
-/** Returns a random part of the pause, so that devices that failed together do not retry together. */
+/** Returns the backoff with jitter, so that devices that failed together do not retry together. */
 export function getBackoffMs(failures: number): number {
   const pauseMs = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** (failures - 1));
   return (pauseMs * (1 + Math.random())) / 2;

@@ -10,6 +10,8 @@ import type { Grant } from '../../model/security/grant.js';
 const COUNT_RATE = { burst: 100_000, perMs: 10 };
 /** What a count costs even if it finds no key, in visited keys. */
 const COUNT_OVERHEAD = 50;
+/** Above this multiple of the byte cap, a batch may not spend the room that it frees. */
+const MAX_CREDITED_EXCESS = 2;
 
 /** `keys` counts the keys that have a value. `indexed` also counts the deleted and expired ones. */
 export type Usage = Readonly<Record<'keys' | 'bytes' | 'indexed', number>>;
@@ -166,6 +168,8 @@ export class StorageArea {
 export function findExceeded(usage: Usage, growth: Growth, cap: Usage): keyof Usage | undefined {
   const { added, freed, net } = growth;
   const after = subtract(add(usage, added), freed);
+  // A follower that is behind lets a user write a freed key again. Each such round would gain its size.
+  if (added.bytes > 0 && usage.bytes > MAX_CREDITED_EXCESS * cap.bytes) return 'bytes';
   if (net.keys > 0 && after.keys > cap.keys) return 'keys';
   if (net.bytes > 0 && after.bytes > cap.bytes) return 'bytes';
   // A count stops at `cap.indexed`, so beyond that the other dimensions are unknown.

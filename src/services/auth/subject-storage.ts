@@ -265,7 +265,7 @@ export class SubjectStorage {
 
   /** Counts the area again if that is due and its budget allows it. */
   #hasRoom(area: StorageArea, growth: Growth, bucket: BucketState, { settledSince }: Attempt): boolean {
-    const addsNothing = Object.values(growth.net).every((amount) => amount <= 0);
+    const addsNothing = growth.added.bytes === 0 && Object.values(growth.net).every((amount) => amount <= 0);
     if (addsNothing) return true;
     const isSettled = settledSince !== undefined;
     // A follower may still have keys that the leader has deleted.

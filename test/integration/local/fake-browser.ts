@@ -12,7 +12,7 @@ const lastRequests = new Map<string, Promise<unknown>>();
 const holders = new Map<string, (error: Error) => void>();
 
 function requestLock(name: string, { steal }: LockOptions, hold: () => Promise<unknown>): Promise<unknown> {
-  if (steal) holders.get(name)?.(new Error('the lock was stolen'));
+  if (steal) holders.get(name)?.(new DOMException('the lock was stolen', 'AbortError'));
   const turn = steal ? undefined : lastRequests.get(name);
   const request = new Promise((resolve, reject) => {
     void Promise.resolve(turn).then(() => {

@@ -7,7 +7,7 @@ import { eventually } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import './fake-browser.js';
 
-type Changes = readonly { readonly key: string; readonly deleted?: true }[];
+type Changes = readonly { readonly key: string; readonly ifVersion: unknown; readonly deleted?: true }[];
 type SendBatch = (changes: Changes, send: () => Promise<unknown>) => Promise<unknown>;
 
 const BUCKET = { bucket: 'todos' };
@@ -140,19 +140,21 @@ test('a token that may not write pauses the queue, and rejects nothing', async (
 });
 
 test('at the cap, a later delete makes room for the first receipt of a device', async () => {
-  const offline = await goOfflineWith({ old: 1 });
+  const offline = await goOfflineWith({ edited: 1, old: 1 });
+  await offline.set(toKey('edited'), 2);
   await offline.set(toKey('new'), 1);
   await offline.delete(toKey('old'));
   await offline.close();
   const refuseGrowth: SendBatch = (changes, send) => {
     const deletes = changes.filter(({ deleted }) => deleted).length;
-    const grows = changes.length - deletes > deletes;
+    const grows = changes.filter(({ ifVersion }) => ifVersion === null).length > deletes;
     return grows ? Promise.reject(new RumeurError('LIMIT_REACHED', 'full')) : send();
   };
   const local = await synced(await open({}, refuseGrowth));
   expect(local.getSnapshot().rejected).toMatchObject([
     { code: 'LIMIT_REACHED', changes: [{ key: toKey('new') }] },
   ]);
+  expect(await read('edited')).toBe(2);
   expect(await read('old')).toBeUndefined();
 });
 

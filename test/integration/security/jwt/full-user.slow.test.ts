@@ -23,7 +23,7 @@ async function countKeys(peer: Peer): Promise<number> {
 async function openFull(policy: 'leader' | 'lww', storedKeys: number, stored = storedKeys) {
   const peers = track(new JwtPeers());
   const buckets = { default: policy === 'leader' ? { policy, voters: 1 } : { policy } };
-  const subject = { storedKeys, storedBytes: 4096 + 30 * storedKeys, operationsPerSecond: 100_000 };
+  const subject = { storedKeys, storedBytes: 4096 + 30 * stored, operationsPerSecond: 100_000 };
   const peer = await peers.open('a', { buckets, limits: { subject } });
   await eventuallyPasses('the bucket accepts writes', () => peer.set('probe', 1));
   const versions: string[] = [];
@@ -86,6 +86,15 @@ describe.each(['leader', 'lww'] as const)('a user at the cap of a %s bucket', (p
 });
 
 describe('in a leader bucket', () => {
+  test('a user far above the byte cap can delete, but cannot spend the freed bytes', async () => {
+    const { ann, peer } = await openFull('leader', 3, 0);
+    const large = 'x'.repeat(10_000);
+    const { version } = await peer.set(toKey('large'), large);
+    const free = { ...remove('large'), ifVersion: version };
+    await expect(ann.batch([free, put('moved', large)])).rejects.toMatchObject(AT_CAP);
+    await ann.batch([free]);
+  });
+
   test.each([10, 11_000])(
     'a user with %i keys and a cap of 3 can free keys',
     async (stored) => {
