@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { chromium, type Browser } from 'playwright-core';
+import { chromium, type Browser, type BrowserContext, type LaunchOptions } from 'playwright-core';
 
 const NOT_FOUND_MESSAGE =
   'no Chromium found: install it (Debian: apt-get install chromium), or set RUMEUR_CHROMIUM to its executable';
@@ -21,13 +21,25 @@ const INSTALL_PATHS = [
  * @throws Error if no browser is found
  */
 export async function launchChromium(moreArguments: readonly string[] = []): Promise<Browser> {
+  return chromium.launch(buildLaunchOptions(moreArguments));
+}
+
+/** Like `launchChromium`, with a profile on disk. Closing the profile ends its browser. */
+export async function launchChromiumProfile(
+  folder: string,
+  moreArguments: readonly string[] = [],
+): Promise<BrowserContext> {
+  return chromium.launchPersistentContext(folder, buildLaunchOptions(moreArguments));
+}
+
+function buildLaunchOptions(moreArguments: readonly string[]): LaunchOptions {
   const named = process.env['RUMEUR_CHROMIUM'];
   if (named !== undefined && !existsSync(named)) {
     throw new Error(`RUMEUR_CHROMIUM is set, but ${named} does not exist`);
   }
   const executablePath = named ?? INSTALL_PATHS.find((path) => existsSync(path));
   if (executablePath === undefined) throw new Error(NOT_FOUND_MESSAGE);
-  return chromium.launch({
+  return {
     executablePath,
     headless: true,
     args: [
@@ -37,5 +49,5 @@ export async function launchChromium(moreArguments: readonly string[] = []): Pro
       '--no-first-run',
       ...moreArguments,
     ],
-  });
+  };
 }
