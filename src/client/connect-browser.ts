@@ -5,4 +5,5 @@ import { BROWSER_PLATFORM } from './platform/browser-platform.js';
 
 export { RumeurError } from '../model/base/errors.js';
 
-export const connect = (...args: ConnectArguments): Promise<ClusterDatabase> => openClient(BROWSER_PLATFORM, ...args);
+export const connect = (...args: ConnectArguments): Promise<ClusterDatabase> =>
+  openClient(BROWSER_PLATFORM, ...args);
