@@ -31,8 +31,9 @@ export function merge({ key, base, value: mine }: Change, theirs: unknown, resol
   if (mine === undefined && theirs === undefined) return undefined;
   // An edit never brings back a deleted key, and a delete never removes an unseen edit.
   if (mine === undefined || theirs === undefined) return CONFLICT;
-  if (!isRecord(base) || !isRecord(mine) || !isRecord(theirs))
+  if (!isRecord(base) || !isRecord(mine) || !isRecord(theirs)) {
     return mergeValue(undefined, { base, mine, theirs });
+  }
 
   const fields: [string, unknown][] = [];
   for (const name of Object.keys({ ...base, ...theirs, ...mine })) {

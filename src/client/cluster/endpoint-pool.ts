@@ -113,8 +113,9 @@ export class EndpointPool {
     this.#options = options;
     this.#balancer = new Balancer(options.balance ?? 'latency', Math.random);
     const hasChoice = options.discover === true || options.endpoints.length > 1;
-    if (options.keepsOneConnection && hasChoice)
+    if (options.keepsOneConnection && hasChoice) {
       this.#single = new SingleConnection(options.endpoints.length);
+    }
     this.#host = {
       ...options,
       listingIntervalMs: this.#single ? RARE_LISTING_INTERVAL_MS : LISTING_INTERVAL_MS,

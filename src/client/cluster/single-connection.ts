@@ -79,8 +79,9 @@ export class SingleConnection {
   dialForCall(candidates: readonly ClusterEndpoint[]): boolean {
     const now = performance.now();
     this.#neededAt = now;
-    if (candidates.some(({ isDialling, probedAt }) => isDialling && now - probedAt < FROZEN_AFTER_MS))
+    if (candidates.some(({ isDialling, probedAt }) => isDialling && now - probedAt < FROZEN_AFTER_MS)) {
       return true;
+    }
     const next = findNext(candidates.filter(({ failedAt }) => now - failedAt > LISTING_INTERVAL_MS));
     next?.forceProbe();
     return next !== undefined;

@@ -114,12 +114,13 @@ export class SubjectStorage {
     const bucket = this.#engine.bucket(getBucket(call.options));
     // A count needs the keys in order. The peer sorts a bucket only once, in short steps.
     const sorting = this.#reads.whenOrdered(bucket.name);
-    if (sorting)
+    if (sorting) {
       return this.#runAfter(
         sorting.then(() => attempt),
         call,
         start,
       );
+    }
     return this.#admit(call, bucket, start, attempt);
   }
 

@@ -191,8 +191,9 @@ export class ConnectionWatches {
       return row === lastRow ? { ...item, ...toBatchEnd(batch, purpose) } : item;
     };
     if (this.#client.isLibrary) {
-      for (const rows of splitRows(batch.rows))
+      for (const rows of splitRows(batch.rows)) {
         this.#listener.emit('changes', { id, items: rows.map(toItem) });
+      }
     } else {
       for (const row of batch.rows) this.#send(id, () => toItem(row));
     }

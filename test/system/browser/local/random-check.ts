@@ -223,9 +223,11 @@ export class RandomCheck {
       case 'offline':
         device.goOffline();
         await sleep(random.jitter(OUTAGE_MS));
-        return device.goOnline();
+        device.goOnline();
+        return;
       case 'one peer':
-        return device.reachOnly([pick(random, this.#cluster.peers)]);
+        device.reachOnly([pick(random, this.#cluster.peers)]);
+        return;
       case 'reload':
         await tabs[slot].page.reload();
         return this.#startTab(tabs[slot]);

@@ -59,7 +59,7 @@ export class SecurePeer {
   async readValues(user: string, bucket: string): Promise<Record<string, Json>> {
     const prefix = `${user}/`;
     const entries = await toArray(this.admin.entries({ bucket, prefix }));
-    const pairs = entries.map(({ key, value }) => [key.slice(prefix.length), value as Json] as const);
+    const pairs = entries.map(({ key, value }) => [key.slice(prefix.length), value] as const);
     return Object.fromEntries(pairs.filter(([key]) => !key.startsWith('~receipt/')));
   }
 }
