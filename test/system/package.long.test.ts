@@ -239,8 +239,9 @@ describe('the package', () => {
        const secure = await Peer.open({ port: 0, security: { mode: 'required' }, cluster: { secretFile: 's' }, tls: { caFile: 'c' } });
        const invited: InviteResult = await secure.invite();
        const joined: JoinResult = await peer.join(invited.invitation);
-       // @ts-expect-error a port is needed
-       await Peer.open({});
+       await Peer.open();
+       // @ts-expect-error a port is a number
+       await Peer.open({ port: true });
        export { value, peers, status, joined };`,
     );
     // Use the strictest consumer settings: Node.js types are unavailable, and declaration files are
