@@ -109,7 +109,8 @@ export function BucketPlacement({
         <b>{details.name}</b>: {describePlacement(details)}
       </p>
       <small>
-        Its full name is <code>{toQualifiedName(details)}</code>.
+        Its full name is <code>{toQualifiedName(details)}</code>. The id after the @ distinguishes it from any
+        other bucket that is created with the same name.
       </small>
       {details.warnings.map(({ message, hint }) => (
         <p key={message} class="problem">
