@@ -60,7 +60,7 @@ test(
     writeFileSync(join(folder, 'use-view.js'), findBlock('function useView'));
     writeFileSync(
       join(folder, 'cart.jsx'),
-      findBlock('function Cart').replace('https://db.shop.example', url),
+      findBlock('function Cart').replace(/endpoints: \[.*\]/, `endpoints: ['${url}']`),
     );
     const contents = findBlock('createRoot') + SHOW;
     const stdin = { contents, loader: 'jsx', resolveDir: folder } as const;
