@@ -39,7 +39,7 @@ export const command: CommandModule = {
     if (labels !== '') printDiagnostic(formatName(`labels ${labels}`));
     if (joined.members.includes(joined.name)) {
       printDiagnostic(
-        `another member is also named ${formatName(joined.name)}. If that is this peer before a reset, remove it: getPeers shows its id for decommission. Otherwise, to tell them apart, set "dataDir" in this config to the present data directory, change "name", and restart`,
+        `another member is also named ${formatName(joined.name)}. If that is this peer before a reset, remove it: getPeers shows its id for decommission. Otherwise, to distinguish them, set "dataDir" in this config to the present data directory, change "name", and restart`,
       );
     }
     for (const remark of remarks) printDiagnostic(remark);

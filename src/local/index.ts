@@ -28,7 +28,7 @@ export * from './types.js';
  * });
  * ```
  *
- * The snapshot's `error` reports what only a peer can tell, such as a bucket that is not a leader bucket.
+ * The snapshot's `error` reports the mistakes that only a peer detects, such as a bucket that is not a leader bucket.
  * @throws `ARGUMENT_INVALID`; `INVALID_STATE` without IndexedDB or HTTPS, or if a newer version has stored the
  *   data; `DISK_FAILED` or `DISK_FULL` if the browser refuses its storage
  */

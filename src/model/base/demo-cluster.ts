@@ -1,4 +1,4 @@
-/** The cluster of `npm start`. It uses the ports of the sample configs, so errors must tell the two apart. */
+/** The cluster of `npm start`. It uses the ports of the sample configs, so errors must distinguish the two. */
 export const DEMO_CLUSTER = 'rumeur-demo';
 export const FIRST_DEMO_PORT = 3001;
 export const MAX_DEMO_PEERS = 12;
