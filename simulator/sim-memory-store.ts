@@ -1,6 +1,6 @@
 import { compareUtf8 } from '../src/model/base/compare-utf8.js';
 import type { BucketName, WriterId, PeerId } from '../src/model/base/ids.js';
-import { type Cell, EMPTY_CELL, isLive, without } from '../src/model/cell.js';
+import { type Cell, EMPTY_CELL, isPermanent, without } from '../src/model/cell.js';
 import type { Entry } from '../src/model/entry.js';
 import { STAMP_ZERO } from '../src/model/timestamp.js';
 import {
@@ -131,14 +131,14 @@ export class SimMemoryStore implements SimStore, StoreView {
     return undefined;
   }
 
-  *tombstones(
+  *collectable(
     bucket: BucketName,
     writerId: WriterId,
     lo: number,
     hi: number,
   ): Generator<Entry, undefined, undefined> {
     for (const entry of this.dots(bucket, writerId, lo, hi, 'rising')) {
-      if (!isLive(entry)) yield entry;
+      if (!isPermanent(entry)) yield entry;
     }
     return undefined;
   }

@@ -1,4 +1,4 @@
-import { isValueChecksum } from './entry-checksum.js';
+import { isPermanentChecksum } from './entry-checksum.js';
 import type { Entry } from './entry.js';
 
 /**
@@ -18,13 +18,13 @@ export const LARGE_CELL_ENTRIES = 64;
 export const getCellKey = (cell: Cell): string => (cell[0] as Entry).key;
 
 /**
- * Whether the entry is live, which means that it is a value without a TTL. `ttl.ts` explains why values with
- * a TTL do not count as live.
+ * Whether the entry is a value without a TTL. Every other entry is *collectable*: a tombstone, or a value with
+ * a TTL (see `ttl.ts`).
  */
-export const isLive = ({ check }: Entry): boolean => isValueChecksum(check);
+export const isPermanent = ({ check }: Entry): boolean => isPermanentChecksum(check);
 
-/** Whether any of the key's stored entries is live (see `isLive`). */
-export const hasLive = (cell: Cell): boolean => cell.some(isLive);
+/** Whether the key stores a value without a TTL. */
+export const hasPermanent = (cell: Cell): boolean => cell.some(isPermanent);
 
 /** For fewer entries, a linear search is cheaper than building a `Set`. */
 const MIN_ENTRIES_FOR_SET = 16;

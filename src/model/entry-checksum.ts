@@ -40,7 +40,7 @@ function hashValue(value: StoredValue): number {
 }
 
 /** Whether the checksum belongs to a permanent value. */
-export const isValueChecksum = (check: number): boolean => (check & PERMANENT) !== 0;
+export const isPermanentChecksum = (check: number): boolean => (check & PERMANENT) !== 0;
 
 /** Whether the checksum belongs to a value with a TTL, expired or not. */
 export const isExpiringChecksum = (check: number): boolean => (check & KIND_BITS) === EXPIRING;

@@ -1,13 +1,12 @@
 import { withoutShadowed } from './renewals-and-invalidations.js';
-import { type Cell, isLive } from './cell.js';
+import { type Cell, isPermanent } from './cell.js';
 import { isExpiringChecksum } from './entry-checksum.js';
 import type { Entry } from './entry.js';
 
 /*
- * Values with a TTL. Replication treats such a value like a tombstone from the moment it is written, but
- * readers see the value until it expires. This way, peers do not need to write, send or agree on anything
- * when a value expires. The value is left out of all hashes of live data. Like a tombstone, it is
- * garbage-collected only after every member has received it.
+ * Values with a TTL. Like a tombstone, such a value is collectable from the moment it is written: the state
+ * hash leaves it out, and it is garbage-collected only after every member has received it. Readers see the
+ * value until it expires. This way, peers do not need to write, send or agree on anything at that time.
  */
 
 /** Returns when a value expires, in milliseconds since 1970, or `Infinity`. Does not read the value. */
@@ -18,7 +17,7 @@ export function getExpiry(entry: Pick<Entry, 'check' | 'meta'>): number {
 }
 
 /** Whether a write has a value, even an expired one. */
-export const hasValue = (entry: Entry): boolean => isLive(entry) || isExpiringChecksum(entry.check);
+export const hasValue = (entry: Entry): boolean => isPermanent(entry) || isExpiringChecksum(entry.check);
 
 /** Returns the current time in milliseconds since 1970. Called only for values with a TTL. */
 export type WallClock = () => number;
@@ -36,7 +35,7 @@ export function withLiveHosts(now: WallClock, liveHosts: ReadClock['liveHosts'])
 /** Returns the key's values that are currently visible to readers, in ascending `compareEntries` order. */
 export function filterVisible(stored: Cell, now: ReadClock): Cell {
   const cell = withoutShadowed(stored);
-  if (cell.every(isLive)) return cell;
+  if (cell.every(isPermanent)) return cell;
   return cell.filter((entry) => isVisible(entry, now));
 }
 
@@ -48,7 +47,7 @@ export const findLastExpiry = (values: Cell): number =>
   values.reduce((latest, value) => Math.max(latest, getExpiry(value)), 0);
 
 function isVisible(entry: Entry, now: ReadClock): boolean {
-  if (isLive(entry)) return true;
+  if (isPermanent(entry)) return true;
   if (!isExpiringChecksum(entry.check)) return false;
   const { meta } = entry;
   if (meta?.expiresAt === undefined || meta.expiresAt <= now()) return false;

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
-import { hasLive, isLive, getCellKey } from '../model/cell.js';
+import { hasPermanent, isPermanent, getCellKey } from '../model/cell.js';
 import { isInternalRecordKey } from '../model/idempotency-record-keys.js';
 import type { StoredCopy } from '../replica/state/store-interface.js';
 import { checkManifest, type Manifest } from './manifest.js';
@@ -167,9 +167,9 @@ function buildReport({ index, state }: ReplayResult): Record<string, BucketRepor
     let tombstones = 0;
     for (const cell of index.all(name)) {
       if (isInternalRecordKey(getCellKey(cell))) continue;
-      if (hasLive(cell)) keys++;
+      if (hasPermanent(cell)) keys++;
       entries += cell.length;
-      tombstones += cell.filter((entry) => !isLive(entry)).length;
+      tombstones += cell.filter((entry) => !isPermanent(entry)).length;
     }
     const copy = state.buckets.get(name)?.copy?.state;
     return [name, { keys, entries, tombstones, ...(copy && { copy }) }];

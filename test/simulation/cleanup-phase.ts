@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../src/model/base/collections.js';
-import { getCellKey, isLive } from '../../src/model/cell.js';
+import { getCellKey, isPermanent } from '../../src/model/cell.js';
 import { counterValue } from '../../src/model/policies/counter.js';
 import { findSurvivors } from '../../src/model/policies/counter-deletes.js';
 import { findShadowed, isRenewal } from '../../src/model/renewals-and-invalidations.js';
@@ -106,7 +106,7 @@ function waitForDisks(world: World): void {
 function countTombstones(world: World): number {
   let count = 0;
   for (const peer of world.peers) {
-    for (const name of world.buckets) count += peer.getBucket(name).tombstones;
+    for (const name of world.buckets) count += peer.getBucket(name).collectable;
   }
   return count;
 }
@@ -149,7 +149,7 @@ function findDivergedCounter(world: World): string | undefined {
     for (const name of world.buckets.filter((bucket) => peer.getBucket(bucket).policy.aggregate)) {
       for (const cell of peer.view.cells(name, {})) {
         const counter = `'${getCellKey(cell)}' of '${name}'`;
-        const value = counterValue(cell.filter(isLive), cell);
+        const value = counterValue(cell.filter(isPermanent), cell);
         if (getOrCreate(values, counter, () => value) !== value) return counter;
       }
     }

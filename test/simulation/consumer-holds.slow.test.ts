@@ -24,7 +24,7 @@ function startCluster(seed: number) {
   run(1_000);
   first.setAll(['a', 'b'], 'old');
   run(10_000);
-  const countTombstones = (): number[] => world.running.map(({ bucket }) => bucket.tombstones);
+  const countTombstones = (): number[] => world.running.map(({ bucket }) => bucket.collectable);
   return { world, first, second, third, run, hold, countTombstones };
 }
 
@@ -97,7 +97,7 @@ describe.each([1, 2, 3])('the hold of a consumer (seed %i)', (seed) => {
     world.run(world.now + 30_000, () => countTombstones().every((count) => count === 1));
     world.run(world.now + 30_000, () => countTombstones().includes(0));
     // One peer has collected the tombstone. A peer that still has it now writes an older hold.
-    const writer = [first, second, third].find(({ bucket }) => bucket.tombstones === 1) ?? first;
+    const writer = [first, second, third].find(({ bucket }) => bucket.collectable === 1) ?? first;
     const value = formatHold(before, world.time);
     writer.write(WRITERS_BUCKET, { key: KEY, value, expiresAt: world.time + HOLD_MS });
     run(30_000);

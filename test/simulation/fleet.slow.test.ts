@@ -159,7 +159,7 @@ describe('among 40 peers', () => {
     world.peers[7]?.set('key', 'value');
     world.peers[7]?.delete('key');
     world.run(world.now + 1_000);
-    expect(within(world, 120_000, () => world.peers.every(({ bucket }) => bucket.tombstones === 0))).toBe(
+    expect(within(world, 120_000, () => world.peers.every(({ bucket }) => bucket.collectable === 0))).toBe(
       true,
     );
   });

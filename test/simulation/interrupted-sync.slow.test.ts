@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { getMessageType } from '../../simulator/sim-network.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
-import { isLive } from '../../src/model/cell.js';
+import { isPermanent } from '../../src/model/cell.js';
 import { getOnlyBucket, override, planPeers, scriptPlan } from './mutants/mutant.js';
 import { PlanExecutor } from './plan-executor.js';
 import type { PlannedPeer, Write } from './plan/plan.js';
@@ -14,7 +14,7 @@ const EVICT_AFTER_MS = 3_000;
 const WAIT_MS = 40_000;
 
 const storesSecret = (peer: SimPeer): boolean =>
-  peer.view.get(getOnlyBucket(peer).name, 'secret').some(isLive);
+  peer.view.get(getOnlyBucket(peer).name, 'secret').some(isPermanent);
 
 /**
  * `outdated` misses a delete, and `source` collects the tombstone. `source` then crashes after `fresh` has
@@ -40,7 +40,7 @@ function interruptFirstSync(seed: number) {
   outdated.crash();
   write({ do: 'delete', key: 'secret' });
   runUntil();
-  expect(getOnlyBucket(source).tombstones).toBe(0);
+  expect(getOnlyBucket(source).collectable).toBe(0);
 
   let chunks = 0;
   world.network.tamper = (_from, _to, bytes) => {
@@ -50,8 +50,8 @@ function interruptFirstSync(seed: number) {
   };
   const fresh = join(0, 1);
   world.run(world.now + 2_000);
-  expect(getOnlyBucket(fresh).keys).toBeGreaterThan(0);
-  expect(getOnlyBucket(fresh).keys).toBeLessThan(KEPT_KEYS);
+  expect(getOnlyBucket(fresh).permanentKeys).toBeGreaterThan(0);
+  expect(getOnlyBucket(fresh).permanentKeys).toBeLessThan(KEPT_KEYS);
   source.crash();
   world.network.tamper = (_from, _to, bytes) => bytes;
   outdated.start();
@@ -86,7 +86,7 @@ describe.each(SEEDS)('an interrupted first sync (seed %i)', (seed) => {
     const { source, fresh, runUntil } = interruptFirstSync(seed);
     runUntil();
     fresh.request({ kind: 'evict', target: source.replica.peerId });
-    expect(runUntil(() => getOnlyBucket(fresh).keys >= KEPT_KEYS)).toBe(true);
+    expect(runUntil(() => getOnlyBucket(fresh).permanentKeys >= KEPT_KEYS)).toBe(true);
   });
 
   test('restores the value in a mutant that stops waiting for a silent member', () => {

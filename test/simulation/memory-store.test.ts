@@ -33,6 +33,6 @@ test('SimMemoryStore matches the store model', () => {
   }
   expectSame(store, model);
   const bucket = BUCKETS[0] as ModelOp['bucket'];
-  const tombstones = WRITER_IDS.flatMap((writerId) => [...store.tombstones(bucket, writerId, 1, 100)]);
+  const tombstones = WRITER_IDS.flatMap((writerId) => [...store.collectable(bucket, writerId, 1, 100)]);
   expect(tombstones.length).toBeGreaterThan(0);
 });

@@ -112,11 +112,11 @@ describe.each([1, 2, 3])('replication, seed %i', (seed) => {
     setMemory(small, 'critical');
     for (const key of makeKeys('old', 10)) large.delete(key);
     advance(world, 60_000);
-    expect(large.bucket.tombstones).toBe(10);
-    expect(small.bucket.keys).toBe(10);
+    expect(large.bucket.collectable).toBe(10);
+    expect(small.bucket.permanentKeys).toBe(10);
     large.request({ kind: 'evict', target: small.replica.peerId });
     advance(world, 60_000);
-    expect(large.bucket.tombstones).toBe(0);
+    expect(large.bucket.collectable).toBe(0);
     large.request({ kind: 'addPeer', url: small.url });
     advance(world, 120_000);
     expect(listKeys(small)).toEqual([]);

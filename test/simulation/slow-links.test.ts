@@ -31,7 +31,7 @@ describe.each([1, 2])('with %i sources behind links of 64 kbit/s', (sourceCount)
     world.run(10_000);
     const remote = addRemote();
     const { dials } = world.network;
-    expect(world.run(world.now + 1.1 * TRANSFER_MS, () => remote.bucket.keys === 2)).toBe(true);
+    expect(world.run(world.now + 1.1 * TRANSFER_MS, () => remote.bucket.permanentKeys === 2)).toBe(true);
     expect(world.network.dials).toBe(dials);
   });
 
@@ -40,7 +40,7 @@ describe.each([1, 2])('with %i sources behind links of 64 kbit/s', (sourceCount)
     const remote = addRemote();
     const before = remote.replica.core.counters.bytesReceived;
     first.set('photo', LARGE);
-    expect(world.run(world.now + 1.1 * TRANSFER_MS, () => remote.bucket.keys === 1)).toBe(true);
+    expect(world.run(world.now + 1.1 * TRANSFER_MS, () => remote.bucket.permanentKeys === 1)).toBe(true);
     world.run(world.now + 2 * TRANSFER_MS);
     expect(remote.replica.core.counters.bytesReceived - before).toBeLessThan(1.1 * LARGE.length);
     expect(world.peers.some((peer) => peer.hasLogged('clock-skew'))).toBe(false);
@@ -51,7 +51,7 @@ describe.each([1, 2])('with %i sources behind links of 64 kbit/s', (sourceCount)
     const remote = addRemote();
     const { dials } = world.network;
     for (let i = 0; i < 1000; i++) first.set(`key${i}`, JSON.stringify('x'.repeat(300)));
-    expect(world.run(world.now + TRANSFER_MS, () => remote.bucket.keys === 1000)).toBe(true);
+    expect(world.run(world.now + TRANSFER_MS, () => remote.bucket.permanentKeys === 1000)).toBe(true);
     expect(world.network.dials).toBe(dials);
   });
 });
@@ -85,17 +85,17 @@ describe('a leader', () => {
   test('stays in office while a large value delays its heartbeats', () => {
     const { cluster, leader } = startVoters();
     const term = getTerm(leader);
-    const { keys } = leader.bucket;
+    const { permanentKeys } = leader.bucket;
     cluster.world.network.getBytesPerMs = () => BYTES_PER_MS;
     cluster.send(leader, write(LARGE));
-    expect(cluster.within(1.1 * TRANSFER_MS, () => leader.bucket.keys > keys)).toBe(true);
+    expect(cluster.within(1.1 * TRANSFER_MS, () => leader.bucket.permanentKeys > permanentKeys)).toBe(true);
     cluster.within(TRANSFER_MS);
     expect(cluster.world.peers.map(getTerm)).toEqual([term, term, term]);
   });
 
   test.each([1, 1_000_000])('commits %i bytes while forwarded replies keep its links full', (bytes) => {
     const { cluster, leader } = startVoters();
-    const { keys } = leader.bucket;
+    const { permanentKeys } = leader.bucket;
     cluster.world.network.getBytesPerMs = () => 4_000;
     const fillLinks = (): void => {
       for (const { id, flow } of leader.replica.core.links.values()) {
@@ -107,7 +107,7 @@ describe('a leader', () => {
     };
     fillLinks();
     cluster.send(leader, write(JSON.stringify('x'.repeat(bytes))));
-    expect(cluster.within(5_000, () => leader.bucket.keys > keys)).toBe(true);
+    expect(cluster.within(5_000, () => leader.bucket.permanentKeys > permanentKeys)).toBe(true);
   });
 
   test.each([{ kind: 'disk', isStalled: true } as const, { kind: 'memory', state: 'full' } as const])(

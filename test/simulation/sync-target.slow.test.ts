@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
-import { isLive } from '../../src/model/cell.js';
+import { isPermanent } from '../../src/model/cell.js';
 import type { PeerMessage } from '../../src/protocol/messages.js';
 import { flushedVector } from './checks/tombstones.js';
 import { getOnlyBucket, planPeers, rewriteMessages, scriptPlan } from './mutants/mutant.js';
@@ -14,7 +14,7 @@ const KEPT_KEYS = 12;
 const WAIT_MS = 40_000;
 
 const storesSecret = (peer: SimPeer): boolean =>
-  peer.view.get(getOnlyBucket(peer).name, 'secret').some(isLive);
+  peer.view.get(getOnlyBucket(peer).name, 'secret').some(isPermanent);
 
 function createScenario() {
   const { setup } = scriptPlan([], { evictAfterMs: 3_000 })(SEED);
@@ -65,12 +65,12 @@ test('a sync restores no deleted value after two GC watermarks have merged', () 
   outdated.crash();
   write(source, { do: 'delete', key: 'secret' });
   runUntil();
-  expect(getOnlyBucket(source).tombstones).toBe(0);
-  expect(getOnlyBucket(isolated).tombstones).toBe(0);
+  expect(getOnlyBucket(source).collectable).toBe(0);
+  expect(getOnlyBucket(isolated).collectable).toBe(0);
 
   dropIf(interruptDeltas(source));
   world.network.heal();
-  expect(runUntil(() => getOnlyBucket(isolated).keys > 0)).toBe(true);
+  expect(runUntil(() => getOnlyBucket(isolated).permanentKeys > 0)).toBe(true);
   source.crash();
   dropIf(() => false);
   outdated.start();
@@ -97,7 +97,7 @@ function omitValueFromWatermark({ join, write, dropIf, runUntil }: SyncScenario)
   outdated.crash();
   for (let n = 0; n < KEPT_KEYS; n++) write(source, { do: 'set', key: `k${n}`, n: 1 });
   write(source, { do: 'delete', key: 'secret' });
-  expect(runUntil(() => getOnlyBucket(source).tombstones === 0)).toBe(true);
+  expect(runUntil(() => getOnlyBucket(source).collectable === 0)).toBe(true);
   lagging.crash();
 
   dropIf(isLaterChunk);
@@ -128,12 +128,12 @@ function splitMergedWatermark({ world, join, write, dropIf, runUntil }: SyncScen
   outdated.crash();
   write(source, { do: 'delete', key: 'secret' });
   runUntil();
-  expect(getOnlyBucket(source).tombstones).toBe(0);
-  expect(getOnlyBucket(syncing).tombstones).toBe(0);
+  expect(getOnlyBucket(source).collectable).toBe(0);
+  expect(getOnlyBucket(syncing).collectable).toBe(0);
 
   dropIf(interruptDeltas(source));
   world.network.heal();
-  expect(runUntil(() => getOnlyBucket(syncing).keys > 0)).toBe(true);
+  expect(runUntil(() => getOnlyBucket(syncing).permanentKeys > 0)).toBe(true);
   source.crash();
   dropIf(() => false);
   runUntil();
@@ -172,13 +172,13 @@ describe.each([
   test('serves a new peer only after an operator has evicted the lost peers', () => {
     const { world, syncing, join, runUntil } = prepare();
     const added = join(world.peers.indexOf(syncing));
-    expect(runUntil(() => getOnlyBucket(added).keys > 0)).toBe(false);
+    expect(runUntil(() => getOnlyBucket(added).permanentKeys > 0)).toBe(false);
     expect(syncing.logEvents.map(({ event }) => event)).toContain('outdated-neighbour');
     for (const { peer } of [...syncing.replica.members.all()]) {
       const isRunning = world.running.some(({ replica }) => replica.peerId === peer);
       if (!isRunning) syncing.request({ kind: 'evict', target: peer });
     }
-    expect(runUntil(() => getOnlyBucket(added).keys > 0)).toBe(true);
+    expect(runUntil(() => getOnlyBucket(added).permanentKeys > 0)).toBe(true);
   });
 
   test('restores the value in a mutant whose target is its own watermark', () => {

@@ -13,7 +13,7 @@ const addTemporary = (): SimPeer => world.addPeer({ peers: [first.url], settings
 const listAddresses = ({ replica }: SimPeer): string[] =>
   [...replica.core.addresses.active()].map(({ record }) => record.url);
 const isCollected = (): boolean =>
-  [first, second].every(({ bucket }) => bucket.keys + bucket.tombstones === 0);
+  [first, second].every(({ bucket }) => bucket.permanentKeys + bucket.collectable === 0);
 
 beforeEach(() => {
   world = new World(1);
@@ -35,9 +35,9 @@ test('a crashed temporary peer leaves no member and no address, and its old disk
   expect(listAddresses(first)).toEqual([second.url]);
   expect(listAddresses(second)).toEqual([first.url]);
   temporary.start();
-  expect(temporary.bucket.keys).toBe(2);
+  expect(temporary.bucket.permanentKeys).toBe(2);
   expect(within(30_000, () => world.isConverged)).toBe(true);
-  expect(world.peers.map(({ bucket }) => bucket.keys)).toEqual([0, 0, 0]);
+  expect(world.peers.map(({ bucket }) => bucket.permanentKeys)).toEqual([0, 0, 0]);
 });
 
 test('a member that restarts as a temporary peer stops blocking tombstone collection', () => {

@@ -25,9 +25,9 @@ beforeEach(() => {
 test('a delete at a peer that has not reached its seed yet removes the older value of that seed', () => {
   seed.start();
   expect(within(60_000, () => world.isConverged)).toBe(true);
-  expect(seed.bucket.keys).toBe(0);
+  expect(seed.bucket.permanentKeys).toBe(0);
 });
 
 test('a seed that never answers delays the collection no longer than a silent member', () => {
-  expect(within(EVICT_AFTER_MS, () => newcomer.bucket.tombstones === 0)).toBe(true);
+  expect(within(EVICT_AFTER_MS, () => newcomer.bucket.collectable === 0)).toBe(true);
 });

@@ -77,7 +77,7 @@ describe.each([
     write(writer);
     const [seed] = world.peers as [SimPeer];
     const pod = world.addPeer({ peers: [seed.url], settings: { ...settings, temporary: true } });
-    world.run(world.now + 1000, () => pod.bucket.keys > 0);
+    world.run(world.now + 1000, () => pod.bucket.permanentKeys > 0);
     expect(write(writer).stale).toEqual([]);
     pod.leave();
     expect(write(writer).ms).toBeLessThan(QUICK_MS);

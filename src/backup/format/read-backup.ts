@@ -9,7 +9,7 @@ import { BINARY_MARK } from '../../model/base/stored-value.js';
 import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { type Cell, getCellKey, isLive } from '../../model/cell.js';
+import { type Cell, getCellKey, isPermanent } from '../../model/cell.js';
 import { isTombstoneChecksum } from '../../model/entry-checksum.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import type { PolicyName } from '../../model/policies/policy.js';
@@ -109,7 +109,7 @@ async function* readChunks(
     const cells = new Map<string, Entry[]>();
     for (const { entries } of frames) {
       for (const entry of entries) {
-        if (isLive(entry)) hash.add(hashWrite(entry.writerId, entry.seq, entry.key, entry.check));
+        if (isPermanent(entry)) hash.add(hashWrite(entry.writerId, entry.seq, entry.key, entry.check));
         getOrCreate(cells, entry.key, () => []).push(entry);
       }
     }

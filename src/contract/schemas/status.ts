@@ -123,7 +123,7 @@ export const bucketStatus = z.strictObject({
   leadership: leadership.exactOptional(),
   /** Why a write to this bucket would fail at this peer now; absent while writes are accepted. */
   writeError: writeError.exactOptional(),
-  /** The order-independent hash of the live entries, 32 hex digits. */
+  /** The order-independent hash of the values without a TTL, 32 hex digits. */
   hash: text,
   /**
    * The version vector. For each writer id, the ranges of sequence numbers seen, such as `1-5,7-9`. It is

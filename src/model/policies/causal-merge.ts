@@ -1,6 +1,6 @@
 import { RumeurError } from '../base/errors.js';
 import { lowerBound } from '../base/collections.js';
-import { type Cell, hasLive, isLive, findByDot, without } from '../cell.js';
+import { type Cell, hasPermanent, isPermanent, findByDot, without } from '../cell.js';
 import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '../entry.js';
 import { atMost, highest, subtract } from '../base/intervals.js';
 import type { PutOp, WriteContext } from '../write-op.js';
@@ -109,7 +109,7 @@ export function hasTooManySiblings(writes: readonly UnsealedEntry[]): boolean {
  */
 export function prepareCausalWrite(cell: Cell, op: PutOp, vector: VersionVector): WriteContent | undefined {
   const replaced = op.context ? resolveContext(op.key, op.context, cell, vector) : cell;
-  if (op.value === null && !hasLive(replaced)) return undefined;
+  if (op.value === null && !hasPermanent(replaced)) return undefined;
   const unseen = op.context ? without(cell, replaced) : [];
   const seen = buildContext(replaced, unseen, vector);
   if (op.value === null) checkDelete(replaced, op.key, seen);
@@ -122,7 +122,7 @@ export function prepareCausalWrite(cell: Cell, op: PutOp, vector: VersionVector)
  */
 function checkDelete(replaced: Cell, key: string, { dots }: WriteContext): void {
   for (const entry of replaced) {
-    if (!isLive(entry)) continue;
+    if (!isPermanent(entry)) continue;
     const history = entry.context ?? EMPTY_CONTEXT;
     const isSuperseded = dots.covers(entry) && history.within(dots);
     if (!isSuperseded) throw createHistoryError(key);

@@ -60,19 +60,19 @@ export interface BucketState {
   readonly removals: RemovalHistory;
   /** Whether a repair may have removed values. It is not stored, so a peer that restarts during a sync assumes so. */
   mayHavePurged: boolean;
-  /** The hash of the live entries. */
+  /** The hash of the permanent values. */
   readonly stateHash: SetHash;
-  /** The hashes of the live entries, one for each block of consecutive versions. */
+  /** The hashes of the permanent values, one for each block of consecutive versions. */
   readonly hashTree: RangeHashTree;
-  /** The number of live keys. */
-  keys: number;
+  /** The number of keys that have a permanent value. */
+  permanentKeys: number;
   /**
    * An index of the keys that have concurrent values. Only the `siblings` policy has one, because the other
    * policies resolve each key to a single value.
    */
   readonly conflicts: ConflictIndex | undefined;
-  /** The number of stored tombstones. */
-  tombstones: number;
+  /** The number of stored tombstones and values with a TTL. */
+  collectable: number;
   /** The greatest timestamp of any tombstone that this peer has garbage-collected. */
   droppedUpTo: Stamp;
   /**
@@ -130,9 +130,9 @@ export function openBucket(
     mayHavePurged: stored !== undefined && !gcWatermark.within(stored.vector),
     stateHash: hashTree.total,
     hashTree,
-    keys: stored?.keys ?? 0,
+    permanentKeys: stored?.permanentKeys ?? 0,
     conflicts: indexConflicts(policy, stored),
-    tombstones: stored?.tombstones ?? 0,
+    collectable: stored?.collectable ?? 0,
     droppedUpTo: stored?.droppedUpTo ?? STAMP_ZERO,
     ownSeq: 0,
     ownSeqAtOpen: 0,

@@ -27,7 +27,7 @@ export type RepairOutcome =
   'done' | 'deferred' | 'concurrentWrites' | 'cancelled' | 'stalled' | 'linkDown' | 'overdue' | 'interrupted';
 
 /**
- * A live entry that only one of the two peers stores, although both version vectors include the entry's
+ * A permanent value that only one of the two peers stores, although both version vectors include the entry's
  * version.
  */
 export interface EntryDifference extends Dot {

@@ -1,8 +1,8 @@
 import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
 import type { BucketName, LinkId, WriterId, PeerId } from '../../model/base/ids.js';
-import { type Cell, hasLive, findByDot, LARGE_CELL_ENTRIES, without } from '../../model/cell.js';
+import { type Cell, hasPermanent, findByDot, LARGE_CELL_ENTRIES, without } from '../../model/cell.js';
 import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';
-import { isValueChecksum } from '../../model/entry-checksum.js';
+import { isPermanentChecksum } from '../../model/entry-checksum.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { isDeletable } from '../../model/ephemeral-keys.js';
 import type { Intervals } from '../../model/base/intervals.js';
@@ -222,10 +222,10 @@ export class Turn {
         if (!isOnlyEntry) break;
         this.#replaced++;
         countEntry(bucket, -1, before[0] as Entry);
-        if (hasLive(before)) bucket.keys--;
+        if (hasPermanent(before)) bucket.permanentKeys--;
       }
       countFrameWrite(bucket, 1, frame, i, key, check);
-      if (isValueChecksum(check)) bucket.keys++;
+      if (isPermanentChecksum(check)) bucket.permanentKeys++;
       update.add(check, before);
       if (!isChange(check, before)) this.#recordAbsentDelete(name, key);
       if (earlier) earlier.after = [update.entry(i)];
@@ -265,8 +265,8 @@ export class Turn {
     if (bucket.policy.isReserved?.(entry.key)) return;
     const oldView = withoutShadowed(before);
     const newView = withoutShadowed(after);
-    if (hasLive(oldView)) bucket.keys--;
-    if (hasLive(newView)) bucket.keys++;
+    if (hasPermanent(oldView)) bucket.permanentKeys--;
+    if (hasPermanent(newView)) bucket.permanentKeys++;
     bucket.conflicts?.update(before, after);
     // Changes to shadowed entries are not reported, because readers never see those entries.
     const isUnshadowed = oldView === before && newView === after;

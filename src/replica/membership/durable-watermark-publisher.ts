@@ -159,12 +159,12 @@ export class DurableWatermarkPublisher {
 
   /** Whether other peers may need the new writes of a bucket to be announced. */
   #isAwaited(name: BucketName, announced: VersionVector): boolean {
-    const { tombstones, gcWatermark } = this.#core.buckets.get(name) as BucketState;
+    const { collectable, gcWatermark } = this.#core.buckets.get(name) as BucketState;
     // The first writes show that the bucket is in use (rule "meet before bootstrap").
     if (announced.size === 0) return true;
     // Only an announcement shows that this peer has the collected deletes (rule "outdated neighbour").
     if (!gcWatermark.within(announced)) return true;
-    return tombstones > 0;
+    return collectable > 0;
   }
 
   /**

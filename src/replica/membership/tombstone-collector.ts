@@ -57,7 +57,7 @@ interface Progress {
  *
  * It also keeps what a durable consumer of the change feed has not read (see "Consumer holds" there).
  *
- * The GC watermark records which tombstones may have been removed.
+ * The GC watermark records which tombstones may have been removed. Expired values follow the same rules.
  */
 export class TombstoneCollector {
   readonly #core: ReplicaCore;
@@ -92,7 +92,7 @@ export class TombstoneCollector {
     if (turn.now >= this.#scanAt) {
       this.#scanAt = turn.now + this.#publisher.getIntervalMs() / SCANS_PER_ANNOUNCEMENT;
       for (const bucket of this.#core.buckets.values()) {
-        if (bucket.tombstones > 0 && !this.#due.has(bucket)) this.#startScan(turn, bucket);
+        if (bucket.collectable > 0 && !this.#due.has(bucket)) this.#startScan(turn, bucket);
       }
     }
     for (const bucket of this.#due) {
@@ -104,8 +104,8 @@ export class TombstoneCollector {
 
   nextWakeAt(now: number): number {
     if (this.#due.size > 0) return now;
-    for (const { tombstones } of this.#core.buckets.values()) {
-      if (tombstones > 0) return this.#scanAt;
+    for (const { collectable } of this.#core.buckets.values()) {
+      if (collectable > 0) return this.#scanAt;
     }
     return Infinity;
   }
@@ -165,8 +165,8 @@ export class TombstoneCollector {
 
   /** Lists the holds of the bucket's durable consumers. */
   #listHolds(turn: Turn, { name }: BucketState): ConsumerHold[] {
-    // `tombstones` also counts the values with a TTL. Every hold has one, so a count of 0 means no holds.
-    if (!this.#core.buckets.get(WRITERS_BUCKET)?.tombstones) return [];
+    // Every hold has a TTL, so a count of 0 means no holds.
+    if (!this.#core.buckets.get(WRITERS_BUCKET)?.collectable) return [];
     const cells = this.#core.view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(name) });
     return parseHolds(cells, turn.wall + getClockOffset(this.#core, turn));
   }
@@ -220,7 +220,7 @@ export class TombstoneCollector {
       turn.setDropped(bucket, upTo);
       this.#core.counters.tombstonesDropped += dropped;
       const message = `garbage-collected ${dropped} tombstones of bucket '${bucket.name}'`;
-      turn.log('debug', 'tombstones-dropped', message, { remaining: bucket.tombstones });
+      turn.log('debug', 'tombstones-dropped', message, { remaining: bucket.collectable });
     }
     return scanned > MAX_SCANNED_PER_TURN;
   }
@@ -245,7 +245,7 @@ export class TombstoneCollector {
   ): Iterable<Entry> {
     for (const [writerId, set] of dots.minus(seen).entries()) {
       for (const [lo, hi] of pairs(set)) {
-        for (const row of this.#core.view.tombstones(bucket.name, writerId, lo, hi)) {
+        for (const row of this.#core.view.collectable(bucket.name, writerId, lo, hi)) {
           const isTooRecent = upTo !== undefined && row.stamp > upTo;
           if (isTooRecent && getExpiry(row) === Infinity) {
             kept.add(writerId, row.seq, hi);

@@ -39,7 +39,7 @@ export class StoredStatements {
     this.#core = core;
     this.#bucket = bucket;
     this.#catalog = catalog;
-    if (bucket.keys === 0) return;
+    if (bucket.permanentKeys === 0) return;
     for (const cell of core.view.cells(CATALOG_BUCKET, {})) this.#load(getCellKey(cell), cell);
   }
 

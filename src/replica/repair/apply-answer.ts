@@ -1,6 +1,6 @@
 import { isRenewal } from '../../model/renewals-and-invalidations.js';
 import { compareUtf8 } from '../../model/base/compare-utf8.js';
-import { isLive } from '../../model/cell.js';
+import { isPermanent } from '../../model/cell.js';
 import { type Dot, dotToText, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';
 import { toRemoval } from '../../model/removal.js';
@@ -99,7 +99,7 @@ const belongsToMissingBatch = ({ vector, policy }: BucketState, entry: Entry): b
  * If the value were removed, the renewal would appear to extend a value that was garbage-collected.
  */
 function mustRemoveSupersededNow({ start }: StartedRepair, entry: Entry): boolean {
-  return !isLive(entry) && !isRenewal(entry) && start.gcWatermark.covers(entry);
+  return !isPermanent(entry) && !isRenewal(entry) && start.gcWatermark.covers(entry);
 }
 
 /**
@@ -120,7 +120,7 @@ function applyCompeting(
     // must not count as a finished purge.
     // Otherwise the remote peer could garbage-collect the tombstone, and the local
     // peer would never learn of the delete.
-    if (!isLive(entry) && repair.start.gcWatermark.covers(entry)) repair.isDeferred = true;
+    if (!isPermanent(entry) && repair.start.gcWatermark.covers(entry)) repair.isDeferred = true;
     return false;
   }
   const localEntries = against.map((item) => findListed(turn.get(bucket, item.key), item));
@@ -143,14 +143,14 @@ function applyCompeting(
  * Returns whether an entry must be deferred, which is the case if any of these is true:
  * - Its timestamp is too far in the future (rule "deferred writes" in docs/internals/replication.md).
  * - Its writer id would exceed the bucket's limit on writer ids.
- * - It is a new live entry, and the version vector's sequence numbers already have too many gaps. A delta
+ * - It is a new permanent value, and the version vector's sequence numbers already have too many gaps. A delta
  *   will deliver that entry later.
  */
 function mustWait(core: ReplicaCore, turn: Turn, bucket: BucketState, entry: Entry): boolean {
   if (core.clock.isBeyondHorizon(entry.stamp, turn.wall)) return true;
   if (!canAddWriter(bucket.vector, entry.writerId)) return true;
-  const isNewLiveEntry = !bucket.vector.covers(entry) && isLive(entry);
-  return isNewLiveEntry && isFragmented(bucket.vector);
+  const isNewPermanent = !bucket.vector.covers(entry) && isPermanent(entry);
+  return isNewPermanent && isFragmented(bucket.vector);
 }
 
 /**

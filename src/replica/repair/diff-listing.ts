@@ -7,7 +7,7 @@ import type { ListedEntry } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { StoreView } from '../state/store-interface.js';
 import { MAX_ANSWER_BYTES, MAX_READ_BYTES } from './limits.js';
-import { findListed, mayBeCollected, replacesLive, supersedes } from './entry-comparison.js';
+import { findListed, mayBeCollected, replacesPermanent, supersedes } from './entry-comparison.js';
 
 /**
  * The cost of examining one entry of a key, expressed in bytes read. It is charged on every lookup, because a
@@ -112,7 +112,7 @@ function diffEntry(view: StoreView, cells: CellReader, bucket: BucketState, item
   // The local peer has missed the listed write if two conditions hold: the write would replace a local value,
   // and it cannot have been deleted. In that case, report no difference. The local peer fetches the write
   // later, when it lists the outdated value in its own repair session.
-  const isMissed = !mayBeCollected(bucket, item) && replacesLive(bucket.policy, cell, item);
+  const isMissed = !mayBeCollected(bucket, item) && replacesPermanent(bucket.policy, cell, item);
   if (competing.length === 0 && isMissed) return NO_DIFF;
   // Report the listed entry as gone, even if the response also contains competing entries. The causal
   // contexts of the competing entries may not include the listed entry, so applying them might not remove it

@@ -1,6 +1,6 @@
 import { toVersionRef } from '../../model/renewals-and-invalidations.js';
 import type { WriterId } from '../../model/base/ids.js';
-import { type Cell, isLive, findByDot } from '../../model/cell.js';
+import { type Cell, isPermanent, findByDot } from '../../model/cell.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../model/entry.js';
 import type { Policy } from '../../model/policies/policy.js';
@@ -12,7 +12,7 @@ import type { BucketState } from '../core/bucket-state.js';
 /** Truncates a block hash to the length that is sent and compared. */
 export const shortHash = (bytes: Uint8Array): Uint8Array => bytes.subarray(0, SUM_BYTES);
 
-/** The hash of a block without live entries. */
+/** The hash of a block without permanent values. */
 export const EMPTY_BLOCK_HASH = new Uint8Array(SUM_BYTES);
 
 /**
@@ -39,10 +39,10 @@ export function supersedes(policy: Policy, competitor: Entry, item: ListedEntry)
   return admitted === undefined;
 }
 
-/** Returns whether the listed entry would replace a live entry, judging by versions and timestamps. */
-export function replacesLive(policy: Policy, cell: Cell, item: ListedEntry): boolean {
+/** Returns whether the listed entry would replace a permanent value, judging by versions and timestamps. */
+export function replacesPermanent(policy: Policy, cell: Cell, item: ListedEntry): boolean {
   const after = policy.admit(cell, asEntry(item));
-  return after !== undefined && cell.some((entry) => isLive(entry) && !after.includes(entry));
+  return after !== undefined && cell.some((entry) => isPermanent(entry) && !after.includes(entry));
 }
 
 /**

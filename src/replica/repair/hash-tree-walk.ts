@@ -1,5 +1,5 @@
 import type { WriterId } from '../../model/base/ids.js';
-import { isLive, findByDot } from '../../model/cell.js';
+import { isPermanent, findByDot } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
@@ -29,7 +29,7 @@ interface Span {
   readonly from: number;
   readonly to: number;
   /**
-   * If set, the listing for this range contains only values with a TTL. Otherwise it contains only live
+   * If set, the listing for this range contains only values with a TTL. Otherwise it contains only permanent
    * entries.
    */
   readonly isExpiring?: true;
@@ -53,7 +53,7 @@ const MAX_EMPTY_BLOCKS = 2 ** 14;
 
 /**
  * Generates the queries of a repair session. It starts with the top-level blocks, and descends depth first
- * into the blocks that differ, which needs little memory. Only live entries are compared, and the store is
+ * into the blocks that differ, which needs little memory. Only permanent values are compared, and the store is
  * read again for each query.
  *
  * A normal walk lists only the local entries, which is enough to find entries that must be removed. A
@@ -118,8 +118,7 @@ export class HashTreeWalk {
   nextExpiring(covered: VersionVector): RepairQuery | undefined {
     if (this.#hasListedExpiring) return undefined;
     this.#hasListedExpiring = true;
-    // `tombstones` also counts the values with a TTL.
-    if (this.#bucket.tombstones === 0) return undefined;
+    if (this.#bucket.collectable === 0) return undefined;
     for (const [writerId, set] of covered.entries()) {
       for (const [from, to] of pairs(set)) {
         this.#stack.push({ writerId, level: 0, from, to, isExpiring: true });
@@ -189,7 +188,7 @@ export class HashTreeWalk {
   }
 
   /**
-   * For a range that has no live entries, yields the blocks that contain versions from the local version
+   * For a range that has no permanent values, yields the blocks that contain versions from the local version
    * vector.
    */
   *#emptyBlocks(
@@ -219,8 +218,8 @@ export class HashTreeWalk {
   }
 
   /**
-   * Lists the live entries in the next blocks at the lowest level of the hash tree. These blocks may also
-   * contain versions for which this peer stores no live entry. A thorough walk asks the remote peer about
+   * Lists the permanent values in the next blocks at the lowest level of the hash tree. These blocks may also
+   * contain versions for which this peer stores no permanent value. A thorough walk asks the remote peer about
    * those versions too.
    */
   #list(): Extract<RepairQuery, { kind: 'listing' }> {
@@ -261,7 +260,7 @@ export class HashTreeWalk {
     const entries: Entry[] = [];
     // Read one entry beyond the limit. The extra entry shows the caller that more entries remain, so the
     // caller queues the rest of the span.
-    for (const entry of this.#view.tombstones(name, writerId, from, to)) {
+    for (const entry of this.#view.collectable(name, writerId, from, to)) {
       if (isInternalRecordKey(entry.key) || getExpiry(entry) === Infinity) continue;
       entries.push(entry);
       if (entries.length > this.#listingLimit) break;
@@ -270,7 +269,7 @@ export class HashTreeWalk {
   }
 
   /**
-   * For a range that has no live entries, builds one query for each version in the range that the local
+   * For a range that has no permanent values, builds one query for each version in the range that the local
    * version vector contains. Returns an empty list unless the walk is thorough.
    */
   #buildDotQueries(writerId: WriterId, from: number, to: number): ListedEntry[] {
@@ -284,7 +283,7 @@ export class HashTreeWalk {
 }
 
 const belongsInListing = (entry: Entry, { isExpiring }: Span): boolean =>
-  isExpiring ? getExpiry(entry) < Infinity : isLive(entry);
+  isExpiring ? getExpiry(entry) < Infinity : isPermanent(entry);
 
 function toSpan({ writerId, level, index }: RangeBlock): Span {
   const size = level === 0 ? 2 ** RANGE_SHIFTS[0] : FAN_OUT;

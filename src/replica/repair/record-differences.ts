@@ -1,4 +1,4 @@
-import { isLive, findByDot } from '../../model/cell.js';
+import { isPermanent, findByDot } from '../../model/cell.js';
 import { isSameDot } from '../../model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../model/entry.js';
 import type { AnswerMessage, ListedEntry } from '../../protocol/messages.js';
@@ -56,10 +56,10 @@ function classify(bucket: BucketState, competing: Entry, item: ListedEntry): Rel
 
 /**
  * Records a difference for an entry that the remote peer stores. The local version vector includes the entry,
- * but the local store does not hold it as a live value.
+ * but the local store does not hold it as a permanent value.
  */
 function recordMissing(turn: Turn, { bucket, start, stats }: StartedRepair, entry: Entry): void {
-  if (!isLive(entry)) return;
+  if (!isPermanent(entry)) return;
   const cell = turn.get(bucket, entry.key);
   const sameDot = findByDot(cell, entry);
   if (sameDot) {

@@ -1,12 +1,12 @@
 import { copyString } from '../../model/base/bytes.js';
-import { type Cell, EMPTY_CELL, isLive, getCellKey } from '../../model/cell.js';
+import { type Cell, EMPTY_CELL, isPermanent, getCellKey } from '../../model/cell.js';
 import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.js';
 import { SortedKeys } from '../../model/base/sorted-keys.js';
 import type { IndexRange } from '../../model/base/key-range.js';
 
 function isConflict(cell: Cell): boolean {
   if (cell.length <= 1) return false;
-  const values = withoutRestoredCopies(cell.filter(isLive));
+  const values = withoutRestoredCopies(cell.filter(isPermanent));
   return values.length > 1;
 }
 

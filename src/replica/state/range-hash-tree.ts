@@ -7,7 +7,7 @@ import { TtlHash } from './ttl-hash.js';
 const FINEST: RangeLevel = 0;
 const COARSEST: RangeLevel = 2;
 
-/** The hash of the live entries whose dots (write ids) belong to one block. */
+/** The hash of the permanent values whose dots (write ids) belong to one block. */
 export interface BlockHash {
   readonly index: number;
   /** The 16-byte hash, in the format of `SetHash.toBytes`. */
@@ -27,7 +27,7 @@ interface OnlyBlock {
 }
 
 /**
- * A Merkle-style tree over a bucket's live entries. It holds one hash for the whole bucket, and one hash for
+ * A Merkle-style tree over a bucket's permanent values. It holds one hash for the whole bucket, and one hash for
  * each block of consecutive dots (write ids). Repair compares the block hashes to locate differences.
  *
  * Only the hashes of the smallest blocks are stored. The hash of a larger block is computed on demand, as the
@@ -41,7 +41,7 @@ export class RangeHashTree {
   /** Caches the block of the last added entry, because most writes have consecutive sequence numbers. */
   #last: { readonly writerId: WriterId; readonly index: number; readonly sum: SetHash } | undefined;
 
-  /** Adds or removes the hash of one live entry. */
+  /** Adds or removes the hash of one permanent value. */
   update(by: 1 | -1, writerId: WriterId, seq: number, hash: Hash128): void {
     // An overwrite removes an old entry, whose block must not replace the cached one.
     const block = by > 0 ? this.#getCachedBlock(writerId, seq) : this.#findOrAddBlock(writerId, seq);
@@ -86,7 +86,7 @@ export class RangeHashTree {
   }
 
   /**
-   * Yields the blocks of one writer that contain live entries, in ascending order from index `from` to index
+   * Yields the blocks of one writer that contain permanent values, in ascending order from index `from` to index
    * `to` inclusive.
    */
   *blocks(

@@ -43,8 +43,8 @@ export interface StoreView {
    * by sequence number.
    */
   dots(bucket: BucketName, writerId: WriterId, lo: number, hi: number, order: DotOrder): Iterable<Entry>;
-  /** Like `dots`, but yields only tombstones, in ascending order of sequence number. */
-  tombstones(bucket: BucketName, writerId: WriterId, lo: number, hi: number): Iterable<Entry>;
+  /** Like `dots`, but yields only tombstones and values with a TTL, in ascending order of sequence number. */
+  collectable(bucket: BucketName, writerId: WriterId, lo: number, hi: number): Iterable<Entry>;
   /**
    * Yields the stored versions (the `Cell`) of each key in a range. Keys with no stored versions are skipped.
    * The first call blocks while it sorts the bucket's keys, unless `buildOrder` has already returned true
@@ -236,19 +236,19 @@ export interface StoredState {
 }
 
 export interface StoredBucket {
-  /** The number of live keys. Keys with only tombstones do not count. */
-  readonly keys: number;
+  /** The number of keys that have a permanent value. */
+  readonly permanentKeys: number;
   /**
    * Scans for keys that have several entries. It is a function so that the scan runs only for the policies
    * that need it.
    */
   readonly findSiblingCells?: () => Iterable<Cell>;
-  /** The number of stored tombstones. */
-  readonly tombstones: number;
+  /** The number of stored tombstones and values with a TTL. */
+  readonly collectable: number;
   /** The greatest timestamp of any garbage-collected tombstone, or 0 if none has been collected. */
   readonly droppedUpTo: Stamp;
   readonly removals?: RemovalList | undefined;
-  /** The hashes of the live entries. The replica takes ownership of this tree and updates it in place. */
+  /** The hashes of the permanent values. The replica takes ownership of this tree and updates it in place. */
   readonly hashTree: RangeHashTree;
   readonly vector: VersionVector;
   readonly gcWatermark: VersionVector;

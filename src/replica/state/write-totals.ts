@@ -1,6 +1,6 @@
 import type { WriterId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
-import { isExpiringChecksum, isValueChecksum } from '../../model/entry-checksum.js';
+import { isExpiringChecksum, isPermanentChecksum } from '../../model/entry-checksum.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { hashWrite } from '../../model/state-hash.js';
 import { getExpiry } from '../../model/ttl.js';
@@ -11,7 +11,7 @@ import type { RangeHashTree } from './range-hash-tree.js';
 export interface WriteTotals {
   readonly hashTree: RangeHashTree;
   /** The number of tombstones and of values with a TTL. */
-  tombstones: number;
+  collectable: number;
 }
 
 /** Adds an entry to the totals, or removes it. */
@@ -42,12 +42,11 @@ function count(
   expiresAt: number,
 ): void {
   const { hashTree } = totals;
-  // The checksum also encodes the kind of write. This one is a value without a TTL.
-  if (isValueChecksum(check)) {
+  if (isPermanentChecksum(check)) {
     hashTree.update(by, writerId, seq, hashWrite(writerId, seq, key, check));
     return;
   }
   if (isInternalRecordKey(key)) return;
-  totals.tombstones += by;
+  totals.collectable += by;
   if (expiresAt < Infinity) hashTree.ttl.update(by, expiresAt, hashWrite(writerId, seq, key, check));
 }

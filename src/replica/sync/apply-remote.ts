@@ -1,4 +1,4 @@
-import { isLive, LARGE_CELL_ENTRIES } from '../../model/cell.js';
+import { isPermanent, LARGE_CELL_ENTRIES } from '../../model/cell.js';
 import { dotToText } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
@@ -15,7 +15,7 @@ import { collectEntries } from '../../protocol/frame/frame-builder.js';
  * far in the future. The caller must also add the write's dot (write id) to the version vector.
  */
 export function applyRemoteWrite(core: ReplicaCore, turn: Turn, bucket: BucketState, op: Entry): void {
-  const mayBeLate = bucket.droppedUpTo > STAMP_ZERO && isLive(op) && op.stamp <= bucket.droppedUpTo;
+  const mayBeLate = bucket.droppedUpTo > STAMP_ZERO && isPermanent(op) && op.stamp <= bucket.droppedUpTo;
   const isLate = mayBeLate && turn.get(bucket, op.key).length === 0;
   core.clock.observe(op.stamp);
   invalidateIfCollected(turn, bucket, op);

@@ -27,7 +27,7 @@ import {
 import type { OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { type Cell, isLive } from '../../model/cell.js';
+import { type Cell, isPermanent } from '../../model/cell.js';
 import { getExpiry } from '../../model/ttl.js';
 import { FrameEntry } from '../../protocol/frame/frame.js';
 import { subtract } from '../../model/base/intervals.js';
@@ -195,7 +195,7 @@ export class RecordRetention {
     const { idempotency, options } = this.#core;
     // A record without an expiry time is damaged. Do not schedule it for deletion. Such a record
     // is included in the state hash, so deleting it would make this peer diverge from the others.
-    if (!entry || isLive(entry)) {
+    if (!entry || isPermanent(entry)) {
       idempotency.remove(bucket, key);
       return;
     }

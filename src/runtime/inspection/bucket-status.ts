@@ -18,6 +18,13 @@ const MAX_SHOWN_WRITERS = 10;
 /** If all vectors together have more intervals, `status` shortens the small vectors too. */
 const MAX_SHOWN_INTERVALS = 4096;
 
+export interface ReplicationOptions {
+  /** If set, `inSync` does not require equal version vectors. */
+  readonly ignoresLag?: boolean;
+  /** Counts the values with a TTL that readers can still see. A caller that shows `keys` must pass it. */
+  readonly countExpiring?: (bucket: BucketName) => number;
+}
+
 /**
  * Builds the status of each user bucket. A bucket is in sync if this peer and all its neighbours have seen
  * the same writes. A bucket is never in sync in these cases:
@@ -34,7 +41,7 @@ export function buildBucketStatuses(
   hasStopped: boolean,
   members: MemberTable,
   view: StoreView | undefined,
-  ignoresLag = false,
+  { ignoresLag = false, countExpiring = () => 0 }: ReplicationOptions = {},
 ): Record<string, BucketStatus> {
   const isDisconnected = hasStopped || isCutOff(core, links);
   const isBucketInSync = (bucket: BucketState): boolean => {
@@ -44,9 +51,11 @@ export function buildBucketStatuses(
   };
   const shortensAll = countBucketIntervals(core.buckets.values()) > MAX_SHOWN_INTERVALS;
   const buildStatus = (bucket: BucketState): BucketStatus => {
+    const expiring = countExpiring(bucket.name);
     return {
-      ...buildBucketInfo(bucket),
-      tombstones: bucket.tombstones,
+      ...buildBucketInfo(bucket, expiring),
+      // An expired value acts as a tombstone until it is collected.
+      tombstones: bucket.collectable - expiring,
       hash: bucket.stateHash.toText(),
       ...describeVectors(bucket, shortensAll),
       gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
@@ -79,9 +88,12 @@ export function isCopyIsolated(core: ReplicaCore, links: readonly Link[], stored
   return placement.listCopies(stored).some(({ peer }) => peer !== self.peer);
 }
 
-/** @param expiring the number of values with a TTL. The replica's own key count excludes them. */
-export function buildBucketInfo({ policy, keys, conflicts }: BucketState, expiring = 0): BucketInfo {
-  const info = { policy: policy.name, keys: keys + expiring };
+/** @param expiring the number of values with a TTL that readers can still see */
+export function buildBucketInfo(
+  { policy, permanentKeys, conflicts }: BucketState,
+  expiring: number,
+): BucketInfo {
+  const info = { policy: policy.name, keys: permanentKeys + expiring };
   const conflictCount = conflicts?.count ?? 0;
   return conflictCount > 0 ? { ...info, conflicts: conflictCount } : info;
 }
@@ -150,7 +162,7 @@ export function findGcBlockers(
   bucket: BucketState,
 ): readonly GcBlocker[] {
   try {
-    return bucket.tombstones === 0 ? [] : listGcBlockers(view, members, bucket);
+    return bucket.collectable === 0 ? [] : listGcBlockers(view, members, bucket);
   } catch (error) {
     if (error instanceof RumeurError) return [];
     throw error;
@@ -165,7 +177,7 @@ function listGcBlockers(view: StoreView, members: MemberTable, bucket: BucketSta
   announced.sort(([a], [b]) => (a.number < b.number ? -1 : 1));
   for (const [{ peer, name, number }, vector] of announced) {
     if (blockers.length === MAX_GC_BLOCKERS) break;
-    if (hasTombstone(view, bucket, bucket.vector.minus(vector), budget)) {
+    if (hasCollectable(view, bucket, bucket.vector.minus(vector), budget)) {
       blockers.push({ peer, name, since: stampMillis(number) });
     }
   }
@@ -173,10 +185,10 @@ function listGcBlockers(view: StoreView, members: MemberTable, bucket: BucketSta
 }
 
 /**
- * Returns whether any of the given writes is a stored tombstone. Once the search budget is used up, returns
+ * Returns whether any of the given writes is a collectable entry. Once the search budget is used up, returns
  * true without checking.
  */
-function hasTombstone(
+function hasCollectable(
   view: StoreView,
   bucket: BucketState,
   dots: VersionVector,
@@ -186,7 +198,7 @@ function hasTombstone(
     for (const [lo, hi] of pairs(set)) {
       if (budget.ranges === 0) return true;
       budget.ranges--;
-      const [first] = view.tombstones(bucket.name, writerId, lo, hi);
+      const [first] = view.collectable(bucket.name, writerId, lo, hi);
       if (first) return true;
     }
   }

@@ -39,6 +39,7 @@ import {
 import {
   buildBucketInfo,
   buildBucketStatuses,
+  type ReplicationOptions,
   findDeferredUntil,
   isCopyIsolated,
   isCutOff,
@@ -206,7 +207,7 @@ export class ReplicaInspector {
     return findWriteError(conditions, bucket, leadership);
   }
 
-  /** @param expiring the number of values with a TTL. The replica's own key count excludes them. */
+  /** @param expiring the number of values with a TTL that readers can still see */
   describeBucket(bucket: BucketState, expiring: number): BucketInfo {
     return buildBucketInfo(bucket, expiring);
   }
@@ -512,10 +513,9 @@ export class ReplicaInspector {
 
   /**
    * Returns the replication part of the status. In this result, buckets have their stored names and no
-   * `leadership` or `writeError` field, and values with a TTL are still counted as tombstones.
-   * With `ignoresLag`, `inSync` does not require equal version vectors.
+   * `leadership` or `writeError` field.
    */
-  replication({ ignoresLag = false } = {}): ReplicationStatus {
+  replication(options: ReplicationOptions = {}): ReplicationStatus {
     const { replica, failure, handle } = this.#supervisor.incarnation;
     const { core, members } = replica;
     const links = this.#links;
@@ -525,12 +525,12 @@ export class ReplicaInspector {
       links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
     const hasStopped = failure !== undefined || !core.isRecovered || isIsolated;
     const view = handle.closeReason ? undefined : core.view;
-    const buckets = buildBucketStatuses(core, links, hasStopped, members, view, ignoresLag);
+    const buckets = buildBucketStatuses(core, links, hasStopped, members, view, options);
     const isLinkInSync = (link: Link): boolean => {
       if (describeRefusedBuckets(link).refused) return false;
       return [TRUST_BUCKET, CATALOG_BUCKET].every((name) => {
         const bucket = core.buckets.get(name);
-        return !bucket || isInSync(core, bucket, link, ignoresLag);
+        return !bucket || isInSync(core, bucket, link, options.ignoresLag ?? false);
       });
     };
     // A peer that holds no replicated bucket still replicates the catalog.

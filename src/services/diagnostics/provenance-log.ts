@@ -4,10 +4,10 @@ import QuickLRU from 'quick-lru';
 import { copyString } from '../../model/base/bytes.js';
 import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { type Cell, isLive, without } from '../../model/cell.js';
+import { type Cell, isPermanent, without } from '../../model/cell.js';
 import type { Dot } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
-import { isValueChecksum } from '../../model/entry-checksum.js';
+import { isPermanentChecksum } from '../../model/entry-checksum.js';
 import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.js';
 import { hasValue } from '../../model/ttl.js';
 import type { Stamp } from '../../model/timestamp.js';
@@ -86,7 +86,7 @@ type Preview = Pick<ReplacedEntry, 'preview' | 'bytes'>;
 const ERASED: Preview = { preview: undefined, bytes: 0 };
 const TOMBSTONE: Preview = { preview: null, bytes: 0 };
 
-const holdsOnlyValues = (cell: Cell): boolean => cell.length > 0 && cell.every(isLive);
+const holdsOnlyValues = (cell: Cell): boolean => cell.length > 0 && cell.every(isPermanent);
 
 /**
  * Records how the current writes arrived and which writes they replaced, since this peer started. A write
@@ -134,7 +134,7 @@ export class ProvenanceLog {
       if (!isChange(check, replaced)) continue;
       this.#recordArrival(bucket, frame.writerId, frame.seq(i), at, from);
       if (replaced.length === 0 && !hasReplaced) continue;
-      const isOverwrite = replaced.some(isLive) && isValueChecksum(check);
+      const isOverwrite = replaced.some(isPermanent) && isPermanentChecksum(check);
       if (!isOverwrite) this.#erasePreviews(bucket, key);
       if (replaced.length === 0) continue;
       // The rate limiter does not refill within one frame.

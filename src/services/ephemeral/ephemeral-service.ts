@@ -130,7 +130,7 @@ export class EphemeralService implements EngineListener {
     return keys.filter(({ changedIn }) => changedIn > epoch).map(({ key }) => key);
   }
 
-  /** Counts the visible values that are ephemeral or have a TTL. The replica counts them as tombstones. */
+  /** Counts the visible values that are ephemeral or have a TTL. */
   countExpiring(bucket: BucketName): number {
     let count = this.#ttl.count(bucket);
     for (const [host, keys] of this.#index.byHost) {

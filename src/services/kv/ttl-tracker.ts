@@ -4,7 +4,7 @@ import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
 import { copyString } from '../../model/base/bytes.js';
-import { type Cell, isLive } from '../../model/cell.js';
+import { type Cell, isPermanent } from '../../model/cell.js';
 import { isExpiringChecksum } from '../../model/entry-checksum.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { type WallClock, findLastExpiry, getExpiry, hasValue } from '../../model/ttl.js';
@@ -17,7 +17,7 @@ import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import { getOrCreate } from '../../model/base/collections.js';
 
-/** The maximum number of expirations to emit, or tombstones to scan, before yielding to the event loop. */
+/** The maximum number of expirations to emit, or entries to scan, before yielding to the event loop. */
 const MAX_KEYS_PER_TURN = 1_000;
 /**
  * The maximum time spent emitting expirations before yielding to the event loop, in milliseconds. Each
@@ -200,8 +200,8 @@ export class ExpiryQueue {
     this.#loading = { since, reported: new Set() };
     this.#generation++;
     const generation = this.#generation;
-    for (const { name, policy, tombstones, vector } of [...buckets]) {
-      if (!policy.canExpire || tombstones === 0) continue;
+    for (const { name, policy, collectable, vector } of [...buckets]) {
+      if (!policy.canExpire || collectable === 0) continue;
       for (const [writerId] of vector.clone().entries()) {
         let next: number | undefined = 1;
         while (next !== undefined) {
@@ -224,7 +224,7 @@ export class ExpiryQueue {
     // A value that has expired since the start of the scan must still be reported.
     const since = this.#loading?.since ?? this.#now();
     let left = MAX_KEYS_PER_TURN;
-    for (const entry of view.tombstones(bucket, writerId, from, Number.MAX_SAFE_INTEGER)) {
+    for (const entry of view.collectable(bucket, writerId, from, Number.MAX_SAFE_INTEGER)) {
       if (left === 0) return entry.seq;
       left--;
       if (!hasValue(entry)) continue;
@@ -358,10 +358,7 @@ export class TtlTracker implements EngineListener {
     };
   }
 
-  /**
-   * Returns the number of unexpired values that have a TTL. Note that the replica's statistics include these
-   * values in the tombstone count.
-   */
+  /** Returns the number of unexpired values that have a TTL. */
   count(bucket: BucketName): number {
     this.load();
     return this.#engine.failure ? 0 : this.#expiries.count(bucket);
@@ -418,7 +415,7 @@ export class TtlTracker implements EngineListener {
     if (error) return;
     const cell = withoutShadowed(view.get(bucket, key));
     const entry = cell.at(-1);
-    if (!entry || cell.every(isLive)) return;
+    if (!entry || cell.every(isPermanent)) return;
     if (cell.length > 1) this.#trackWindows(bucket, key, cell, expiresAt);
     for (const listener of this.#listeners) listener(bucket, entry, expiresAt, cell);
   }

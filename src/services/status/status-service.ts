@@ -5,7 +5,6 @@ import type { BucketDetails } from '../../contract/schemas/buckets.js';
 import type { BucketStatus, NotReady, Status } from '../../contract/schemas/status.js';
 import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
 import { createWaitError } from '../../contract/wait-errors.js';
-import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { ReplicationStatus } from '../../runtime/engine.js';
@@ -155,12 +154,9 @@ export class StatusService {
 
   #describeBuckets(): ReplicationStatus & PlacementReport {
     const { engine, ephemeral } = this.#dependencies;
-    const stored = engine.inspector.replication();
+    const stored = engine.inspector.replication({ countExpiring: (name) => ephemeral.countExpiring(name) });
     for (const [name, bucket] of Object.entries(stored.buckets)) {
-      // The replica counts values with a TTL as tombstones. The status counts them as keys.
-      const expiring = ephemeral.countExpiring(name as BucketName);
-      const counts = { keys: bucket.keys + expiring, tombstones: bucket.tombstones - expiring };
-      Object.assign(bucket, counts, this.checkBucket(name));
+      Object.assign(bucket, this.checkBucket(name));
     }
     const replication = nameReplication(engine.placement, stored);
     const report = this.describePlacement();

@@ -75,7 +75,7 @@ export class ExpiryProgress {
     const expired: Removal[] = [];
     const from = scan?.next ?? FIRST_DOT;
     let scanned = 0;
-    for (const entry of scanTombstones(state, from)) {
+    for (const entry of scanCollectable(state, from)) {
       if (scanned === MAX_SCANNED_PER_PAGE) {
         const next = { writerId: entry.writerId, seq: entry.seq };
         this.position = { upTo: after, scan: { upTo, next } };
@@ -90,13 +90,13 @@ export class ExpiryProgress {
   }
 }
 
-/** Values with a TTL are stored as tombstones. The order is the same at every peer. */
-function* scanTombstones({ view, bucket }: ExpiryState, from: Dot): Iterable<Entry> {
-  if (!bucket.policy.canExpire || bucket.tombstones === 0) return;
+/** Yields the values with a TTL and the tombstones, in the same order at every peer. */
+function* scanCollectable({ view, bucket }: ExpiryState, from: Dot): Iterable<Entry> {
+  if (!bucket.policy.canExpire || bucket.collectable === 0) return;
   const writerIds = Array.from(bucket.vector.entries(), ([id]) => id).sort();
   for (const writerId of writerIds) {
     if (writerId < from.writerId) continue;
     const first = writerId === from.writerId ? from.seq : 1;
-    yield* view.tombstones(bucket.name, writerId, first, Number.MAX_SAFE_INTEGER);
+    yield* view.collectable(bucket.name, writerId, first, Number.MAX_SAFE_INTEGER);
   }
 }

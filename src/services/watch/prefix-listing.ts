@@ -63,8 +63,8 @@ export class PrefixListing {
     usage: ListingUsage,
   ): PrefixListing | undefined {
     if (prefix === '') return undefined;
-    const { keys, tombstones, vector } = state.bucket;
-    const stored = keys + tombstones;
+    const { permanentKeys, collectable, vector } = state.bucket;
+    const stored = permanentKeys + collectable;
     const scanLength = Math.min(stored, vector.countMissingFrom(covered));
     if (scanLength <= WRITES_PER_STEP) return undefined;
     // The bucket may have no key order yet.

@@ -1,6 +1,6 @@
 import { sealEntry } from '../../model/entry.js';
 import type { Removal } from '../../model/removal.js';
-import { type Cell, hasLive } from '../../model/cell.js';
+import { type Cell, hasPermanent } from '../../model/cell.js';
 import { EPHEMERAL_EXPIRY, getOwner } from '../../model/ephemeral-keys.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { isSameDot } from '../../model/vector/dot.js';
@@ -38,7 +38,7 @@ export function toRowChange(
   if (policy.storesSetMembers) {
     const { key, member: setMember } = splitSetMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;
-    const added = hasLive(cell);
+    const added = hasPermanent(cell);
     const change = { bucket, key, value: null, ...formatWriteId(entry), member: { name: setMember, added } };
     return added ? setWrittenAt(change, policy, entry) : change;
   }

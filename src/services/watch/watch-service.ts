@@ -354,7 +354,7 @@ export class WatchService implements EngineListener {
   #refreshCursors(bucket: BucketState): void {
     // A delete counts as a tombstone until it is collected, and as a removal afterwards. The total falls
     // when a write replaces a tombstone.
-    const deletes = bucket.tombstones + bucket.removals.count;
+    const deletes = bucket.collectable + bucket.removals.count;
     const previous = this.#deleteCounts.get(bucket) ?? 0;
     if (deletes < previous) this.#deleteCounts.set(bucket, deletes);
     if (deletes - previous < DELETES_PER_CURSOR) return;

@@ -14,7 +14,7 @@ import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { isId, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.js';
-import { type Cell, hasLive, getCellKey } from '../../model/cell.js';
+import { type Cell, hasPermanent, getCellKey } from '../../model/cell.js';
 import { type Intervals, isIntervals } from '../../model/base/intervals.js';
 import type { PutOp } from '../../model/write-op.js';
 import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
@@ -221,7 +221,7 @@ export class WriterTables {
 
   #listDeletes(range: IndexRange): PutOp[] {
     const cells = [...this.#scan(range)];
-    return cells.filter(hasLive).map((cell) => ({ key: getCellKey(cell), value: null }));
+    return cells.filter(hasPermanent).map((cell) => ({ key: getCellKey(cell), value: null }));
   }
 
   #save(bucket: string, table: WriterTable, value: string, deletes: readonly PutOp[] = []): WriterTable {

@@ -2,7 +2,7 @@ import QuickLRU from 'quick-lru';
 import { getOrCreate, lowerBound } from '../../model/base/collections.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { type Cell, EMPTY_CELL, LARGE_CELL_ENTRIES } from '../../model/cell.js';
-import { isValueChecksum } from '../../model/entry-checksum.js';
+import { isPermanentChecksum } from '../../model/entry-checksum.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
@@ -111,8 +111,8 @@ export class LogIndex implements StoreView {
       frame,
       base: this.#slots.end,
       segment,
-      liveCount: frame.count,
-      tombstones: 0,
+      currentCount: frame.count,
+      collectable: 0,
       hasSiblings: false,
     };
     const bucket = this.#bucket(frame.bucket);
@@ -127,7 +127,7 @@ export class LogIndex implements StoreView {
       const slot = location.base + i;
       const check = frame.check(i);
       this.#slots.push(check, frame.valueEnd(i));
-      if (!isValueChecksum(check)) location.tombstones++;
+      if (!isPermanentChecksum(check)) location.collectable++;
       this.observer?.onWrite(1, frame, i, key, check);
       if (mode === 'new') {
         bucket.insert(key, slot);
@@ -199,8 +199,8 @@ export class LogIndex implements StoreView {
     for (const location of bucket.copyFrames().flat()) {
       const { frame, base, segment } = location;
       for (let i = 0; i < frame.count; i++) this.#slots.markSuperseded(base + i);
-      location.liveCount = 0;
-      location.tombstones = 0;
+      location.currentCount = 0;
+      location.collectable = 0;
       this.#wipedBytes.set(segment, (this.#wipedBytes.get(segment) ?? 0) + frame.length);
     }
     this.#liveBytes -= bucket.liveBytes;
@@ -245,11 +245,11 @@ export class LogIndex implements StoreView {
     const { frame, base } = location;
     const check = this.#slots.check(slot);
     this.#slots.markSuperseded(slot);
-    location.liveCount--;
+    location.currentCount--;
     const bytes = this.#measureWrite(location, slot);
     this.#liveBytes -= bytes;
     bucket.liveBytes -= bytes;
-    if (!isValueChecksum(check)) location.tombstones--;
+    if (!isPermanentChecksum(check)) location.collectable--;
     this.observer?.onWrite(-1, frame, slot - base, key, check);
   }
 
@@ -378,39 +378,39 @@ export class LogIndex implements StoreView {
     return writerIds;
   }
 
-  tombstones(...range: Parameters<StoreView['tombstones']>): Iterable<Entry> {
-    return this.#scanDots('tombstones', ...range, 'rising');
+  collectable(...range: Parameters<StoreView['collectable']>): Iterable<Entry> {
+    return this.#scanDots('collectable', ...range, 'rising');
   }
 
-  #scanDots(filter: 'all' | 'tombstones', ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
+  #scanDots(filter: 'all' | 'collectable', ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
     const [name, writerId, lo, hi, order] = range;
     const bucket = this.#buckets.get(name);
-    const tombstonesOnly = filter === 'tombstones';
+    const collectableOnly = filter === 'collectable';
     const onlyFrame = bucket?.getOnlyFrame(writerId);
     if (onlyFrame) {
-      const entries = this.#listLiveEntries(onlyFrame, lo, hi, tombstonesOnly);
+      const entries = this.#listCurrentEntries(onlyFrame, lo, hi, collectableOnly);
       return order === 'rising' ? entries : entries.reverse();
     }
     const frames = bucket?.getFrames(writerId);
     if (!frames) return [];
     return frames.entries(lo, hi, order, (location) =>
-      this.#listLiveEntries(location, lo, hi, tombstonesOnly),
+      this.#listCurrentEntries(location, lo, hi, collectableOnly),
     );
   }
 
-  #listLiveEntries(location: FrameLocation, lo: number, hi: number, tombstonesOnly: boolean): Entry[] {
-    const candidates = tombstonesOnly ? location.tombstones : location.liveCount;
+  #listCurrentEntries(location: FrameLocation, lo: number, hi: number, collectableOnly: boolean): Entry[] {
+    const candidates = collectableOnly ? location.collectable : location.currentCount;
     if (candidates === 0) return [];
     const { frame, base } = location;
     const from = frame.findIndex(lo);
     const to = frame.findIndex(hi + 1);
     if (from === to) return [];
-    const { whole, keys } = this.#openFrame(frame, tombstonesOnly);
+    const { whole, keys } = this.#openFrame(frame, collectableOnly);
     const entries: Entry[] = [];
     for (let i = from; i < to; i++) {
       const slot = base + i;
       if (!this.isCurrent(slot)) continue;
-      if (tombstonesOnly && isValueChecksum(this.#slots.check(slot))) continue;
+      if (collectableOnly && isPermanentChecksum(this.#slots.check(slot))) continue;
       entries.push(this.#buildEntry(keys[i] as string, whole, i, slot));
     }
     return entries;
@@ -419,9 +419,9 @@ export class LogIndex implements StoreView {
   /** Loads the whole frame in one read, because callers that scan by version usually need the values too. */
   #openFrame(
     frame: Frame,
-    tombstonesOnly: boolean,
+    collectableOnly: boolean,
   ): { readonly whole: Frame; readonly keys: readonly string[] } {
-    if (tombstonesOnly) return { whole: frame, keys: frame.keys() };
+    if (collectableOnly) return { whole: frame, keys: frame.keys() };
     if (this.#lastOpened?.frame !== frame) {
       const whole = frame.load();
       this.#lastOpened = { frame, whole, keys: whole.keys() };

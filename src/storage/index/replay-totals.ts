@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { type Cell, hasLive, isLive } from '../../model/cell.js';
-import { isValueChecksum } from '../../model/entry-checksum.js';
+import { type Cell, hasPermanent, isPermanent } from '../../model/cell.js';
+import { isPermanentChecksum } from '../../model/entry-checksum.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { FIRST_USER_KEY } from '../../model/policies/leader.js';
 import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
@@ -12,8 +12,8 @@ import { countFrameWrite, type WriteTotals } from '../../replica/state/write-tot
 import type { IndexObserver } from './log-index.js';
 
 interface BucketTotals extends WriteTotals {
-  /** The number of live writes, excluding idempotency records. */
-  live: number;
+  /** The number of permanent writes, excluding idempotency records. */
+  permanent: number;
   /** How many of those writes have a key that a leader bucket reserves. */
   reserved: number;
   /** The keys that had several current writes at some point. */
@@ -22,8 +22,8 @@ interface BucketTotals extends WriteTotals {
 
 const createTotals = (): BucketTotals => ({
   hashTree: new RangeHashTree(),
-  tombstones: 0,
-  live: 0,
+  collectable: 0,
+  permanent: 0,
   reserved: 0,
   siblingKeys: new Set(),
 });
@@ -39,8 +39,8 @@ export class ReplayTotals implements IndexObserver {
   onWrite(by: 1 | -1, frame: Frame, i: number, key: string, check: number): void {
     const totals = getOrCreate(this.#buckets, frame.bucket, createTotals);
     countFrameWrite(totals, by, frame, i, key, check);
-    if (!isValueChecksum(check) || isInternalRecordKey(key)) return;
-    totals.live += by;
+    if (!isPermanentChecksum(check) || isInternalRecordKey(key)) return;
+    totals.permanent += by;
     // Reserved keys sort before all user keys, and their first character is enough to show that.
     const isReserved = key.charCodeAt(0) < FIRST_USER_KEY.charCodeAt(0);
     if (isReserved) totals.reserved += by;
@@ -59,21 +59,22 @@ export class ReplayTotals implements IndexObserver {
     bucket: BucketName,
     hasLeader: boolean,
     getCell: (key: string) => Cell,
-  ): Generator<undefined, Pick<StoredBucket, 'keys' | 'tombstones' | 'hashTree'>, undefined> {
-    const { hashTree, tombstones, live, reserved, siblingKeys } = this.#buckets.get(bucket) ?? createTotals();
-    let keys = hasLeader ? live - reserved : live;
+  ): Generator<undefined, Pick<StoredBucket, 'permanentKeys' | 'collectable' | 'hashTree'>, undefined> {
+    const { hashTree, collectable, permanent, reserved, siblingKeys } =
+      this.#buckets.get(bucket) ?? createTotals();
+    let keys = hasLeader ? permanent - reserved : permanent;
     let visited = 0;
     for (const key of siblingKeys) {
       if (hasLeader && key < FIRST_USER_KEY) continue;
       const cell = getCell(key);
-      // Each live write of the key was counted. The key counts once, and only if it has a visible value.
-      keys -= cell.filter(isLive).length;
-      if (hasLive(withoutShadowed(cell))) keys++;
+      // Each permanent write of the key was counted. The key counts once, and only if it has a visible value.
+      keys -= cell.filter(isPermanent).length;
+      if (hasPermanent(withoutShadowed(cell))) keys++;
       visited++;
       if (visited % KEYS_PER_YIELD === 0) yield;
     }
     siblingKeys.clear();
-    return { keys, tombstones, hashTree };
+    return { permanentKeys: keys, collectable, hashTree };
   }
 }
 

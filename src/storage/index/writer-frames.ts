@@ -11,9 +11,9 @@ export interface FrameLocation {
   readonly base: number;
   /** The number of the frame's segment. */
   readonly segment: number;
-  /** The number of current writes in the frame, and how many of those writes are tombstones. */
-  liveCount: number;
-  tombstones: number;
+  /** The number of current writes in the frame, and how many of those writes are collectable. */
+  currentCount: number;
+  collectable: number;
   /** Whether a write of the frame has ever been one of several current writes of its key. */
   hasSiblings: boolean;
 }

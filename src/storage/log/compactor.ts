@@ -97,7 +97,7 @@ export class Compactor {
     const copies = new FrameBuilder();
     let bytes = 0;
     for (const location of this.#index.listFrames(segment)) {
-      if (location.liveCount === 0) continue;
+      if (location.currentCount === 0) continue;
       if (bytes >= TARGET_FRAME_BYTES) break;
       bytes += location.frame.length;
       this.#collect(location, copies);

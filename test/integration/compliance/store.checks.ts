@@ -68,7 +68,7 @@ function expectSameDots(store: StoreView, model: StoreModel, bucket: BucketName,
       const dots = [...store.dots(bucket, writerId, lo, hi, order)].map(plainRow);
       expect(dots).toEqual(model.dots(bucket, writerId, lo, hi, order));
     }
-    const tombstones = [...store.tombstones(bucket, writerId, lo, hi)].map(plainRow);
-    expect(tombstones).toEqual(model.tombstones(bucket, writerId, lo, hi));
+    const tombstones = [...store.collectable(bucket, writerId, lo, hi)].map(plainRow);
+    expect(tombstones).toEqual(model.collectable(bucket, writerId, lo, hi));
   }
 }

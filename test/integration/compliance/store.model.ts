@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { type Cell, isLive } from '../../../src/model/cell.js';
+import { type Cell, isPermanent } from '../../../src/model/cell.js';
 import { compareEntries, type Entry, sealEntry } from '../../../src/model/entry.js';
 import { SetHash } from '../../../src/model/state-hash.js';
 import { hashEntry } from '../../tools/hash-entry.js';
@@ -131,7 +131,7 @@ export class StoreModel {
     return order === 'rising' ? rows : rows.reverse();
   }
 
-  tombstones(bucket: BucketName, writerId: WriterId, lo: number, hi: number): DotRow[] {
+  collectable(bucket: BucketName, writerId: WriterId, lo: number, hi: number): DotRow[] {
     const isTombstone = ({ key, seq }: DotRow): boolean =>
       this.get(bucket, key).some(
         (entry) => entry.writerId === writerId && entry.seq === seq && entry.value === null,
@@ -157,7 +157,7 @@ export class StoreModel {
 
   #blocks(bucket: BucketName, writerId: WriterId, level: RangeLevel, from: number, to: number): BlockHash[] {
     const sums = new Map<number, SetHash>();
-    const live = this.#entries(bucket).filter((entry) => entry.writerId === writerId && isLive(entry));
+    const live = this.#entries(bucket).filter((entry) => entry.writerId === writerId && isPermanent(entry));
     for (const entry of live.sort((a, b) => a.seq - b.seq)) {
       const seqsPerBlock = 2 ** RANGE_SHIFTS[level];
       const index = Math.floor(entry.seq / seqsPerBlock);
@@ -173,11 +173,11 @@ export class StoreModel {
   stored(): ComparableState {
     const buckets = new Map<BucketName, ComparableBucket>();
     for (const [name, { cells, droppedUpTo }] of this.#buckets) {
-      const liveCells = [...cells.values()].filter((cell) => cell.some(isLive));
-      const tombstones = this.#entries(name).filter((entry) => !isLive(entry));
+      const permanentCells = [...cells.values()].filter((cell) => cell.some(isPermanent));
+      const collectable = this.#entries(name).filter((entry) => !isPermanent(entry));
       buckets.set(name, {
-        keys: liveCells.length,
-        tombstones: tombstones.length,
+        permanentKeys: permanentCells.length,
+        collectable: collectable.length,
         droppedUpTo,
         hashTree: this.#sums(name),
         vector: toVector(this.#vectorRows(name)),
@@ -194,7 +194,7 @@ export class StoreModel {
   #sums(bucket: BucketName): SumsText {
     const total = new SetHash();
     for (const entry of this.#entries(bucket)) {
-      if (isLive(entry)) total.add(hashEntry(entry));
+      if (isPermanent(entry)) total.add(hashEntry(entry));
     }
     return {
       total: total.toText(),

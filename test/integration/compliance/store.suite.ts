@@ -79,7 +79,7 @@ export function storeCompliance(
       commit(op('a', '3', { writerId: OTHER_WRITER_ID }), op('b', null));
       const dots = [...store.view.dots(BUCKET, WRITER_ID, 1, 9, 'rising')];
       expect(dots.map((row) => row.seq)).toEqual([3]);
-      const tombstones = [...store.view.tombstones(BUCKET, WRITER_ID, 1, 9)];
+      const tombstones = [...store.view.collectable(BUCKET, WRITER_ID, 1, 9)];
       expect(tombstones.map((row) => row.seq)).toEqual([3]);
       expect(store.view.get(BUCKET, 'b')[0]?.value).toBeNull();
       expectSame(store.view, model);
@@ -236,7 +236,7 @@ export function storeCompliance(
       await store.flushed();
       expect([...store.view.cells(BUCKET, {})]).toEqual([]);
       expect([...store.view.dots(BUCKET, WRITER_ID, 1, 9, 'rising')]).toEqual([]);
-      expect([...store.view.tombstones(BUCKET, WRITER_ID, 1, 9)]).toEqual([]);
+      expect([...store.view.collectable(BUCKET, WRITER_ID, 1, 9)]).toEqual([]);
       expectSame(store.view, model);
     });
 

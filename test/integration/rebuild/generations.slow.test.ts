@@ -45,7 +45,7 @@ test('a survivor and the rebuilt peers refuse each other until the survivor is e
   // The members of the lost cluster do not delay the collection of a tombstone.
   rebuilt.delete('deleted');
   wait(30_000);
-  expect(peers.map(({ bucket }) => bucket.tombstones)).toEqual([0, 0, 0]);
+  expect(peers.map(({ bucket }) => bucket.collectable)).toEqual([0, 0, 0]);
 });
 
 test('a peer stops reporting a survivor that is gone', () => {
@@ -116,7 +116,7 @@ test('a peer that loads the backup again much later brings no deleted key back',
   for (const peer of peers) restore(peer);
   peers[0].delete('deleted');
   wait(30_000);
-  expect(peers[0].bucket.tombstones).toBe(0);
+  expect(peers[0].bucket.collectable).toBe(0);
   restore(peers[1]);
   expect(world.run(world.now + 30_000, () => world.isConverged)).toBe(true);
   expect(peers.map((peer) => has(peer, 'deleted'))).toEqual([false, false, false]);

@@ -52,7 +52,7 @@ test.each(CASES)('a leader bucket continues after the peers %j restore it (seed 
   expect(lock('held')).toBeGreaterThan(lostToken);
   expect(cluster.within(20_000, () => world.isConverged)).toBe(true);
   for (const peer of world.peers) {
-    expect(peer.bucket.keys).toBe(20);
+    expect(peer.bucket.permanentKeys).toBe(20);
     expect(peer.bucket.vector.size).toBe(1);
     expect(getRaftGroup(peer).context.log.voters).toHaveLength(3);
     expect(peer.hasLogged('group-id-mismatch')).toBe(false);

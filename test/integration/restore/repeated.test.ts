@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { isLive } from '../../../src/model/cell.js';
+import { isPermanent } from '../../../src/model/cell.js';
 import { counter, counterValue } from '../../../src/model/policies/counter.js';
 import { planKey } from '../../../src/services/restore/plan-key.js';
 import { toRestoreEntries } from '../../../src/services/restore/restore-entries.js';
@@ -20,7 +20,7 @@ function start(size = 3) {
     sync: (from: number, to: number) => world.sync(at(from), at(to), Infinity),
     heal: () => world.heal(),
     read: (peer: number) => counterValue(readCell(peer)),
-    backUp: (peer: number) => toRestoreEntries(counter, readCell(peer).filter(isLive), readCell(peer)),
+    backUp: (peer: number) => toRestoreEntries(counter, readCell(peer).filter(isPermanent), readCell(peer)),
     restore(peer: number, backup: readonly RestoreEntry[] = BACKUP): void {
       const replace = true;
       const plan = planKey(counter, readCell(peer), backup, replace, Date.now);

@@ -57,7 +57,7 @@ export function runAgedVectors(seed: number, { buckets, writers }: AgedSize): vo
   // One vector travels in a part, and the other in the message itself.
   const written = world.buckets.filter((_, i) => i === 0 || i === buckets - 1);
   const countTombstones = (peer: SimPeer): number =>
-    written.reduce((sum, name) => sum + peer.getBucket(name).tombstones, 0);
+    written.reduce((sum, name) => sum + peer.getBucket(name).collectable, 0);
   world.network.tamper = (_from, _to, bytes) => {
     if (bytes.length > MAX_MESSAGE_BYTES) throw new Violation('size', `a message has ${bytes.length} bytes`);
     return bytes;
@@ -85,6 +85,7 @@ export function runAgedVectors(seed: number, { buckets, writers }: AgedSize): vo
   waitUntil(world, 'join', () => world.isConverged);
   checkRecords(world, buckets * writers);
   for (const peer of world.peers) {
-    if (written.some((name) => peer.getBucket(name).keys > 0)) throw new Violation('resurrection', peer.url);
+    if (written.some((name) => peer.getBucket(name).permanentKeys > 0))
+      throw new Violation('resurrection', peer.url);
   }
 }

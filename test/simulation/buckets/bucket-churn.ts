@@ -143,7 +143,7 @@ export class BucketChurn {
       statements: statements.length,
       ranges: countStoredRanges(peer),
       bytes: JSON.stringify(statements).length,
-      tombstones: peer.getBucket(CATALOG_BUCKET).tombstones,
+      tombstones: peer.getBucket(CATALOG_BUCKET).collectable,
     };
   }
 }

@@ -25,7 +25,10 @@ const SCENARIOS: Record<string, Scenario> = {
     cluster.delete(a, bucket);
     cluster.cycle(a, MANY);
     cluster.passDays(LONG_DAYS);
-    cluster.waitForAll('tombstones are collected', (peer) => peer.getBucket(CATALOG_BUCKET).tombstones === 0);
+    cluster.waitForAll(
+      'tombstones are collected',
+      (peer) => peer.getBucket(CATALOG_BUCKET).collectable === 0,
+    );
     cluster.restartAll();
     old.options.skewMs = -LONG_DAYS * DAY_MS;
     old.start();

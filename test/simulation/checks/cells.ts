@@ -1,5 +1,5 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
-import { type Cell, isLive } from '../../../src/model/cell.js';
+import { type Cell, isPermanent } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../../src/model/entry.js';
 import type { BucketState } from '../../../src/replica/core/bucket-state.js';
@@ -26,7 +26,7 @@ export function checkCell(
   const covered = log.listByKey(key).filter((op) => bucket.vector.covers(op));
   const dropped = log
     .listByKey(key)
-    .filter((op) => !isLive(op) && bucket.gcWatermark.covers(op) && !isStored(held, op));
+    .filter((op) => !isPermanent(op) && bucket.gcWatermark.covers(op) && !isStored(held, op));
   const fail = (kind: string, text: string): never => {
     throw new Violation(kind, `${peer.url}, bucket '${name}', key '${key}': ${text}`);
   };
@@ -39,7 +39,7 @@ export function checkCell(
     }
   }
   for (const entry of held) {
-    if (!isLive(entry)) continue;
+    if (!isPermanent(entry)) continue;
     const newer = covered.find((op) => log.supersedes(op, entry) && !includesOrSupersedes(log, gone, op));
     if (newer) fail('superseded', `holds ${dotToText(entry)}, which ${dotToText(newer)} supersedes`);
   }

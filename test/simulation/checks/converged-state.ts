@@ -1,5 +1,5 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
-import { isLive } from '../../../src/model/cell.js';
+import { isPermanent } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -90,8 +90,8 @@ function checkAgainstModel(peer: SimPeer, name: BucketName, observer: InvariantO
       (current, op) => policy.admit(current, op) ?? current,
       [],
     );
-    const expected = cell.filter(isLive).map(dotToText).join(' ');
-    const held = peer.view.get(name, key).filter(isLive).map(dotToText).join(' ');
+    const expected = cell.filter(isPermanent).map(dotToText).join(' ');
+    const held = peer.view.get(name, key).filter(isPermanent).map(dotToText).join(' ');
     if (expected !== held) {
       throw new Violation(
         'model',
@@ -141,7 +141,7 @@ function isKept(peer: SimPeer, name: BucketName, entry: Entry, log: BucketLog): 
   const { gcWatermark } = peer.getBucket(name);
   const isAbove = (other: Entry): boolean => isAboveOrSame(log, other, entry);
   if (peer.view.get(name, entry.key).some(isAbove)) return true;
-  return log.listByKey(entry.key).some((op) => !isLive(op) && gcWatermark.covers(op) && isAbove(op));
+  return log.listByKey(entry.key).some((op) => !isPermanent(op) && gcWatermark.covers(op) && isAbove(op));
 }
 
 /** Checks that no peer logged an unexpected error. */

@@ -1,6 +1,6 @@
 import { toTextOp } from '../../../src/model/write-op.js';
 import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
-import { isLive } from '../../../src/model/cell.js';
+import { isPermanent } from '../../../src/model/cell.js';
 import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
 import { getExpiry, MAX_RETENTION_MS } from '../../../src/model/ttl.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
@@ -363,7 +363,7 @@ export class InvariantObserver implements SimObserver {
       const hasTtl = getExpiry(entry) < Infinity;
       const isExpired = getExpiry(entry) < YEAR_2100;
       const isCollectable = isSweep || !hasTtl;
-      if (isLive(entry) || !isCollectable) {
+      if (isPermanent(entry) || !isCollectable) {
         if (!isExpired) checkPurge(peer, entry, log);
         getPeerSet(this.#purged, peer).add(`${name} ${dotToText(entry)}`);
         this.count('purges');

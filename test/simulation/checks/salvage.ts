@@ -1,5 +1,5 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
-import { isLive } from '../../../src/model/cell.js';
+import { isPermanent } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import type { CellChange } from '../../../src/replica/state/store-interface.js';
@@ -77,7 +77,7 @@ function checkPut(
   // writes whose timestamps are in the future.
   if (policy.name !== other.getBucket(bucket).policy.name || deferred.size > 0) return;
   for (const entry of after) {
-    const isSalvaged = isLive(entry) && !before.some((former) => isSameDot(former, entry));
+    const isSalvaged = isPermanent(entry) && !before.some((former) => isSameDot(former, entry));
     if (!isSalvaged || !covered.covers(entry)) continue;
     if (other.view.get(bucket, key).some((former) => isSameDot(former, entry))) continue;
     const what = `${dotToText(entry)} of '${key}'`;

@@ -2,7 +2,7 @@ import { withoutShadowed } from '../../../src/model/renewals-and-invalidations.j
 import { isIntervals } from '../../../src/model/base/intervals.js';
 import { equalBytes } from '../../../src/model/base/bytes.js';
 import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { hasLive, isLive } from '../../../src/model/cell.js';
+import { hasPermanent, isPermanent } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { SetHash } from '../../../src/model/state-hash.js';
@@ -28,15 +28,17 @@ export function checkStore(peer: SimPeer): void {
     }
     const cells = [...peer.view.cells(name, {})];
     const entries = cells.flat();
-    const keys = cells.map(withoutShadowed).filter(hasLive).length;
-    const tombstones = entries.filter((entry) => !isLive(entry) && !isInternalRecordKey(entry.key)).length;
-    if (keys !== bucket.keys) fail(`counts ${bucket.keys} keys but stores ${keys}`);
-    if (tombstones !== bucket.tombstones) {
-      fail(`counts ${bucket.tombstones} tombstones but stores ${tombstones}`);
+    const keys = cells.map(withoutShadowed).filter(hasPermanent).length;
+    const collectable = entries.filter(
+      (entry) => !isPermanent(entry) && !isInternalRecordKey(entry.key),
+    ).length;
+    if (keys !== bucket.permanentKeys) fail(`counts ${bucket.permanentKeys} keys but stores ${keys}`);
+    if (collectable !== bucket.collectable) {
+      fail(`counts ${bucket.collectable} collectable entries but stores ${collectable}`);
     }
     const sum = new SetHash();
     for (const entry of entries) {
-      if (isLive(entry)) sum.add(hashEntry(entry));
+      if (isPermanent(entry)) sum.add(hashEntry(entry));
     }
     if (sum.toText() !== bucket.stateHash.toText()) fail('the state hash does not match the entries');
     const ttlSum = new SetHash();
@@ -79,11 +81,11 @@ function checkIndexes(
       list.map(({ seq, key }) => `${seq}=${key}`).join(' ');
     fail(`the dot index of ${writerId} lists ${text(rows)} instead of ${text(expected)}`);
   }
-  const marked = [...view.tombstones(name, writerId, 1, Number.MAX_SAFE_INTEGER)].map(({ seq }) => seq);
-  const dead = expected.filter((entry) => !isLive(entry));
-  if (marked.join() !== dead.map(({ seq }) => seq).join()) {
+  const marked = [...view.collectable(name, writerId, 1, Number.MAX_SAFE_INTEGER)].map(({ seq }) => seq);
+  const collectable = expected.filter((entry) => !isPermanent(entry));
+  if (marked.join() !== collectable.map(({ seq }) => seq).join()) {
     fail(
-      `the tombstone index of ${writerId} lists ${marked.join(' ')}, not ${dead.map(dotToText).join(' ')}`,
+      `the tombstone index of ${writerId} lists ${marked.join(' ')}, not ${collectable.map(dotToText).join(' ')}`,
     );
   }
 }
@@ -97,7 +99,7 @@ function checkSums(
 ): void {
   const expected = new Map<number, SetHash>();
   for (const entry of entries) {
-    if (!isLive(entry)) continue;
+    if (!isPermanent(entry)) continue;
     const index = Math.floor(entry.seq / 2 ** RANGE_SHIFTS[level]);
     const sum = expected.get(index) ?? new SetHash();
     sum.add(hashEntry(entry));

@@ -1,5 +1,5 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
-import { type Cell, isLive } from '../../../src/model/cell.js';
+import { type Cell, isPermanent } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../../src/model/entry.js';
 import { has, type Intervals } from '../../../src/model/base/intervals.js';
@@ -42,7 +42,7 @@ export function checkRevived(
   if (input.kind !== 'received') return;
   if (input.messages.some(({ bytes }) => !CHECKED_TYPES.has(getMessageType(bytes)))) return;
   for (const entry of after) {
-    if (!isLive(entry) || before.some((former) => isSameDot(former, entry))) continue;
+    if (!isPermanent(entry) || before.some((former) => isSameDot(former, entry))) continue;
     if (entry.writerId === peer.replica.core.writerId) continue;
     const wasCovered = has(covered(bucket, entry), entry.seq);
     if (!wasCovered) continue;

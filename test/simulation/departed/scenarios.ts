@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { getMessageType } from '../../../simulator/sim-network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
-import { isLive } from '../../../src/model/cell.js';
+import { isPermanent } from '../../../src/model/cell.js';
 import { findLink } from '../../../src/replica/core/replica-core.js';
 import { MAX_LASTING_BANS } from '../../../src/replica/membership/departed-members.js';
 import { ChurningCluster, EVICT_AFTER_MS, EXPIRY_MS, hasAddress, hasRecord } from './churning-cluster.js';
@@ -19,7 +19,7 @@ const SLOW_TIMERS = {
   dialBackoffMs: [1_000, 120_000],
 } as const;
 
-const stores = (peer: SimPeer, key: string): boolean => peer.view.get(BUCKET, key).some(isLive);
+const stores = (peer: SimPeer, key: string): boolean => peer.view.get(BUCKET, key).some(isPermanent);
 const isLinked = (a: SimPeer, b: SimPeer): boolean => Boolean(findLink(a.replica.core, b.replica.peerId));
 
 function oldPeerReturns(seed: number): void {
@@ -163,7 +163,7 @@ function syncSourceDeparts(seed: number): void {
   cluster.wait(1_000);
   outdated.leave();
   source.delete('deleted');
-  cluster.expectSoon('the tombstone is collected', () => source.bucket.tombstones === 0);
+  cluster.expectSoon('the tombstone is collected', () => source.bucket.collectable === 0);
   let chunks = 0;
   world.network.tamper = (_from, _to, bytes) => {
     if (getMessageType(bytes) !== 'chunk') return bytes;

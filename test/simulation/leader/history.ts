@@ -1,6 +1,6 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
-import { isLive } from '../../../src/model/cell.js';
+import { isPermanent } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { highest } from '../../../src/model/base/intervals.js';
 import type { Effects } from '../../../src/replica/core/inputs-and-effects.js';
@@ -108,7 +108,7 @@ export class CommitHistory {
     }
     for (const key of [...KEYS, COUNTER]) {
       const [entry] = peer.view.get(BUCKET, key);
-      const shown = entry && isLive(entry) ? entry.seq : undefined;
+      const shown = entry && isPermanent(entry) ? entry.seq : undefined;
       const expected = this.valueAt(key, n)?.seq;
       if (shown === expected) continue;
       throw new Violation(

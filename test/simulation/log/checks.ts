@@ -30,8 +30,12 @@ export function checkDots(index: LogIndex, model: ModelStore, bucket: BucketName
     [...rows].map(({ seq, stamp, key }) => `${seq} ${stamp} ${key}`).join('\n');
   assertSame('rising', text(index.dots(bucket, writerId, lo, hi, 'rising')), text(own));
   assertSame('falling', text(index.dots(bucket, writerId, lo, hi, 'falling')), text([...own].reverse()));
-  const dead = own.filter(({ value }) => value === null);
-  assertSame('the list of tombstones', text(index.tombstones(bucket, writerId, lo, hi)), text(dead));
+  const collectable = own.filter(({ value }) => value === null);
+  assertSame(
+    'the list of collectable entries',
+    text(index.collectable(bucket, writerId, lo, hi)),
+    text(collectable),
+  );
 }
 
 /** Checks that a range scan returns the keys in UTF-8 byte order. */

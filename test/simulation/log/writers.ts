@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
 import type { Random } from '../../../src/model/base/random.js';
-import { type Cell, isLive } from '../../../src/model/cell.js';
+import { type Cell, isPermanent } from '../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
 import { fromAscending, highest } from '../../../src/model/base/intervals.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
@@ -172,7 +172,7 @@ export class Writers {
     const isPurge = this.#drawBoolean(0.2);
     const dropChance = isPurge ? 0.3 : 0.8;
     for (const { bucket, entry } of this.#listCurrent(turn.model)) {
-      if (!isPurge && isLive(entry)) continue;
+      if (!isPurge && isPermanent(entry)) continue;
       if (this.#drawBoolean(dropChance)) turn.drop(bucket, entry);
     }
   }
@@ -210,7 +210,7 @@ export class Writers {
   reuseDot(turn: BatchBuilder): void {
     // Keep the timestamp and the context, so that the key's stored entries remain valid under the bucket's
     // policy.
-    const live = this.#listCurrent(turn.model).filter(({ entry }) => isLive(entry));
+    const live = this.#listCurrent(turn.model).filter(({ entry }) => isPermanent(entry));
     const written = this.#random.pick(live);
     if (!written) return;
     const { key, writerId, seq, stamp, context } = written.entry;

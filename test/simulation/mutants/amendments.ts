@@ -51,7 +51,7 @@ const hideShadowed = injectBugs(() => ({
     const blind: StoreView = {
       get: (name, key) => (isCollecting ? withoutShadowed(view.get(name, key)) : view.get(name, key)),
       dots: (...range) => view.dots(...range),
-      tombstones: (...range) => view.tombstones(...range),
+      collectable: (...range) => view.collectable(...range),
       cells: (...range) => view.cells(...range),
     };
     override(replica.core, { view: blind });

@@ -1,4 +1,4 @@
-import { isLive } from '../../../src/model/cell.js';
+import { isPermanent } from '../../../src/model/cell.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import { getOrCreate } from '../../../src/model/base/collections.js';
 import type { Link } from '../../../src/protocol/link-state.js';
@@ -17,7 +17,7 @@ function withoutLateWrites(bucket: BucketState): Policy {
   return {
     ...policy,
     admit: (cell, entry) => {
-      const isLateValue = isLive(entry) && entry.stamp <= bucket.droppedUpTo;
+      const isLateValue = isPermanent(entry) && entry.stamp <= bucket.droppedUpTo;
       if (cell.length === 0 && isLateValue) return undefined;
       return policy.admit(cell, entry);
     },

@@ -24,8 +24,8 @@ const onEmptyRestart = (change: (stored: StoredState) => StoredState): Mutant['i
 function keepsVector(): InjectedBugs {
   const former = new Map<PeerId, ReadonlyMap<BucketName, BucketState>>();
   const emptied = ({ vector, gcWatermark, droppedUpTo }: BucketState): StoredBucket => ({
-    keys: 0,
-    tombstones: 0,
+    permanentKeys: 0,
+    collectable: 0,
     hashTree: new RangeHashTree(),
     droppedUpTo,
     vector,

@@ -87,7 +87,7 @@ export function findDivergence(cluster: PlacementCluster, model: ClusterModel): 
     if (stale) return `${formatPeer(stale)} shares ${name} with a peer that does not hold it`;
     const difference = findDifference(name, holders);
     if (difference !== undefined) return difference;
-    const uncollected = holders.find((peer) => peer.getBucket(name).tombstones > 0);
+    const uncollected = holders.find((peer) => peer.getBucket(name).collectable > 0);
     if (uncollected) return `${formatPeer(uncollected)} keeps tombstones of ${name}`;
   }
   return undefined;

@@ -122,10 +122,10 @@ export class ZonedCluster {
     const [{ bucket }] = world.running as [SimPeer];
     this.#received.clear();
     const peer = this.#addPeer(seeds);
-    if (!world.run(world.now + 60_000, () => peer.bucket.keys === bucket.keys)) {
+    if (!world.run(world.now + 60_000, () => peer.bucket.permanentKeys === bucket.permanentKeys)) {
       throw new Violation('not converged', 'a new peer does not catch up');
     }
-    return this.#crossings / bucket.keys;
+    return this.#crossings / bucket.permanentKeys;
   }
 }
 

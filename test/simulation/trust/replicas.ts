@@ -78,7 +78,10 @@ export function churnReplicas(replacements: number): number {
       assert.equal(state.hash, store.state.hash, 'the peers must converge');
     }
   }
-  const isSwept = world.run(world.now + RETENTION_MS, () => root.getBucket(TRUST_BUCKET).keys === store.size);
+  const isSwept = world.run(
+    world.now + RETENTION_MS,
+    () => root.getBucket(TRUST_BUCKET).permanentKeys === store.size,
+  );
   assert(isSwept, 'the bucket must hold only the stored records');
   return store.size;
 }
@@ -121,8 +124,8 @@ export const REPLICA_SCENARIOS: Readonly<Record<string, () => void>> = {
     const token = world.issue(a, DAY_MS);
     world.advance(3000);
     thief.write(TRUST_BUCKET, ...getTrustStore(a).records.map(({ id }) => ({ key: id, value: null })));
-    world.run(world.now + 1000, () => a.getBucket(TRUST_BUCKET).tombstones >= getTrustStore(a).size);
-    assert(a.getBucket(TRUST_BUCKET).tombstones > 0);
+    world.run(world.now + 1000, () => a.getBucket(TRUST_BUCKET).collectable >= getTrustStore(a).size);
+    assert(a.getBucket(TRUST_BUCKET).collectable > 0);
     thief.crash();
     const newcomer = world.admit(a);
     world.advance(RETENTION_MS);

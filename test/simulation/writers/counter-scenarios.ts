@@ -51,7 +51,7 @@ class CounterCluster {
     for (const peer of this.world.running) {
       const actual = counterValue(peer.view.get(COUNTS, 'key'));
       if (actual !== value) throw new Violation('total', `${peer.url} reads ${actual}, not ${value}`);
-      const stored = peer.getBucket(COUNTS).tombstones;
+      const stored = peer.getBucket(COUNTS).collectable;
       if (stored > tombstones) throw new Violation('tombstones', `${peer.url} keeps ${stored} tombstones`);
     }
   }
@@ -82,7 +82,7 @@ export const COUNTER_SCENARIOS: Readonly<Record<string, () => void>> = {
     const { world, second } = cluster;
     second.take({ kind: 'memory', state: 'full' });
     cluster.deleteDuringPartition();
-    if (second.getBucket(COUNTS).tombstones > 0) {
+    if (second.getBucket(COUNTS).collectable > 0) {
       throw new Violation('tombstones', 'the delete frees no memory');
     }
     world.network.heal();

@@ -42,11 +42,11 @@ class InstantStore extends SimMemoryStore {
   /** Keeps the metadata of a replica that has stopped, for the next start. */
   save({ core }: Replica): void {
     const buckets = Array.from(core.buckets, ([name, bucket]) => {
-      const { keys, tombstones, droppedUpTo, hashTree, vector, gcWatermark } = bucket;
+      const { permanentKeys, collectable, droppedUpTo, hashTree, vector, gcWatermark } = bucket;
       const recentWriters = bucket.recentWriters.newest(8);
       const stored: StoredBucket = {
-        keys,
-        tombstones,
+        permanentKeys,
+        collectable,
         droppedUpTo,
         hashTree,
         vector,

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import type { WriterId } from '../../../src/model/base/ids.js';
-import { isLive } from '../../../src/model/cell.js';
+import { isPermanent } from '../../../src/model/cell.js';
 import { isSameDot } from '../../../src/model/vector/dot.js';
 import {
   compareEntries,
@@ -114,8 +114,8 @@ describe('the checksum of an entry', () => {
       fc.property(fc.json(), fc.option(fc.nat()), (json, seq) => {
         const fields = { ...base };
         if (seq !== null) fields.context = new VersionVector([[base.writerId, [1, seq + 1]]]);
-        expect(isLive(sealEntry({ ...fields, value: json }))).toBe(true);
-        expect(isLive(sealEntry({ ...fields, value: null }))).toBe(false);
+        expect(isPermanent(sealEntry({ ...fields, value: json }))).toBe(true);
+        expect(isPermanent(sealEntry({ ...fields, value: null }))).toBe(false);
       }),
     );
   });

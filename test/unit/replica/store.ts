@@ -76,8 +76,8 @@ export class TestStore implements StoreView {
     return this.#index.dots(bucket, writerId, lo, hi, order);
   }
 
-  tombstones(bucket: BucketName, writerId: WriterId, lo: number, hi: number): Iterable<Entry> {
-    return this.#index.tombstones(bucket, writerId, lo, hi);
+  collectable(bucket: BucketName, writerId: WriterId, lo: number, hi: number): Iterable<Entry> {
+    return this.#index.collectable(bucket, writerId, lo, hi);
   }
 }
 

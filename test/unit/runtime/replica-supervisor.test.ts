@@ -172,7 +172,7 @@ describe('a peer whose disk fails', () => {
     expect(listKeys(supervisor)).toEqual(['durable']);
     expect(supervisor.incarnation.loop).toBeUndefined();
     expect(supervisor.incarnation.failure?.code).toBe('DISK_FAILED');
-    expect(supervisor.incarnation.replica.core.buckets.get(DEFAULT_BUCKET)?.keys).toBe(1);
+    expect(supervisor.incarnation.replica.core.buckets.get(DEFAULT_BUCKET)?.permanentKeys).toBe(1);
     await supervisor.leave();
     await supervisor.close();
     expect(disk.calls.at(-1)).toBe('close');

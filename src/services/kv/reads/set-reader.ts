@@ -1,6 +1,6 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
-import { type Cell, isLive, getCellKey } from '../../../model/cell.js';
+import { type Cell, isPermanent, getCellKey } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
 import { toSetMemberKey, splitSetMemberKey } from '../../../model/policies/set.js';
 import { stampMillis } from '../../../model/timestamp.js';
@@ -67,7 +67,7 @@ export class SetReader {
   members(bucket: BucketState, key: string, { after, limit }: SetMemberRange): Page<string> {
     const page = new PageBuilder<string>(limit, MAX_SET_BYTES);
     for (const { member, cell } of this.setMemberCells(bucket, key, after)) {
-      const hasRoom = cell.some(isLive) ? page.add(member, member, member.length) : page.skip(member);
+      const hasRoom = cell.some(isPermanent) ? page.add(member, member, member.length) : page.skip(member);
       if (!hasRoom) return page.partialPage;
     }
     return page.lastPage;
@@ -85,7 +85,7 @@ export class SetReader {
     for (;;) {
       let first: Entry | undefined;
       for (const cell of this.#cells(bucket, range)) {
-        first = cell.find(isLive);
+        first = cell.find(isPermanent);
         if (first) break;
         const maySkip = page.skip(getCellKey(cell));
         if (!maySkip) return page.partialPage;
@@ -109,7 +109,7 @@ export class SetReader {
     const size = { key, bytes: 0, members: 0 };
     let visited = 0;
     for (const { member, cell } of this.setMemberCells(bucket, key, after)) {
-      const live = cell.filter(isLive);
+      const live = cell.filter(isPermanent);
       size.bytes += measureCell(live);
       if (live.length > 0) size.members++;
       visited++;
@@ -166,7 +166,7 @@ export class SetReader {
     for (const { member, cell } of this.setMemberCells(bucket, set.key, after)) {
       if (budget.isSpent) return last;
       budget.spend();
-      const entry = cell.findLast(isLive);
+      const entry = cell.findLast(isPermanent);
       if (entry) set.add(member, entry);
       if (set.isOmitted) break;
       last = member;

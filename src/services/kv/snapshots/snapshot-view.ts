@@ -109,14 +109,14 @@ export class SnapshotView implements StoreView {
   }
 
   /**
-   * The methods `dots` and `tombstones` return live data rather than snapshot data. That is safe because
+   * The methods `dots` and `collectable` return live data rather than snapshot data. That is safe because
    * reading a key never calls these methods.
    */
   dots(...range: Parameters<StoreView['dots']>): Iterable<Entry> {
     return this.#getLiveView().dots(...range);
   }
 
-  tombstones(...range: Parameters<StoreView['tombstones']>): Iterable<Entry> {
-    return this.#getLiveView().tombstones(...range);
+  collectable(...range: Parameters<StoreView['collectable']>): Iterable<Entry> {
+    return this.#getLiveView().collectable(...range);
   }
 }

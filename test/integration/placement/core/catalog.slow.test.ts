@@ -13,7 +13,7 @@ test('a new copy serves only after it has the data, and is readable at once afte
   for (let i = 0; i < 50; i++) first.write(stored, { key: `key${i}`, value: '1' });
   const second = cluster.add();
   cluster.world.run(10_000, () => second.replica.core.placement.getCopyState(stored) === 'serving');
-  expect(second.getBucket(stored).keys).toBe(50);
+  expect(second.getBucket(stored).permanentKeys).toBe(50);
   cluster.run(1_000);
   const copies = first.replica.core.placement.listCopies(stored);
   expect(copies.map(({ state }) => state)).toEqual(['serving', 'serving']);

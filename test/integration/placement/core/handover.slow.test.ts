@@ -95,7 +95,7 @@ test('an update places a plain config bucket', () => {
   cluster.change(paris, { do: 'update', name: 'default', id: 'config', on: ['shop=lyon'] });
   cluster.run(20_000);
   expect(cluster.listStates(lyon.bucket.name)).toEqual(['serving', 'none']);
-  expect(lyon.bucket.keys).toBe(1);
+  expect(lyon.bucket.permanentKeys).toBe(1);
 });
 
 test('the only copy serves again after its store was corrupt', () => {
@@ -116,5 +116,5 @@ test('the only copy serves again after its store was corrupt', () => {
   cluster.run(30_000);
   expect(states).toContain('joining');
   expect(cluster.listStates(stored)).toEqual(['serving']);
-  expect(peer.getBucket(stored).keys).toBeGreaterThan(30);
+  expect(peer.getBucket(stored).permanentKeys).toBeGreaterThan(30);
 });

@@ -31,7 +31,7 @@ test('a neighbour that does not hold a bucket causes no warning, and gets no wri
   settle(a, b);
   expect(a.link.shared.get(ORDERS)).toBe('joining');
   expect(b.link.shared.get(ORDERS)).toBe('serving');
-  expect(b.orders?.keys).toBe(1);
+  expect(b.orders?.permanentKeys).toBe(1);
   expect(a.problems).toEqual([]);
   expect(b.problems).toEqual([]);
 });
@@ -76,7 +76,7 @@ test('closing a bucket fails its waiters, and frees its idempotency records', ()
   settle(a, b);
   expect(a.replies).toMatchObject([{ request: 1, outcome: { code: 'OUTCOME_UNKNOWN' } }]);
   expect(a.replica.core.idempotency.bytes).toBe(0);
-  expect(b.orders?.keys).toBe(0);
+  expect(b.orders?.permanentKeys).toBe(0);
 });
 
 test('a copy that is wiped during a flush is neither acknowledged nor announced', () => {
@@ -104,7 +104,7 @@ test('a leaving copy acknowledges nothing', () => {
   a.advance(1);
   b.receiveFrom(a);
   b.flush();
-  expect(b.orders?.keys).toBe(1);
+  expect(b.orders?.permanentKeys).toBe(1);
   expect(listTypes(b)).not.toContain('ackResponse');
 });
 
@@ -168,7 +168,7 @@ test('messages that cross a close and a reopening close no link, and corrupt no 
     expect({ seed, vector: ours.vector.toText() }).toEqual({ seed, vector: theirs.vector.toText() });
     // Every write has its own key, so each version in the vector must be stored.
     const written = ours.vector.minus(past).count();
-    expect({ seed, keys: ours.keys }).toEqual({ seed, keys: written });
-    expect({ seed, keys: theirs.keys }).toEqual({ seed, keys: written });
+    expect({ seed, keys: ours.permanentKeys }).toEqual({ seed, keys: written });
+    expect({ seed, keys: theirs.permanentKeys }).toEqual({ seed, keys: written });
   }
 }, 60_000);

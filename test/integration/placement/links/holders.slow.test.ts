@@ -173,13 +173,13 @@ test('quorums and tombstone collection do not wait for peers that do not hold th
   expect(confirm(cluster, a, orders, 'all')).toMatchObject({ isReached: true, members: 3 });
   a.write(orders, { key: 'k', value: null });
   cluster.run(30_000);
-  expect([a, b, c].map((peer) => peer.getBucket(orders).tombstones)).toEqual([0, 0, 0]);
+  expect([a, b, c].map((peer) => peer.getBucket(orders).collectable)).toEqual([0, 0, 0]);
   c.crash();
   expect(confirm(cluster, a, orders, 'majority')).toMatchObject({ isReached: true, members: 3 });
   expect(confirm(cluster, a, orders, 'all')).toMatchObject({ isReached: false, members: 3 });
   a.write(orders, { key: 'k', value: null });
   cluster.run(30_000);
-  expect(a.getBucket(orders).tombstones).toBe(1);
+  expect(a.getBucket(orders).collectable).toBe(1);
 });
 
 test('the quorum of a plain config bucket counts the members that declare it', () => {

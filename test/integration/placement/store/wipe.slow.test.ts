@@ -57,11 +57,11 @@ test('a dropped bucket leaves the index at once, and the disk without further wr
   expect(store.indexBytes).toBeLessThan(before / 4);
   await eventually('the values have left the disk', () => !isOnDisk('secret'));
   await reopen();
-  const { keys, vector, copy } = store.initial.buckets.get(GONE) ?? {};
-  expect(keys).toBe(0);
+  const { permanentKeys, vector, copy } = store.initial.buckets.get(GONE) ?? {};
+  expect(permanentKeys).toBe(0);
   expect(vector?.size).toBe(0);
   expect(copy).toEqual({ state: 'dropped', policy: 'lww', epoch: 2 });
-  expect(store.initial.buckets.get(KEPT)?.keys).toBe(10);
+  expect(store.initial.buckets.get(KEPT)?.permanentKeys).toBe(10);
 });
 
 test('a deleted bucket leaves no marker', async () => {
@@ -79,7 +79,7 @@ test('a bucket that is held again has only its new writes after a restart', asyn
   fill(GONE, '"again"', 3);
   await reopen();
   expect(isOnDisk('secret')).toBe(true);
-  expect(store.initial.buckets.get(GONE)).toMatchObject({ keys: 3, copy: { state: 'joining' } });
+  expect(store.initial.buckets.get(GONE)).toMatchObject({ permanentKeys: 3, copy: { state: 'joining' } });
   const values = [...store.view.cells(GONE, {})].map(([entry]) => entry?.value);
   expect(values).toEqual(Array(3).fill('"again"'));
 });

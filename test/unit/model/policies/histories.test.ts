@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { scaleRuns } from '../../../tools/properties.js';
-import { isLive } from '../../../../src/model/cell.js';
+import { isPermanent } from '../../../../src/model/cell.js';
 import { compareEntries, compareWrites, type Entry } from '../../../../src/model/entry.js';
 import { counterValue } from '../../../../src/model/policies/counter.js';
 import { getPolicy } from '../../../../src/model/policies/get-policy.js';
@@ -33,7 +33,7 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
           const expected = world.unseen(unique(delivered));
           // For counters, ignore tombstones. Delete A may supersede delete B without having seen it. This
           // happens if the causal context of A includes the whole causal context of B.
-          const isCompared = (entry: Entry): boolean => name !== 'counter' || isLive(entry);
+          const isCompared = (entry: Entry): boolean => name !== 'counter' || isPermanent(entry);
           expect(listDots(cell.filter(isCompared))).toEqual(ascending(expected.filter(isCompared)));
         }
       }),
@@ -87,10 +87,10 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
         world.heal();
         for (const index of KEYS) {
           const surviving = world.unseen(underKey(world, index));
-          const live = ascending(surviving.filter(isLive));
+          const live = ascending(surviving.filter(isPermanent));
           for (const replica of world.replicas) {
             const cell = world.cell(replica, buildKey(name, index));
-            expect(listDots(cell.filter(isLive))).toEqual(live);
+            expect(listDots(cell.filter(isPermanent))).toEqual(live);
           }
         }
       }),
@@ -150,11 +150,11 @@ test('the value of a counter is the sum of the increments that no delete has see
         else if (picked) world.receive(replica, picked);
       }
       world.heal();
-      const deletes = world.log.filter((entry) => !isLive(entry));
+      const deletes = world.log.filter((entry) => !isPermanent(entry));
       let expected = 0;
       for (const [i, entry] of world.log.entries()) {
         const isDeleted = deletes.some((tombstone) => world.getSeenBy(tombstone).has(entry));
-        if (isLive(entry) && !isDeleted) expected += 2 ** i;
+        if (isPermanent(entry) && !isDeleted) expected += 2 ** i;
       }
       for (const replica of world.replicas) expect(counterValue(world.cell(replica, 'k'))).toBe(expected);
     }),

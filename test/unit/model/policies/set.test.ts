@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter } from '../../../tools/properties.js';
-import { hasLive } from '../../../../src/model/cell.js';
+import { hasPermanent } from '../../../../src/model/cell.js';
 import { toSetMemberKey, set, splitSetMemberKey } from '../../../../src/model/policies/set.js';
 import { type ModelReplica, ModelCluster } from './world.js';
 
@@ -17,9 +17,9 @@ describe('a set', () => {
     world.heal();
     world.write(a, REMOVE);
     expect(world.write(b, ADD)).toBeDefined();
-    expect(hasLive(world.cell(a, KEY))).toBe(false);
+    expect(hasPermanent(world.cell(a, KEY))).toBe(false);
     world.heal();
-    const readPresence = () => world.replicas.map((replica) => hasLive(world.cell(replica, KEY)));
+    const readPresence = () => world.replicas.map((replica) => hasPermanent(world.cell(replica, KEY)));
     expect(readPresence()).toEqual([true, true]);
     world.write(a, REMOVE);
     world.heal();

@@ -1,5 +1,5 @@
 import type { WriterId } from '../../../../src/model/base/ids.js';
-import { type Cell, EMPTY_CELL, isLive } from '../../../../src/model/cell.js';
+import { type Cell, EMPTY_CELL, isPermanent } from '../../../../src/model/cell.js';
 import { dotToText } from '../../../../src/model/vector/dot.js';
 import { compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { atLeast } from '../../../../src/model/base/intervals.js';
@@ -108,9 +108,9 @@ export class ModelCluster {
     // Consider only the values that are still current. If another write has replaced a value since the read,
     // that write already records the value as seen.
     if (reading) return this.collectSeen(cell.filter((held) => reading.seen.has(held)));
-    if (this.policy.name !== 'counter' || !isLive(entry)) return this.collectSeen(cell);
+    if (this.policy.name !== 'counter' || !isPermanent(entry)) return this.collectSeen(cell);
     // In a counter, a new running total replaces only the earlier totals from the same writer id.
-    const own = this.log.filter((other) => isLive(other) && other.writerId === replica.writerId);
+    const own = this.log.filter((other) => isPermanent(other) && other.writerId === replica.writerId);
     return new Set(own.filter((other) => other.key === entry.key && other !== entry));
   }
 
@@ -177,7 +177,7 @@ export class ModelCluster {
     for (const [key, cell] of replica.cells) {
       replica.cells.set(
         key,
-        cell.filter((entry) => isLive(entry) || !common.covers(entry)),
+        cell.filter((entry) => isPermanent(entry) || !common.covers(entry)),
       );
     }
     replica.gcWatermark.merge(common);
@@ -209,7 +209,7 @@ export class ModelCluster {
    * or by a garbage-collected tombstone.
    */
   lost(replica: ModelReplica): string[] {
-    const dropped = this.log.filter((entry) => !isLive(entry) && replica.gcWatermark.covers(entry));
+    const dropped = this.log.filter((entry) => !isPermanent(entry) && replica.gcWatermark.covers(entry));
     return this.log
       .filter((entry) => replica.vector.covers(entry))
       .filter((entry) => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { scaleRuns } from '../../../tools/properties.js';
-import { isLive } from '../../../../src/model/cell.js';
+import { isPermanent } from '../../../../src/model/cell.js';
 import { compareEntries, type Entry } from '../../../../src/model/entry.js';
 import { counterValue } from '../../../../src/model/policies/counter.js';
 import { getPolicy } from '../../../../src/model/policies/get-policy.js';
@@ -126,7 +126,7 @@ function play(
 const liveWriterIds = (world: ModelCluster, index: number): string[] => {
   const [replica] = world.replicas as [ModelReplica];
   const cell = world.cell(replica, buildKey('counter', index));
-  return cell.filter(isLive).map(({ writerId }) => writerId);
+  return cell.filter(isPermanent).map(({ writerId }) => writerId);
 };
 
 describe('a store that is restored from an old copy', () => {

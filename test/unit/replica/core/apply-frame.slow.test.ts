@@ -49,19 +49,25 @@ function describeEffects({ persist, changes, writeOutcomes = [], sends }: Effect
 }
 
 function describeState({ bucket, storage, covered, replica }: TestReplica): unknown {
-  const { keys, tombstones, hashTree } = bucket;
+  const { permanentKeys, collectable, hashTree } = bucket;
   // A copy of the store computes its totals in the same way as a replay of the log.
   const replayed = new TestStore(undefined, storage).initial.buckets.get(BUCKET);
   if (replayed) {
-    expect(replayed.keys).toEqual(keys);
-    expect(replayed.tombstones).toEqual(tombstones);
+    expect(replayed.permanentKeys).toEqual(permanentKeys);
+    expect(replayed.collectable).toEqual(collectable);
     expect(replayed.hashTree.total.toText()).toBe(hashTree.total.toText());
     expect(replayed.hashTree.ttl.read(0)).toEqual(hashTree.ttl.read(0));
   }
   const { writes, conflicts } = replica.core.counters;
   return {
     cells: [...storage.cells(BUCKET, {})].map(describeCell),
-    totals: [keys, tombstones, bucket.conflicts?.count, hashTree.total.toText(), hashTree.ttl.read(0)],
+    totals: [
+      permanentKeys,
+      collectable,
+      bucket.conflicts?.count,
+      hashTree.total.toText(),
+      hashTree.ttl.read(0),
+    ],
     progress: [covered, replica.core.clock.last, writes, conflicts],
   };
 }
@@ -154,7 +160,7 @@ describe('a received frame', () => {
     expect(entry).not.toHaveBeenCalled();
     expect(changes).toEqual([expect.any(FrameUpdate)]);
     expect(persist?.frames).toHaveLength(1);
-    expect(subject.bucket.keys).toBe(100);
+    expect(subject.bucket.permanentKeys).toBe(100);
   });
 });
 

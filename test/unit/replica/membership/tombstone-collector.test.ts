@@ -20,9 +20,9 @@ import { TestStore } from '../store.js';
 class CountingStore extends TestStore {
   scans = 0;
 
-  override tombstones(bucket: BucketName, from: WriterId, lo: number, hi: number): Iterable<Entry> {
+  override collectable(bucket: BucketName, from: WriterId, lo: number, hi: number): Iterable<Entry> {
     this.scans++;
-    return super.tombstones(bucket, from, lo, hi);
+    return super.collectable(bucket, from, lo, hi);
   }
 }
 
@@ -84,7 +84,7 @@ describe('a write after tombstone collection', () => {
     subject.write(['k', 'v'], ['k', null]);
     const tombstone = subject.replica.core.clock.last;
     subject.advance(8000);
-    expect(subject.bucket.tombstones).toBe(0);
+    expect(subject.bucket.collectable).toBe(0);
     return { subject, tombstone };
   }
 
@@ -127,7 +127,7 @@ describe('collecting a tombstone (rule "GC consent")', () => {
     receiveMembers(fixture.subject, fixture.link, member('B', 2000, 'a:1-2'));
     fixture.subject.advance(GC_CHECK_MS);
     expect(formatStore(fixture)).toBe('y');
-    expect(fixture.subject.bucket.tombstones).toBe(0);
+    expect(fixture.subject.bucket.collectable).toBe(0);
     expect(fixture.subject.bucket.droppedUpTo).toBe(createStamp(EPOCH + 2));
     expect(fixture.subject.replica.core.counters.tombstonesDropped).toBe(1);
     expect(fixture.subject.covered).toBe('a:1-3');
@@ -163,7 +163,7 @@ describe('collecting a tombstone (rule "GC consent")', () => {
     const subject = new TestReplica({ durable: true });
     for (let i = 0; i < 3; i++) subject.write(['k', 'v'], ['k', null]);
     subject.advance(8000);
-    expect(subject.bucket.tombstones).toBe(0);
+    expect(subject.bucket.collectable).toBe(0);
     expect(formatVector(subject.bucket.gcWatermark)).toBe('m:1-6');
     expect(subject.wakeAt).toBeGreaterThan(subject.now);
   });
@@ -190,13 +190,13 @@ describe('collecting a tombstone (rule "GC consent")', () => {
     const other = subject.connect('C');
     subject.receiveWrites(link, op('a', 1, 1, 'x', null));
     subject.advance(GC_CHECK_MS);
-    expect(subject.bucket.tombstones).toBe(1);
+    expect(subject.bucket.collectable).toBe(1);
     receiveMembers(subject, other, member('D', 1000, ''));
     subject.advance(GC_CHECK_MS);
-    expect(subject.bucket.tombstones).toBe(1);
+    expect(subject.bucket.collectable).toBe(1);
     receiveMembers(subject, other, member('D', 2000, 'a:1-1'));
     subject.advance(GC_CHECK_MS);
-    expect(subject.bucket.tombstones).toBe(0);
+    expect(subject.bucket.collectable).toBe(0);
   });
 
   test('stops waiting for a neighbour that never sends its member list', () => {
@@ -206,9 +206,9 @@ describe('collecting a tombstone (rule "GC consent")', () => {
     subject.receiveWrites(link, op('a', 1, 1, 'x', null));
     subject.connect('C');
     subject.advance(9000);
-    expect(subject.bucket.tombstones).toBe(1);
+    expect(subject.bucket.collectable).toBe(1);
     subject.advance(3000);
-    expect(subject.bucket.tombstones).toBe(0);
+    expect(subject.bucket.collectable).toBe(0);
   });
 });
 
@@ -228,7 +228,7 @@ describe('the GC watermark (rule "watermark update")', () => {
       member('C', 1000, 'a:1-1 b:4-4'),
     );
     const steps: Effects[] = [];
-    while (fixture.subject.bucket.tombstones > 0) {
+    while (fixture.subject.bucket.collectable > 0) {
       fixture.subject.now += 100;
       steps.push(fixture.subject.handle({ kind: 'wake' }));
     }
@@ -265,7 +265,7 @@ describe('scheduling', () => {
       slices.push(persist?.puts.length ?? 0);
     } while (fixture.subject.wakeAt <= fixture.subject.now);
     expect(slices.filter((n) => n > 0)).toEqual([1000, 1000, 400]);
-    expect(fixture.subject.bucket.tombstones).toBe(100);
+    expect(fixture.subject.bucket.collectable).toBe(100);
     expect(gcWatermark(fixture)).toBe('a:1-2400');
   });
 
@@ -276,10 +276,10 @@ describe('scheduling', () => {
     receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1500'));
     fixture.subject.now += GC_CHECK_MS;
     fixture.subject.handle({ kind: 'wake' });
-    expect(fixture.subject.bucket.tombstones).toBe(500);
+    expect(fixture.subject.bucket.collectable).toBe(500);
     receiveMembers(fixture.subject, fixture.link, member('C', 1000, ''));
     fixture.subject.advance(10_000);
-    expect(fixture.subject.bucket.tombstones).toBe(500);
+    expect(fixture.subject.bucket.collectable).toBe(500);
   });
 
   test('does not scan without changes, and scans no range twice', () => {
@@ -365,7 +365,7 @@ describe('tombstones with a causal context', () => {
     receiveVector(fixture, 'a:1-1501 b:1-1');
     receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1501'));
     fixture.subject.advance(GC_CHECK_MS, 20);
-    expect(fixture.subject.bucket.tombstones).toBe(1500);
+    expect(fixture.subject.bucket.collectable).toBe(1500);
   });
 
   test('are collected without their siblings', () => {
@@ -376,7 +376,7 @@ describe('tombstones with a causal context', () => {
     const before = fixture.subject.bucket.stateHash.toText();
     fixture.subject.advance(GC_CHECK_MS);
     expect(formatStore(fixture)).toBe('x');
-    expect(fixture.subject.bucket.keys).toBe(1);
+    expect(fixture.subject.bucket.permanentKeys).toBe(1);
     expect(fixture.subject.bucket.stateHash.toText()).toBe(before);
   });
 });
@@ -424,7 +424,7 @@ describe('findGcBlockers', () => {
     fixture.subject.receiveWrites(fixture.link, op('a', 1, 1, 'x', null));
     receiveMembers(fixture.subject, fixture.link, member('B', 1000, ''));
     expect(getBlockers(fixture)).toHaveLength(1);
-    fixture.storage.tombstones = () => {
+    fixture.storage.collectable = () => {
       throw new RumeurError('DISK_FAILED', 'it is damaged');
     };
     expect(getBlockers(fixture)).toEqual([]);

@@ -64,7 +64,7 @@ describe('a peer below the GC watermark of another peer', () => {
     expect(a.lastReport).toMatchObject({ passes: 1, dropped: 1, repaired: 1 });
   });
 
-  test('adopts the watermark after one round trip if it has no live entries', () => {
+  test('adopts the watermark after one round trip if it has no permanent values', () => {
     const { b } = createBelowWatermark();
     const a = new RepairPeer('A');
     a.applyWrites(op('z', 1, 1, 'gone', null));

@@ -1,5 +1,5 @@
 import type { LinkId, WriterId, PeerId } from '../../../../src/model/base/ids.js';
-import { type Cell, isLive } from '../../../../src/model/cell.js';
+import { type Cell, isPermanent } from '../../../../src/model/cell.js';
 import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
 import { SetHash } from '../../../../src/model/state-hash.js';
 import { hashEntry } from '../../../tools/hash-entry.js';
@@ -99,7 +99,7 @@ export class RepairPeer {
     const after = ops.map(sealEntry);
     this.storage.commit({ ...EMPTY_BATCH, puts: [{ bucket: BUCKET, key, before: [], after }] });
     for (const entry of after) {
-      if (isLive(entry)) this.bucket.hashTree.update(1, entry.writerId, entry.seq, hashEntry(entry));
+      if (isPermanent(entry)) this.bucket.hashTree.update(1, entry.writerId, entry.seq, hashEntry(entry));
     }
   }
 
@@ -115,7 +115,7 @@ export class RepairPeer {
     this.turn((turn) => {
       const { bucket } = this;
       for (const entry of turn.get(bucket, key)) {
-        if (isLive(entry)) continue;
+        if (isPermanent(entry)) continue;
         turn.remove(bucket, entry);
         if (entry.stamp > bucket.droppedUpTo) turn.setDropped(bucket, entry.stamp);
       }
@@ -186,7 +186,7 @@ export class RepairPeer {
   /** Like `stored`, without tombstones. */
   get live(): string {
     return [...this.storage.cells(BUCKET, {})]
-      .map((cell) => cell.filter(isLive))
+      .map((cell) => cell.filter(isPermanent))
       .filter((cell) => cell.length > 0)
       .map(formatCell)
       .join(' ');
@@ -197,7 +197,7 @@ export class RepairPeer {
     const sum = new SetHash();
     for (const cell of this.storage.cells(BUCKET, {})) {
       for (const entry of cell) {
-        if (isLive(entry)) sum.add(hashEntry(entry));
+        if (isPermanent(entry)) sum.add(hashEntry(entry));
       }
     }
     return sum.toText() === this.bucket.stateHash.toText();
@@ -207,7 +207,7 @@ export class RepairPeer {
 function formatCell(cell: Cell): string {
   const dots = cell.map((entry) => {
     const dot = formatDots([entry]);
-    return isLive(entry) ? dot : `-${dot}`;
+    return isPermanent(entry) ? dot : `-${dot}`;
   });
   return `${cell[0]?.key ?? ''}=${dots.join('+')}`;
 }

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { countEntry } from '../../../../src/replica/state/write-totals.js';
 import type { RumeurError } from '../../../../src/model/base/errors.js';
 import type { LinkId } from '../../../../src/model/base/ids.js';
-import { isLive } from '../../../../src/model/cell.js';
+import { isPermanent } from '../../../../src/model/cell.js';
 import { STALL_MS } from '../../../../src/replica/repair/limits.js';
 import type { ReplicaInput, ReplicaReply, Effects } from '../../../../src/replica/core/inputs-and-effects.js';
 import type { VerifyResult } from '../../../../src/replica/core/repair-result.js';
@@ -33,7 +33,7 @@ class RecordingReplica extends TestReplica {
   lose(key: string): void {
     const before = this.storage.get(BUCKET, key);
     for (const entry of before) {
-      if (isLive(entry)) countEntry(this.bucket, -1, entry);
+      if (isPermanent(entry)) countEntry(this.bucket, -1, entry);
     }
     this.storage.commit({ ...EMPTY_BATCH, puts: [{ bucket: BUCKET, key, before, after: [] }] });
   }

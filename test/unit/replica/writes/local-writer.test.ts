@@ -42,7 +42,7 @@ describe('writing', () => {
     }));
     expect(puts).toEqual([{ seqBefore: undefined, seqAfter: 2 }]);
     expect(subject.data).toEqual({ k: 2 });
-    expect(subject.bucket.keys).toBe(1);
+    expect(subject.bucket.permanentKeys).toBe(1);
     const indexed = [...subject.storage.dots(BUCKET, writerId('m'), 1, 9, 'falling')];
     expect(indexed.map(({ seq }) => seq)).toEqual([2]);
   });
@@ -77,7 +77,7 @@ describe('writing', () => {
     subject.handle({ kind: 'memory', state: 'critical' });
     expect(subject.write(['missing', null])).toMatchObject({ code: 'MEMORY_FULL' });
     expect(subject.write(['k', null])).toMatchObject([{ found: true }]);
-    expect(subject.bucket.keys).toBe(0);
+    expect(subject.bucket.permanentKeys).toBe(0);
   });
 
   test('rejects an unknown bucket', () => {

@@ -73,7 +73,7 @@ describe('replaying salvaged writes', () => {
     expect(subject.covered).toBe('a:3-3,7-7 b:2-2');
     expect(subject.data).toEqual({ x: 'x', y: 'y' });
     expect(subject.get('x')).toMatchObject({ writerId: writerId('a'), seq: 7 });
-    expect(subject.bucket.tombstones).toBe(1);
+    expect(subject.bucket.collectable).toBe(1);
     // The version vector is also written to the store.
     const row = { bucket: BUCKET, writerId: writerId('a'), intervals: [3, 3, 7, 7] };
     expect(subject.batches.at(-1)?.vectors).toContainEqual(row);

@@ -68,7 +68,7 @@ function open(policy: PolicyName, content: Content) {
       }
     },
     dots: () => [],
-    tombstones: () => [],
+    collectable: () => [],
   };
   let closed: RumeurError | undefined;
   return {

@@ -29,7 +29,7 @@ function buildView(cells: readonly Cell[]): StoreView {
     get: (_bucket, key) => cells.find(([first]) => first?.key === key) ?? [],
     cells: (_bucket, range) => cells.filter(([first]) => isWithin(range, first?.key)),
     dots: () => [],
-    tombstones: () => [],
+    collectable: () => [],
   };
 }
 

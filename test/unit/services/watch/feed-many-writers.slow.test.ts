@@ -202,10 +202,10 @@ describe('writer tables', () => {
   test('are not created for a small number of writers, and are not created twice for the same writers', () => {
     const few = new FeedFixture(24);
     few.follow('start');
-    expect(few.system.keys).toBe(0);
+    expect(few.system.permanentKeys).toBe(0);
     const many = new FeedFixture(2000);
     for (let i = 0; i < 3; i++) many.follow('start');
-    expect(many.system.keys).toBe(1);
+    expect(many.system.permanentKeys).toBe(1);
   });
 
   test('are never created from the cursor of a client', () => {
@@ -222,7 +222,7 @@ describe('writer tables', () => {
     expect(reader.isAheadOf(data.bucket)).toBe(true);
     const tableMarker = '*';
     expect(reader.cursor).not.toContain(tableMarker);
-    expect(data.system.keys).toBe(0);
+    expect(data.system.permanentKeys).toBe(0);
     expect(data.bucket.vector.size).toBe(0);
   });
 
@@ -232,7 +232,7 @@ describe('writer tables', () => {
     for (let seq = 1; seq < 100; seq++) {
       tables.select(BUCKET, buildVector(200, seq));
     }
-    expect(data.system.keys).toBe(33);
+    expect(data.system.permanentKeys).toBe(33);
   });
 
   test('are deleted two generations later', () => {

@@ -19,7 +19,7 @@ import { RumeurError } from '../../../../src/model/base/errors.js';
 
 const A = 'A-writer_000000000000' as WriterId;
 const B = 'zzzzzzzzzzzzzzzzzzzzz' as WriterId;
-const EMPTY: StoreView = { get: () => [], dots: () => [], tombstones: () => [], cells: () => [] };
+const EMPTY: StoreView = { get: () => [], dots: () => [], collectable: () => [], cells: () => [] };
 
 function buildFeedState(vector: VersionVector, gcWatermark = new VersionVector()): FeedState {
   const stored = { vector, gcWatermark } as StoredBucket;
