@@ -1,18 +1,8 @@
 /** The options that a bucket handle adds to its calls. Peers store nothing about them. */
-import type { OperationName } from '../contract/operations/operation-map.js';
+import type { OperationTraits } from '../contract/operations/operation-table.js';
 import type { BucketDefaults } from '../contract/types/options.js';
 import { invalidArgument } from '../model/base/errors.js';
 
-const READS: ReadonlySet<OperationName> = new Set([
-  'get',
-  'entry',
-  'getMany',
-  'smembers',
-  'keys',
-  'entries',
-  'explain',
-]);
-const WRITES: ReadonlySet<OperationName> = new Set(['set', 'setMany', 'batch', 'delete', 'incr']);
 const NAMED_ACKS = /^(visible|majority|all|zones:[1-9]\d?)$/;
 
 /** @throws `ARGUMENT_INVALID` */
@@ -32,11 +22,9 @@ export function parseDefaults({ acks, consistency }: BucketDefaults): BucketDefa
 
 /** Returns the defaults that an operation can take. */
 export function selectDefaults(
-  name: OperationName,
+  { defaults }: OperationTraits,
   { acks, consistency }: BucketDefaults,
 ): BucketDefaults | undefined {
-  if (consistency !== undefined && READS.has(name)) return { consistency };
-  if (acks !== undefined && WRITES.has(name)) return { acks };
-  if (acks === 'visible' && name === 'clear') return { acks };
-  return undefined;
+  if (defaults === 'consistency') return consistency && { consistency };
+  return acks && (defaults === 'acks' || defaults === acks) ? { acks } : undefined;
 }

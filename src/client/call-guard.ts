@@ -103,29 +103,28 @@ export class CallGuard {
     toResult = getValue,
     ownOptions?: object,
   ): Promise<unknown> {
-    // A plain `get` has no signal and no arguments to build, so it skips the closure below.
-    if (!options && typeof args !== 'function') {
-      try {
-        this.lifetime.check();
-        const prepared = this.prepareOptions(options, ownOptions);
-        return Promise.resolve(settle(this.#invoke(name, args, prepared), toResult));
-      } catch (thrown) {
-        return Promise.reject(toRumeurError(thrown));
-      }
-    }
     return this.run(options, (signal) => {
       const prepared = this.prepareOptions(options, ownOptions);
       const list = typeof args === 'function' ? args() : args;
-      if (!(list instanceof Promise)) {
-        return settle(this.#invoke(name, list, prepared, signal), toResult);
-      }
-      const invoke = (ready: ArgsOf<OperationName>): MaybePromise<Reply> => {
-        signal?.throwIfAborted();
-        this.lifetime.check();
-        return this.#invoke(name, ready, prepared, signal);
-      };
-      return settle(list.then(invoke), toResult);
+      const reply =
+        list instanceof Promise
+          ? this.#invokeLater(name, list, prepared, signal)
+          : this.#invoke(name, list, prepared, signal);
+      return reply instanceof Promise ? reply.then(toResult, rethrow) : toResult(reply);
     });
+  }
+
+  /** A schema may validate the arguments asynchronously. */
+  async #invokeLater(
+    name: OperationName,
+    args: Promise<ArgsOf<OperationName>>,
+    options: unknown,
+    signal?: AbortSignal,
+  ): Promise<Reply> {
+    const list = await args;
+    signal?.throwIfAborted();
+    this.lifetime.check();
+    return this.#invoke(name, list, options, signal);
   }
 
   #invoke(
@@ -134,10 +133,11 @@ export class CallGuard {
     options: unknown,
     signal?: AbortSignal,
   ): MaybePromise<Reply> {
-    const defaults = this.defaults && selectDefaults(name, this.defaults);
+    const traits = OPERATION_TABLE[name];
+    const defaults = this.defaults && selectDefaults(traits, this.defaults);
     const allOptions = defaults && isRecord(options) ? { ...defaults, ...options } : options;
     const reply = this.invoker.call(name, args, allOptions, signal && { signal });
-    if (!(reply instanceof Promise) || OPERATION_TABLE[name].isBlocking) return reply;
+    if (!(reply instanceof Promise) || traits.isBlocking) return reply;
     // `close` does not wait for a call that its caller has aborted.
     this.lifetime.track(signal ? unlessAborted(signal, () => reply) : reply);
     return reply;
@@ -252,11 +252,6 @@ export function copyItem<T extends object>(item: T): T {
 }
 
 const getValue = ({ value }: Reply): unknown => value;
-
-const settle = <R>(
-  reply: MaybePromise<Reply>,
-  toResult: (reply: Reply) => MaybePromise<R>,
-): MaybePromise<R> => (reply instanceof Promise ? reply.then(toResult, rethrow) : toResult(reply));
 
 function rethrow(thrown: unknown): never {
   throw toRumeurError(thrown);

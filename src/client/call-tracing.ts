@@ -7,6 +7,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { tracingChannel } from 'node:diagnostics_channel';
 import type { AsyncStream, Database, KeyValueStore } from '../contract/database.js';
+import type { ListingName, OperationName } from '../contract/operations/operation-map.js';
+import { findTraits } from '../contract/operations/operation-table.js';
 import { RumeurError } from '../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../model/base/ids.js';
 import { ensureTraceContext, type PeerListener, type ServingPeer } from './serving-peer.js';
@@ -27,33 +29,13 @@ type Method = (...args: unknown[]) => unknown;
 
 const channel = tracingChannel<unknown, TracedCall>('rumeur:call');
 
-/** The position of the options among the arguments. A search could mistake a stored value for the options. */
-const OPTIONS_POSITION: Readonly<Record<string, number>> = {
-  get: 1,
-  entry: 1,
-  has: 1,
-  getMany: 1,
-  smembers: 1,
-  keys: 0,
-  entries: 0,
-  set: 2,
-  getOrSet: 2,
-  setMany: 1,
-  batch: 1,
-  delete: 1,
-  take: 1,
-  touch: 1,
-  clear: 0,
-  invalidate: 0,
-  siblings: 1,
-  incr: 2,
-  sadd: 2,
-  srem: 2,
-  explain: 1,
-  watch: 0,
-  changes: 0,
-  view: 0,
-} satisfies Record<keyof KeyValueStore, number>;
+/** The key-value methods that are not operations. Each has the parameters of the operation that it names here. */
+const COMPOSED_METHODS: Readonly<Record<string, OperationName>> = {
+  has: 'entry',
+  siblings: 'entry',
+  getOrSet: 'set',
+  take: 'delete',
+} as const satisfies Record<Exclude<keyof KeyValueStore, OperationName | SynchronousMethod>, OperationName>;
 
 type AsyncMethod = (...args: never) => Promise<unknown>;
 
@@ -65,12 +47,9 @@ type SynchronousMethod = keyof {
 
 /**
  * The methods that are not traced as a promise. A `factory` returns an object with further methods. The
- * compiler requires an entry for each method of `Database` that returns no promise.
+ * compiler requires an entry for each method of `Database` that returns no promise, except for the scans.
  */
-const METHOD_KINDS: Readonly<Record<string, 'scan' | 'factory' | 'untraced'>> = {
-  keys: 'scan',
-  entries: 'scan',
-  smembers: 'scan',
+const METHOD_KINDS: Readonly<Record<string, 'factory' | 'untraced'>> = {
   atomic: 'factory',
   bucket: 'factory',
   session: 'factory',
@@ -84,7 +63,10 @@ const METHOD_KINDS: Readonly<Record<string, 'scan' | 'factory' | 'untraced'>> = 
   resetSession: 'untraced',
   endpoints: 'untraced',
   close: 'untraced',
-} as const satisfies Record<SynchronousMethod | 'backup' | 'endpoints' | 'close', string>;
+} as const satisfies Record<
+  Exclude<SynchronousMethod, ListingName> | 'backup' | 'endpoints' | 'close',
+  string
+>;
 
 /**
  * Replaces the methods of a database, a bucket or a snapshot with traced ones, and returns the same object.
@@ -108,10 +90,15 @@ function traceMethod(operation: string, method: Method, bucket?: string): Method
   const kind = METHOD_KINDS[operation];
   if (kind === 'untraced') return method;
   if (kind === 'factory') return (...args) => traceChild(method(...args) as Child);
+  const { optionsAt, isScan } = findTraits(COMPOSED_METHODS[operation] ?? operation) ?? {};
   return (...args) => {
     if (!channel.hasSubscribers) return method(...args);
-    const call = { operation, bucket: findBucket(operation, args, bucket) };
-    if (kind === 'scan') {
+    // A search for the options could mistake a stored value for them.
+    const call = {
+      operation,
+      bucket: optionsAt === undefined ? undefined : findBucket(args[optionsAt], bucket),
+    };
+    if (isScan) {
       const scan = recordPeer(call, () => method(...args)) as AsyncStream<unknown>;
       return traceScan(call, scan);
     }
@@ -137,10 +124,8 @@ function traceChild(child: Child): Child {
   return child;
 }
 
-function findBucket(operation: string, args: unknown[], fallback?: string): string | undefined {
-  const position = OPTIONS_POSITION[operation];
-  if (position === undefined) return undefined;
-  const { bucket } = Object(args[position]) as { bucket?: unknown };
+function findBucket(options: unknown, fallback?: string): string | undefined {
+  const { bucket } = Object(options) as { bucket?: unknown };
   return typeof bucket === 'string' ? bucket : fallback;
 }
 

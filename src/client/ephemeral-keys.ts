@@ -12,6 +12,7 @@ import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/oper
 import { listKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
 import { NEW_SESSION_TOKEN } from '../model/base/session-token.js';
 import { EPHEMERAL_SYNC_MS } from './client-limits.js';
+import { getBucketOption } from './flow/call-keys.js';
 import { isRecord } from '../model/base/is-json.js';
 
 /** Recreating a key must not wait for the client's writes, which may be lost with the former host. */
@@ -72,7 +73,7 @@ export class EphemeralKeys implements Invoker {
       return this.#inner.call(name, args, userOptions, context);
     }
     const options = isRecord(userOptions) ? userOptions : {};
-    const bucket = typeof options['bucket'] === 'string' ? options['bucket'] : 'default';
+    const bucket = getBucketOption(options);
     const ids = listKeys(args)
       .map((key) => `${bucket}/${key}`)
       .filter((id) => isEphemeral || this.#keys.has(id));

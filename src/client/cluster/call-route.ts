@@ -1,7 +1,7 @@
 /** Describes where a call may go and what it must wait for. This module has no I/O, timers or clock. */
 import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
-import { listCallKeys, listReadOnlyKeys } from '../flow/call-keys.js';
+import { getTextOption, listCallKeys, listReadOnlyKeys } from '../flow/call-keys.js';
 import type { KeyAccess } from '../flow/call-order.js';
 import { isRecord } from '../../model/base/is-json.js';
 
@@ -38,7 +38,7 @@ export function describeCall(
   const { subject } = traits;
   // The peer chooses the default bucket of a lock.
   const defaultBucket = subject === 'lock' ? undefined : 'default';
-  let bucket = typeof options['bucket'] === 'string' ? options['bucket'] : defaultBucket;
+  let bucket = getTextOption(options, 'bucket') ?? defaultBucket;
   // All messages share one key, which keeps them in order.
   const keys = subject === 'message' ? [''] : listCallKeys(name, args[0], options);
   // A transaction goes to the leader of its first bucket by name, which records the decision.

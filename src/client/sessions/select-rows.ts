@@ -1,7 +1,7 @@
 import type { OperationName } from '../../contract/operations/operation-map.js';
 import { listKeys, namesKeys, OPERATION_TABLE } from '../../contract/operations/operation-table.js';
 import { findShard } from '../../model/base/find-shard.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import { getBucketOption } from '../flow/call-keys.js';
 import type { SessionRow } from '../../model/base/session-token.js';
 
 /** A call whose arguments and options have not been validated yet. */
@@ -16,8 +16,8 @@ export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: 
   const traits = OPERATION_TABLE[name];
   // The items of a transaction name their own buckets, none of which is sharded.
   if (traits.subject === 'transaction') return [...rows].filter(({ shards }) => !shards);
-  const qualifiedName = typeof options['bucket'] === 'string' ? options['bucket'] : DEFAULT_BUCKET;
-  const bucket = qualifiedName.includes('@') ? qualifiedName.split('@')[0] : qualifiedName;
+  // A qualified name has the form `<name>@<id>`.
+  const [bucket] = getBucketOption(options).split('@');
   const prefix = `${bucket}@`;
   const selected = [...rows].filter((row) => row.bucket === bucket || row.bucket.startsWith(prefix));
   const shards = selected.find((row) => row.shards)?.shards;

@@ -1,10 +1,10 @@
 /**
  * What each operation does: whether it writes, which keys it names, and where it may run. The client derives the
  * order, the routing, the retries and the session rows of a call from this table. The peer derives which calls may
- * overtake others, and what a call costs. An operation of `OperationMap` without a row does not compile.
+ * overtake others, what a call costs, and whether a JWT may make it. An operation of `OperationMap` without a row
+ * does not compile, and neither does a row that lacks a column.
  *
- * The table grants nothing. `end-user-rules.ts` has its own list for JWTs, so that a new operation is forbidden
- * there by default. This module must not load Zod.
+ * Browsers load this module, so it must not load Zod.
  */
 import type { OperationName } from './operation-map.js';
 
@@ -52,100 +52,130 @@ export interface OperationTraits {
   readonly subject: KeySubject | OtherSubject;
   /** Whether a call changes state. If its reply is lost, its outcome is unknown. */
   readonly isWrite: boolean;
-  readonly effect?: KeyEffect;
+  readonly effect?: KeyEffect | undefined;
+  /**
+   * Whether a JWT may make the call. Before you allow one, make sure that `SubjectStorage` counts what it stores,
+   * and that all subjects together cannot fill a table that it uses.
+   */
+  readonly allowsJwt: boolean;
+  /** The default of a bucket handle that a call takes. `visible` means the option `acks`, but only with that value. */
+  readonly defaults?: 'consistency' | 'acks' | 'visible' | undefined;
+  /** The position of the options among the arguments, if the trace of a call names its bucket. */
+  readonly optionsAt?: number | undefined;
+  /** The library reads the pages as one stream, and traces them as one call. */
+  readonly isScan?: true;
   /** The reply has no time limit, because it depends on the amount of data or on other peers. */
   readonly isLong?: true;
   /** The call waits for another client or peer. It causes no load meanwhile, and delays neither a drain nor `close`. */
   readonly isBlocking?: true;
 }
 
-const read = (subject: KeySubject | OtherSubject): OperationTraits => ({ subject, isWrite: false });
-const write = (subject: OtherSubject): OperationTraits => ({ subject, isWrite: true });
-const writeKeys = (subject: KeySubject, effect: KeyEffect): OperationTraits => ({
+/** The values of the column `allowsJwt`. */
+const JWT = true;
+const NO_JWT = false;
+/** An empty cell. */
+const NONE = undefined;
+
+/** Only an operation that acts on no keys may omit the columns `defaults` and `optionsAt`. */
+type Columns =
+  | [subject: Exclude<OtherSubject, 'prefix' | 'range'>, allowsJwt: boolean]
+  | [
+      subject: OperationTraits['subject'],
+      allowsJwt: boolean,
+      defaults: OperationTraits['defaults'],
+      optionsAt: number,
+      effect?: KeyEffect,
+    ];
+
+const read = (...[subject, allowsJwt, defaults, optionsAt, effect]: Columns): OperationTraits => ({
   subject,
-  isWrite: true,
+  isWrite: false,
+  allowsJwt,
+  defaults,
+  optionsAt,
   effect,
 });
+const write = (...columns: Columns): OperationTraits => ({ ...read(...columns), isWrite: true });
 
 export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> = {
-  get: read('key'),
-  entry: read('key'),
-  smembers: read('key'),
-  size: read('key'),
-  getMany: read('keyList'),
-  set: writeKeys('key', 'put'),
-  setMany: writeKeys('keyList', 'batch'),
-  batch: writeKeys('keyList', 'batch'),
-  delete: writeKeys('key', 'delete'),
-  touch: writeKeys('key', 'renew'),
-  lease: writeKeys('key', 'lease'),
-  incr: writeKeys('key', 'increment'),
-  decr: writeKeys('key', 'increment'),
-  sadd: writeKeys('key', 'addMembers'),
-  srem: writeKeys('key', 'removeMembers'),
-  txn: write('transaction'),
-  lostKeys: read('connection'),
+  get: read('key', JWT, 'consistency', 1),
+  entry: read('key', JWT, 'consistency', 1),
+  smembers: { ...read('key', JWT, 'consistency', 1), isScan: true },
+  size: read('key', NO_JWT, NONE, 1),
+  getMany: read('keyList', JWT, 'consistency', 1),
+  set: write('key', JWT, 'acks', 2, 'put'),
+  setMany: write('keyList', JWT, 'acks', 1, 'batch'),
+  batch: write('keyList', JWT, 'acks', 1, 'batch'),
+  delete: write('key', JWT, 'acks', 1, 'delete'),
+  touch: write('key', NO_JWT, NONE, 1, 'renew'),
+  lease: write('key', NO_JWT, NONE, 1, 'lease'),
+  incr: write('key', JWT, 'acks', 2, 'increment'),
+  decr: write('key', JWT, 'acks', 2, 'increment'),
+  sadd: write('key', JWT, NONE, 2, 'addMembers'),
+  srem: write('key', JWT, NONE, 2, 'removeMembers'),
+  txn: write('transaction', NO_JWT),
+  lostKeys: read('connection', JWT),
 
-  keys: read('range'),
-  entries: read('range'),
-  sizes: read('range'),
-  clear: { ...write('prefix'), isLong: true },
-  invalidate: { ...write('range'), isLong: true },
+  keys: { ...read('range', JWT, 'consistency', 0), isScan: true },
+  entries: { ...read('range', JWT, 'consistency', 0), isScan: true },
+  sizes: read('range', NO_JWT, NONE, 0),
+  clear: { ...write('prefix', NO_JWT, 'visible', 0), isLong: true },
+  invalidate: { ...write('range', NO_JWT, NONE, 0), isLong: true },
 
-  watch: read('feed'),
-  unwatch: read('connection'),
-  retainChanges: write('admin'),
-  publish: write('message'),
-  subscribe: read('subscription'),
-  unsubscribe: read('connection'),
+  watch: read('feed', JWT),
+  unwatch: read('connection', JWT),
+  retainChanges: write('admin', NO_JWT),
+  publish: write('message', JWT),
+  subscribe: read('subscription', JWT),
+  unsubscribe: read('connection', JWT),
 
-  lock: { ...write('lock'), isBlocking: true },
-  renewLock: write('lock'),
-  unlock: write('lock'),
-  forceUnlock: write('lock'),
-  locks: read('lock'),
-  voters: read('admin'),
-  setVoters: { ...write('admin'), isLong: true },
-  recoverQuorum: { ...write('peer'), isLong: true },
+  lock: { ...write('lock', NO_JWT), isBlocking: true },
+  renewLock: write('lock', NO_JWT),
+  unlock: write('lock', NO_JWT),
+  forceUnlock: write('lock', NO_JWT),
+  locks: read('lock', NO_JWT),
+  voters: read('admin', NO_JWT),
+  setVoters: { ...write('admin', NO_JWT), isLong: true },
+  recoverQuorum: { ...write('peer', NO_JWT), isLong: true },
 
-  buckets: read('admin'),
-  createBucket: { ...write('admin'), isLong: true },
-  showBucket: read('admin'),
-  updateBucket: write('admin'),
-  deleteBucket: write('admin'),
+  buckets: read('admin', NO_JWT),
+  createBucket: { ...write('admin', NO_JWT), isLong: true },
+  showBucket: read('admin', NO_JWT),
+  updateBucket: write('admin', NO_JWT),
+  deleteBucket: write('admin', NO_JWT),
 
-  getPeers: read('admin'),
-  addPeer: write('peer'),
-  removePeer: write('peer'),
-  decommission: write('peer'),
-  invite: write('admin'),
-  invitations: read('admin'),
-  revokeInvitation: write('admin'),
-  join: { ...write('peer'), isLong: true },
+  getPeers: read('admin', NO_JWT),
+  addPeer: write('peer', NO_JWT),
+  removePeer: write('peer', NO_JWT),
+  decommission: write('peer', NO_JWT),
+  invite: write('admin', NO_JWT),
+  invitations: read('admin', NO_JWT),
+  revokeInvitation: write('admin', NO_JWT),
+  join: { ...write('peer', NO_JWT), isLong: true },
 
-  createToken: write('admin'),
-  tokens: read('admin'),
-  revokeToken: write('admin'),
-  consoleLink: read('peer'),
-  whoami: read('admin'),
+  createToken: write('admin', NO_JWT),
+  tokens: read('admin', NO_JWT),
+  revokeToken: write('admin', NO_JWT),
+  consoleLink: read('peer', NO_JWT),
+  whoami: read('admin', JWT),
 
-  status: read('admin'),
-  clusterStatus: read('admin'),
-  clients: read('admin'),
-  nodeSummary: read('admin'),
-  checkSync: { ...read('admin'), isLong: true, isBlocking: true },
-  verify: { ...read('admin'), isLong: true },
-  explain: read('admin'),
-  trace: read('admin'),
-  recentMetrics: read('admin'),
-  fault: write('peer'),
+  status: read('admin', NO_JWT),
+  clusterStatus: read('admin', NO_JWT),
+  clients: read('admin', NO_JWT),
+  nodeSummary: read('admin', NO_JWT),
+  checkSync: { ...read('admin', NO_JWT), isLong: true, isBlocking: true },
+  verify: { ...read('admin', NO_JWT), isLong: true },
+  explain: read('admin', NO_JWT, 'consistency', 1),
+  trace: read('admin', NO_JWT),
+  recentMetrics: read('admin', NO_JWT),
+  fault: write('peer', NO_JWT),
 
-  startBackup: write('peer'),
+  startBackup: write('peer', NO_JWT),
   // Each call consumes a part of the backup, so it must not be repeated.
-  readBackup: write('peer'),
-  checkRestore: { ...read('admin'), isLong: true },
-  restore: write('admin'),
-  prune: write('admin'),
+  readBackup: write('peer', NO_JWT),
+  checkRestore: { ...read('admin', NO_JWT), isLong: true },
+  restore: write('admin', NO_JWT),
+  prune: write('admin', NO_JWT),
 };
 
 /** Looks up a name that has come over the network. */

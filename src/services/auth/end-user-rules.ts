@@ -1,10 +1,8 @@
 /**
  * What a JWT may do, whatever its grants. It belongs to an end user, who may be hostile and may have many
- * accounts. Before you add an operation, make sure that `SubjectStorage` counts what it stores, and that all
- * subjects together cannot fill a table that it uses.
+ * accounts. The column `allowsJwt` of the operation table selects its operations.
  */
 import { MAX_LIST } from '../../contract/limits.js';
-import type { OperationName } from '../../contract/operations/operation-map.js';
 import type { Options } from '../../contract/shared-options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { findCallerGroup } from '../../model/base/fair-share.js';
@@ -14,30 +12,6 @@ import { findTraits } from '../../contract/operations/operation-table.js';
 export const SUBJECT_GROUP = 'jwt';
 
 export const isSubject = (callerId = ''): boolean => findCallerGroup(callerId) === SUBJECT_GROUP;
-
-const END_USER_OPERATIONS: ReadonlySet<string> = new Set<OperationName>([
-  'get',
-  'entry',
-  'getMany',
-  'keys',
-  'entries',
-  'set',
-  'delete',
-  'setMany',
-  'batch',
-  'incr',
-  'decr',
-  'sadd',
-  'srem',
-  'smembers',
-  'lostKeys',
-  'watch',
-  'unwatch',
-  'publish',
-  'subscribe',
-  'unsubscribe',
-  'whoami',
-]);
 
 /** These options belong to cache invalidation, whose tables the backend needs. */
 const FORBIDDEN_OPTIONS = ['tags', 'lease'] as const;
@@ -60,7 +34,7 @@ export function findEndUserRefusal(
   firstArgument: unknown,
   options: Options,
 ): RumeurError | undefined {
-  if (!END_USER_OPERATIONS.has(name)) return forbid(`the operation "${name}"`);
+  if (!findTraits(name)?.allowsJwt) return forbid(`the operation "${name}"`);
   const option = FORBIDDEN_OPTIONS.find((candidate) => options[candidate] !== undefined);
   if (option) return forbid(`the option "${option}"`);
   if (Array.isArray(firstArgument) && firstArgument.some(hasTags)) return forbid('the option "tags"');

@@ -19,6 +19,19 @@ test('the client orders each operation by the keys that the peer authorizes', ()
   expect(unordered.map(({ name }) => name)).toEqual(['explain']);
 });
 
+test('tracing looks for the options right after the arguments', () => {
+  const traced = ROWS.filter(({ traits }) => traits.optionsAt !== undefined);
+  const misplaced = traced.filter(({ traits, args }) => traits.optionsAt !== args.length);
+  expect(misplaced.map(({ name }) => name)).toEqual([]);
+});
+
+test('a bucket handle adds only an option that the operation declares', () => {
+  const undeclared = ROWS.filter(({ traits: { defaults }, options }) => {
+    return defaults !== undefined && !((defaults === 'visible' ? 'acks' : defaults) in options);
+  });
+  expect(undeclared.map(({ name }) => name)).toEqual([]);
+});
+
 test.each(['constructor', '__proto__', 7])('%s is not an operation', (name) => {
   expect(findTraits(name)).toBeUndefined();
 });
