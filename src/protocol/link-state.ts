@@ -6,9 +6,11 @@ import { PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
 import type { PeerIdentity } from './authenticated-peer-identity.js';
 import { LinkPatches } from './vector-patches.js';
-import { VectorParts } from './vector-parts.js';
 
-/** The state of one connection to another peer. */
+/**
+ * The state of one connection to another peer, as far as several components use it. A component keeps its
+ * private state of a link in a `WeakMap`.
+ */
 export interface Link {
   readonly id: LinkId;
   readonly direction: 'in' | 'out';
@@ -46,17 +48,11 @@ export interface Link {
   busyAt: number;
   /** When the last ping was sent. */
   pingSentAt: number;
-  /** Equals `flow.sent` while this peer has sent nothing but pongs since its last ping. */
-  pingedBytes: number;
   ping: PendingPing | undefined;
   /** The `newHops` of the remote peer's last ping. It is set while that peer is new. */
   newHops: number | undefined;
-  /** When the remote peer stopped reporting that it is new. */
-  caughtUpAt: number | undefined;
   rttMs: number | null;
   readonly rtt: RttEstimator;
-  /** The `PendingPing.writeCount` of the last ping that was answered with a pong. */
-  confirmedWrites: number | undefined;
   /**
    * The last clock measurement, in milliseconds. Both values are relative to the local monotonic clock, which
    * cannot jump. `lead` is the remote wall clock minus the local monotonic clock. `gap` is the local wall
@@ -65,15 +61,12 @@ export interface Link {
   clock: { readonly lead: number; readonly gap: number };
   readonly flow: FlowControl;
   readonly traffic: LinkTraffic;
-  /** The total size of the payloads of the `relay` messages that this peer has sent. */
-  relayedBytes: number;
   /** The versions that the remote peer is known to have, per bucket. */
   readonly vectors: Map<BucketName, VersionVector>;
   /** The versions of the large values that this peer has recently requested on this link. */
   readonly requestedValues: Map<BucketName, VersionVector>;
   /** The state for sending version vectors as patches. */
   readonly patches: LinkPatches;
-  readonly vectorParts: VectorParts;
   /** The buckets for which `vectors` holds the remote peer's whole version vector. */
   readonly completeVectors: Set<BucketName>;
   /** The code with which either side closed the link. */
@@ -82,8 +75,6 @@ export interface Link {
   readonly differsSince: Map<BucketName, number>;
   /** The buckets that this peer has announced on this link, each with the announced state of its copy. */
   readonly announced: Map<BucketName, CopyState>;
-  /** The buckets whose close the remote peer has not acknowledged yet. */
-  readonly withdrawn: Set<BucketName>;
   /** The buckets that the remote peer has announced, including those that this peer does not hold. */
   readonly remoteBuckets: Map<BucketName, { readonly policy: string; readonly copy: CopyState }>;
   /** The buckets that this link replicates, each with the state of the remote peer's copy. */
@@ -111,17 +102,12 @@ export interface PendingPing {
   readonly writeCount: number;
 }
 
-/** Byte counts for flow control in both directions. See `ack` in docs/internals/protocol.md. */
+/** The send window of a link. See `ack` in docs/internals/protocol.md. */
 interface FlowControl {
   sent: number;
   acknowledged: number;
   /** How many bytes of control messages may still be sent while the send window is full. */
   readonly controlCredit: { small: number; large: number };
-  received: number;
-  receivedAcknowledged: number;
-  /** The start of the current interval of `PROGRESS_ACK`, and the bytes that have arrived in it. */
-  intervalStart: number;
-  intervalBytes: number;
   /**
    * Whether push messages were skipped because the send window was full. If so, a digest is sent once the
    * window has room again, so that the remote peer can catch up.
@@ -193,15 +179,8 @@ interface LinkTraffic {
 
 /** Limits what this peer sends on one link. See docs/internals/gossip.md#rate-limits. */
 const QUOTAS = {
-  /** A partition or a flapping network makes many peers suspects at once, and each needs repeated probes. */
-  probes: { burst: 32, perMs: 1 / 400 },
   /** Every peer answers a query to the whole cluster, and the answers converge on a few links. */
   relayed: { burst: 2_048, perMs: 2 },
-  /**
-   * After a stall, a neighbour requests all that it has missed, which must not delay new writes. The burst is
-   * large enough to resend one second of lost traffic on a fast link. The sustained rate is 2 MB/s.
-   */
-  graftBytes: { burst: 4 * 2 ** 20, perMs: 2_000 },
 } satisfies Record<string, Rate>;
 
 type Quotas = Readonly<Record<keyof typeof QUOTAS, TokenBucket>>;
@@ -237,35 +216,25 @@ export function openLink(
     receivingAt: -Infinity,
     busyAt: -Infinity,
     pingSentAt: 0,
-    pingedBytes: 0,
     ping: undefined,
     newHops: undefined,
-    caughtUpAt: undefined,
     rttMs: null,
     rtt: new RttEstimator(),
-    confirmedWrites: undefined,
     clock: { lead: 0, gap: NaN },
     flow: {
       sent: 0,
       acknowledged: 0,
       controlCredit: { small: CONTROL_BUDGET.creditBytes, large: CONTROL_BUDGET.creditBytes },
-      received: 0,
-      receivedAcknowledged: 0,
-      intervalStart: now,
-      intervalBytes: 0,
       lagging: false,
     },
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
-    relayedBytes: 0,
     vectors: new Map(),
     requestedValues: new Map(),
     patches: new LinkPatches(),
-    vectorParts: new VectorParts(),
     completeVectors: new Set(),
     goodbye: undefined,
     differsSince: new Map(),
     announced: new Map(),
-    withdrawn: new Set(),
     remoteBuckets: new Map(),
     shared: new Map(),
     refused: new Map(),

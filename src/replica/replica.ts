@@ -57,7 +57,6 @@ import { Consensus } from './consensus/consensus.js';
 import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
 import { TrustSweeper } from './trust/trust-sweeper.js';
-import { FirstStart } from './overlay/first-start.js';
 import { TrustReplication } from './trust/trust-replication.js';
 import { countBucketIntervals } from '../model/vector/version-vector.js';
 import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.js';
@@ -91,7 +90,8 @@ export class Replica {
   /** The Raft group of each leader bucket. */
   readonly raftGroups: ReadonlyMap<BucketName, RaftGroup>;
   readonly waits: ReplicationWaits;
-  readonly #overlay: Overlay;
+  readonly overlay: Overlay;
+  readonly relay: Relay;
   readonly #membership: Membership;
   readonly #components: ComponentHost;
   readonly #receiver: MessageReceiver;
@@ -124,17 +124,19 @@ export class Replica {
     });
     registerCoreTables(core, settings);
     this.raftGroups = consensus.groups;
-    this.#overlay = new Overlay(core);
+    this.overlay = new Overlay(core);
     this.#membership = new Membership(core, stored.members, () => this.#listVoters());
     this.#storedWriterId = stored.writerId;
     this.#writerReuse = settings.reusesWriterIds ? new WriterReuse(core, isSuspect) : undefined;
     const reuseComponents = this.#writerReuse ? [this.#writerReuse] : [];
+    this.relay = new Relay(core);
+    const sharing = new BucketSharing(core);
     this.#components = new ComponentHost([
-      this.#overlay,
-      new FirstStart(core, this.#overlay.views),
+      this.overlay,
+      this.overlay.firstStart,
       // Copies open and close at the end of a turn, which must precede the `end` of the other components.
       ...placementComponents,
-      new BucketSharing(core),
+      sharing,
       new WriterTableNegotiation(core),
       // The consensus component must come before every component that sends writes, so that a newly connected
       // peer receives the bootstrap config before any write.
@@ -150,12 +152,12 @@ export class Replica {
       new HostHeartbeats(core, transient),
       this.waits,
       new ScatterGather(core),
-      new Relay(core),
+      this.relay,
       new MemoryPressure(core),
       this.deliveryStats,
       ...createTrustReplication(core),
     ]);
-    this.#receiver = new MessageReceiver(core, this.#components);
+    this.#receiver = new MessageReceiver(core, this.#components, sharing);
   }
 
   #listVoters(): PeerId[] {
@@ -170,12 +172,12 @@ export class Replica {
 
   /** Which peers are suspected or down. */
   get liveness(): Liveness {
-    return this.#overlay.failureDetector;
+    return this.overlay.failureDetector;
   }
 
   /** The sync state of each recent neighbour at the time its last link closed. */
   get lastSeen(): Pick<QuickLRU<PeerId, LastSeenState>, 'get'> {
-    return this.#overlay.lastSeen;
+    return this.overlay.lastSeen;
   }
 
   /** Whether the cluster is too large for a full mesh. */
@@ -185,8 +187,13 @@ export class Replica {
 
   /** The target number of links in a partial view. `undefined` in a full mesh. */
   get activeView(): { readonly min: number; readonly max: number } | undefined {
-    const { minLinks, degree } = this.#overlay.views;
+    const { minLinks, degree } = this.overlay.views;
     return this.core.isPartialView ? { min: minLinks, max: degree } : undefined;
+  }
+
+  /** The number of received messages of each type. */
+  get messageCounts(): ReadonlyMap<string, number> {
+    return this.#receiver.counts;
   }
 
   /** How often the timer of each component has woken this replica. */
@@ -354,7 +361,6 @@ function openCore(
       random,
     ),
     counters: createCounters(),
-    messageCounts: new Map(),
     idempotency: new IdempotencyTable(settings.idempotencyBytes),
     tables: new TableRegistry(),
     writerId,
@@ -363,13 +369,9 @@ function openCore(
     hasReleasedWriterId: false,
     writerRetiredReason: undefined,
     generation: stored.generation,
-    newHops: undefined,
-    refusedPeers: [],
     members: NO_MEMBERS,
     memory: 'ok',
     isDiskStalled: false,
-    isEvicted: false,
-    liveHosts: new Set(),
     isPartialView: false,
     sparseBuckets: new Set(),
     flushes: 0,

@@ -4,10 +4,10 @@ interface Table<K, V> {
 }
 
 /** Returns the value of a key. Creates and stores it first if the key is absent. */
-export function getOrCreate<K, V>(table: Table<K, V>, key: K, create: () => NoInfer<V>): V {
+export function getOrCreate<K, V>(table: Table<K, V>, key: K, create: (key: NoInfer<K>) => NoInfer<V>): V {
   let value = table.get(key);
   if (value === undefined) {
-    value = create();
+    value = create(key);
     table.set(key, value);
   }
   return value;

@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { WriterId } from '../../model/base/ids.js';
+import type { Rate } from '../../model/base/token-bucket.js';
 import type { Entry } from '../../model/entry.js';
 import { highest, type Intervals, pairs } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
@@ -12,10 +13,17 @@ import { canPush, type Link } from '../../protocol/link-state.js';
 import type { Graft, Prune } from '../../protocol/messages.js';
 import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push-message-codec.js';
 import type { BucketState } from '../core/bucket-state.js';
+import { LinkQuotas } from '../core/rate-limits.js';
 import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
+
+/**
+ * After a stall, a neighbour requests all that it has missed, which must not delay new writes. The burst is
+ * large enough to resend one second of lost traffic on a fast link. The sustained rate is 2 MB/s.
+ */
+const GRAFT_BYTES_RATE: Rate = { burst: 4 * 2 ** 20, perMs: 2_000 };
 
 /** Serves `graft` requests from the store, and applies grafts and prunes to the broadcast trees. */
 export class GraftHandler {
@@ -23,6 +31,7 @@ export class GraftHandler {
   readonly #broadcast: BroadcastStrategy;
   /** The versions that each neighbour has requested but that have not been sent yet. */
   readonly #pending = new Map<Link, DotsByBucket>();
+  readonly #quotas = new LinkQuotas(GRAFT_BYTES_RATE);
 
   constructor(core: ReplicaCore, broadcast: BroadcastStrategy) {
     this.#core = core;
@@ -69,7 +78,7 @@ export class GraftHandler {
 
   nextWakeAt(now: number): number {
     let next = Infinity;
-    for (const { quotas } of this.#pending.keys()) next = Math.min(next, quotas.graftBytes.readyAt(now));
+    for (const link of this.#pending.keys()) next = Math.min(next, this.#quotas.get(link).readyAt(now));
     return next;
   }
 
@@ -83,7 +92,7 @@ export class GraftHandler {
       // If the send window is full, drop the request. Anti-entropy delivers the rest.
       if (link.closing || !first || !canPush(link)) {
         this.#pending.delete(link);
-      } else if (link.quotas.graftBytes.readyAt(turn.now) <= turn.now) {
+      } else if (this.#quotas.get(link).readyAt(turn.now) <= turn.now) {
         const [bucket, requested] = first;
         this.#serveOne(turn, link, pending, bucket, requested);
       }
@@ -114,7 +123,7 @@ export class GraftHandler {
       addRemoteDots(link, bucket, writerId, listSeqs(frames));
       link.traffic.pushesSent += count;
       this.#core.counters.pushesSent += count;
-      link.quotas.graftBytes.spend(turn.now, bytes.length);
+      this.#quotas.get(link).spend(turn.now, bytes.length);
     }
   }
 

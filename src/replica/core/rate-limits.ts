@@ -1,11 +1,27 @@
 import QuickLRU from 'quick-lru';
-import type { TokenBucket } from '../../model/base/token-bucket.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
+import type { Link } from '../../protocol/link-state.js';
 
 /** Spends `units` and returns `true`, or returns `false` without spending if the budget is exhausted. */
 export function trySpend(budget: TokenBucket, now: number, units: number): boolean {
   if (budget.readyAt(now) > now) return false;
   budget.spend(now, units);
   return true;
+}
+
+/** Limits what this peer sends on each link. See docs/internals/gossip.md#rate-limits. */
+export class LinkQuotas {
+  readonly #rate: Rate;
+  readonly #budgets = new WeakMap<Link, TokenBucket>();
+
+  constructor(rate: Rate) {
+    this.#rate = rate;
+  }
+
+  get(link: Link): TokenBucket {
+    return getOrCreate(this.#budgets, link, () => new TokenBucket(link.openedAt, this.#rate));
+  }
 }
 
 /** For this long after a warning, repeats of that warning are logged at `debug` level. */

@@ -162,17 +162,7 @@ export const NO_MEMBERS: MemberDirectory = {
   listActive: () => [],
 };
 
-/** A peer whose link was refused because it belongs to another generation. */
-interface RefusedPeer {
-  readonly id: PeerId;
-  readonly name: string;
-  readonly url: string | null;
-  readonly reason: string;
-  /** When to stop reporting the peer, on the monotonic clock. */
-  readonly until: number;
-}
-
-/** The state that all components of the replica share. */
+/** The state that several components share. State that one component uses belongs to that component. */
 export interface ReplicaCore {
   readonly options: ReplicaOptions;
   readonly self: LocalIdentity;
@@ -188,8 +178,6 @@ export interface ReplicaCore {
   readonly links: Map<LinkId, Link>;
   readonly addresses: AddressBook;
   readonly counters: ReplicaCounters;
-  /** The number of received messages of each type. */
-  readonly messageCounts: Map<string, number>;
   readonly idempotency: IdempotencyTable;
   /** Components register their variable-size tables here, so that the metrics can report their sizes. */
   readonly tables: TableRegistry;
@@ -207,20 +195,10 @@ export interface ReplicaCore {
   writerRetiredReason: string | undefined;
   /** Set if the cluster was rebuilt from a backup. Once it is set, it never changes. */
   generation: Generation | undefined;
-  /** When this peer started, in milliseconds since 1970, or `null` if its store had data at that time. */
-  emptyAt?: number | null;
-  /** Set while this peer is new: how many hops along its seeds lead only to new peers (see `FirstStart`). */
-  newHops: number | undefined;
-  /** Oldest first. */
-  refusedPeers: readonly RefusedPeer[];
   members: MemberDirectory;
   /** How full the heap is, as the runtime last reported it. */
   memory: MemoryState;
   isDiskStalled: boolean;
-  /** Whether a neighbour has closed its link because this peer was evicted, and no link has opened since. */
-  isEvicted: boolean;
-  /** The hosts whose ephemeral keys are visible, as the runtime last reported them. */
-  liveHosts: ReadonlySet<string>;
   /** Whether the cluster is too large for a full mesh. */
   isPartialView: boolean;
   /** In a partial view, the local buckets that only some members hold. */

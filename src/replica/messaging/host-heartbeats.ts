@@ -23,8 +23,7 @@ interface PendingHeartbeat {
 }
 
 /**
- * Carries the heartbeats of the hosts of ephemeral keys to all peers. The caller decides which hosts are
- * live, and passes the result back, because the preconditions of a write depend on it.
+ * Carries the heartbeats of the hosts of ephemeral keys to all peers. The caller decides which hosts are live.
  */
 export class HostHeartbeats implements Component {
   readonly name = 'hosts';
@@ -43,9 +42,6 @@ export class HostHeartbeats implements Component {
 
   readonly inputs: InputHandlers = {
     hostAlive: (turn, { host }) => this.#sendOwn(turn, host),
-    liveHosts: (_turn, { hosts }) => {
-      this.#core.liveHosts = hosts;
-    },
   };
 
   constructor(core: ReplicaCore, transient: TransientBroadcast) {

@@ -26,6 +26,7 @@ export class Relay implements Component {
   readonly #used = new WeakSet<Link>();
   /** The links on which `STOP_NOTICE` has arrived. */
   readonly #stopped = new WeakSet<Link>();
+  readonly #sentBytes = new WeakMap<Link, number>();
   #isStopping = false;
 
   readonly handlers: MessageHandlers = {
@@ -37,6 +38,9 @@ export class Relay implements Component {
       }
       this.#use(turn, link);
       turn.deliver({ link: link.id, payload });
+    },
+    ack: (turn, link) => {
+      if (this.getSentBytes(link) > 0) turn.deliver({ drainedLink: link.id });
     },
   };
 
@@ -50,7 +54,7 @@ export class Relay implements Component {
         return;
       }
       this.#use(turn, link);
-      link.relayedBytes += payload.length;
+      this.#sentBytes.set(link, this.getSentBytes(link) + payload.length);
       turn.send(link, { type: 'relay', payload });
     },
     relayStopping: (turn) => {
@@ -80,6 +84,11 @@ export class Relay implements Component {
 
   constructor(core: ReplicaCore) {
     this.#core = core;
+  }
+
+  /** Returns the total size of the payloads that this peer has sent on a link. */
+  getSentBytes(link: Link): number {
+    return this.#sentBytes.get(link) ?? 0;
   }
 
   #canResend(link: Link): boolean {

@@ -4,6 +4,7 @@ import type { Link } from '../../protocol/link-state.js';
 import { findLinkUrl, resolvePeerId } from '../core/peer-addresses.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
+import type { RefusedPeer } from './generation-check.js';
 
 /**
  * @param target an address, or the id of a removed peer
@@ -32,12 +33,17 @@ export function addPeer({ addresses }: ReplicaCore, turn: Turn, target: string):
  *   included, and are rejected when their `hello` arrives.
  * @throws RumeurError `NOT_FOUND`; `ARGUMENT_INVALID` for an address that several neighbours have
  */
-export function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[] {
+export function removePeer(
+  core: ReplicaCore,
+  turn: Turn,
+  target: string,
+  refusedPeers: readonly RefusedPeer[],
+): Link[] {
   const { addresses, members } = core;
   const id = resolvePeerId(core, target);
   if (id === undefined) checkNotShared(core, target);
   const links = [...core.links.values()].filter(({ hello }) => hello && hello.peer === id);
-  const refused = core.refusedPeers.find((peer) => peer.id === id);
+  const refused = refusedPeers.find((peer) => peer.id === id);
   const known = [...addresses.active()].filter(({ record, claimedBy }) => {
     if (record.url === target) return true;
     // The peer list shows a seed of another generation under the id that it has sent.

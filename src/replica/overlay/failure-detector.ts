@@ -1,9 +1,10 @@
 import type { LinkId, PeerId } from '../../model/base/ids.js';
+import type { Rate } from '../../model/base/token-bucket.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Probe, Probed } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js';
-import { trySpend } from '../core/rate-limits.js';
+import { LinkQuotas, trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 import type { Heartbeat } from './heartbeat.js';
 
@@ -12,6 +13,8 @@ import type { Heartbeat } from './heartbeat.js';
  * link to the suspect, a single slow link cannot decide the result.
  */
 const INDIRECT_PROBES = 3;
+/** A partition or a flapping network makes many peers suspects at once, and each needs repeated probes. */
+const PROBE_RATE: Rate = { burst: 32, perMs: 1 / 400 };
 /** The initial interval between probe rounds. It doubles after each round, up to `pingTimeoutMs`. */
 const FIRST_PAUSE_MS = 1_000;
 /**
@@ -78,6 +81,7 @@ export class FailureDetector implements Liveness {
   readonly #core: ReplicaCore;
   readonly #heartbeat: Heartbeat;
   readonly #suspected = new Map<PeerId, Suspicion>();
+  readonly #probeQuotas = new LinkQuotas(PROBE_RATE);
   #lastRound = 0;
 
   constructor(core: ReplicaCore, heartbeat: Heartbeat) {
@@ -251,7 +255,7 @@ export class FailureDetector implements Liveness {
     const waiting = new Set<LinkId>();
     for (const link of witnesses) {
       if (waiting.size === INDIRECT_PROBES) break;
-      if (!trySpend(link.quotas.probes, turn.now, 1)) continue;
+      if (!trySpend(this.#probeQuotas.get(link), turn.now, 1)) continue;
       waiting.add(link.id);
       turn.send(link, { type: 'probe', id, peer });
     }

@@ -1,6 +1,6 @@
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { Component, EventListeners, InputHandlers } from '../core/component.js';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
 import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.js';
 import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
@@ -9,8 +9,6 @@ import type { PartialView } from './partial-view.js';
 
 /** A cluster is new if this many hops along the seeds lead only to new peers. */
 const MAX_NEW_HOPS = 8;
-
-export const isClusterNew = ({ newHops }: ReplicaCore): boolean => newHops === MAX_NEW_HOPS;
 
 /**
  * Reports to the neighbours that this peer is new, and detects whether the whole cluster is.
@@ -22,6 +20,12 @@ export const isClusterNew = ({ newHops }: ReplicaCore): boolean => newHops === M
  */
 export class FirstStart implements Component {
   readonly name = 'first-start';
+  readonly handlers: MessageHandlers = {
+    ping: (turn, link, { newHops }) => {
+      if (link.newHops !== undefined && newHops === undefined) this.#caughtUpAt.set(link, turn.now);
+      link.newHops = newHops;
+    },
+  };
   readonly inputs: InputHandlers = {
     startedNew: (turn) => this.#report(turn, this.#countNewHops()),
     caughtUp: (turn) => {
@@ -33,10 +37,26 @@ export class FirstStart implements Component {
   readonly on: EventListeners = { linked: (_turn, { link }) => this.#redialSeeds(link) };
   readonly #core: ReplicaCore;
   readonly #view: PartialView;
+  readonly #caughtUpAt = new WeakMap<Link, number>();
+  #newHops: number | undefined;
 
   constructor(core: ReplicaCore, view: PartialView) {
     this.#core = core;
     this.#view = view;
+  }
+
+  /** Set while this peer is new: how many hops along its seeds lead only to new peers. */
+  get newHops(): number | undefined {
+    return this.#newHops;
+  }
+
+  get isClusterNew(): boolean {
+    return this.#newHops === MAX_NEW_HOPS;
+  }
+
+  /** Returns when a neighbour stopped reporting that it is new. */
+  getCaughtUpAt(link: Link): number | undefined {
+    return this.#caughtUpAt.get(link);
   }
 
   end(turn: Turn): void {
@@ -44,12 +64,12 @@ export class FirstStart implements Component {
   }
 
   get #isUndecided(): boolean {
-    return this.#core.newHops !== undefined && !isClusterNew(this.#core);
+    return this.#newHops !== undefined && !this.isClusterNew;
   }
 
   #report(turn: Turn, newHops: number | undefined): void {
-    if (newHops === this.#core.newHops) return;
-    this.#core.newHops = newHops;
+    if (newHops === this.#newHops) return;
+    this.#newHops = newHops;
     for (const link of this.#core.links.values()) {
       if (link.hello && !link.closing) turn.emit({ kind: 'rttWanted', link });
     }

@@ -1,5 +1,5 @@
 import { equalBytes } from '../../model/base/bytes.js';
-import { isSystemBucket } from '../../model/base/ids.js';
+import { isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
@@ -7,13 +7,11 @@ import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 
-/* Refuses links between different generations. See "Generations" in docs/internals/replication.md. */
-
 /** A refused peer is reported for this long after its last handshake, plus the longest dial backoff. */
 const REPORT_MS = 30_000;
 const MAX_REFUSED_PEERS = 16;
 
-export const hasData = ({ buckets }: ReplicaCore): boolean =>
+const hasData = ({ buckets }: ReplicaCore): boolean =>
   [...buckets.values()].some(({ name, vector }) => !isSystemBucket(name) && vector.size > 0);
 
 export function reportsData({ buckets }: Hello): boolean {
@@ -38,20 +36,80 @@ export function isUnjoined({ generation, isRecovered, buckets, links, writerId }
   return true;
 }
 
-/**
- * Returns the `emptyAt` field of a `hello`. A new peer may write before its first handshake. It can still
- * join a generation if it started empty after the backup was taken, because it has no data of the old cluster.
- */
-export function findEmptyAt(core: ReplicaCore): number | undefined {
-  const hasOnlyOwnWrites = hasData(core) && isUnjoined(core);
-  if (!hasOnlyOwnWrites) return undefined;
-  return core.emptyAt ?? undefined;
+/** A peer whose link was refused because it belongs to another generation. */
+export interface RefusedPeer {
+  readonly id: PeerId;
+  readonly name: string;
+  readonly url: string | null;
+  readonly reason: string;
+  /** When to stop reporting the peer, on the monotonic clock. */
+  readonly until: number;
 }
 
-/** Whether this peer may join the generation of another peer. */
-function mayAdopt(core: ReplicaCore, generation: Generation): boolean {
-  if (!isUnjoined(core)) return false;
-  return !hasData(core) || wasEmptyAfter(core.emptyAt, generation.createdAt);
+/** Refuses links between different generations. See "Generations" in docs/internals/replication.md. */
+export class GenerationCheck {
+  readonly #core: ReplicaCore;
+  /** Oldest first. */
+  refusedPeers: readonly RefusedPeer[] = [];
+  /** When this peer started, in milliseconds since 1970, or `null` if its store had data at that time. */
+  emptyAt: number | null | undefined;
+
+  constructor(core: ReplicaCore) {
+    this.#core = core;
+  }
+
+  /** Call it before the first input is handled. Later calls do nothing. */
+  recordStart(turn: Turn): void {
+    if (this.emptyAt === undefined) this.emptyAt = hasData(this.#core) ? null : turn.wall;
+  }
+
+  /**
+   * Returns the `emptyAt` field of a `hello`. A new peer may write before its first handshake. It can still
+   * join a generation if it started empty after the backup was taken, because it has no data of the old cluster.
+   */
+  findEmptyAt(): number | undefined {
+    const hasOnlyOwnWrites = hasData(this.#core) && isUnjoined(this.#core);
+    if (!hasOnlyOwnWrites) return undefined;
+    return this.emptyAt ?? undefined;
+  }
+
+  /** Whether this peer may join the generation of another peer. */
+  #mayAdopt(generation: Generation): boolean {
+    if (!isUnjoined(this.#core)) return false;
+    return !hasData(this.#core) || wasEmptyAfter(this.emptyAt, generation.createdAt);
+  }
+
+  /**
+   * Compares the generation in a `hello` with the local one, and adopts it if this peer is new. A remote peer
+   * that claims to be new is accepted, because it makes this check too before it sends any data.
+   * @returns the reason to refuse the link, if there is one
+   */
+  check(turn: Turn, link: Link, hello: Hello): string | undefined {
+    const core = this.#core;
+    const { generation, peer, name, url } = hello;
+    const dialled = link.url ?? url;
+    // This handshake replaces any earlier refusal of the same peer, which may have restarted with a new id.
+    this.refusedPeers = this.refusedPeers.filter((refused) => {
+      if (refused.id === peer || refused.url === link.url) return false;
+      return url === null || refused.url !== url || refused.name !== name;
+    });
+    if (generation && this.#mayAdopt(generation)) adopt(core, turn, link, generation);
+    if (generation?.id === core.generation?.id) return undefined;
+    if (willRemoteAdopt(core, hello)) return undefined;
+    const reason =
+      `${name} ${describeData(generation)}, but ${core.options.name} ${describeData(core.generation)}; ` +
+      'stop the peer with the unwanted data, and empty its data directory';
+    const [, maxBackoffMs] = core.options.dialBackoffMs;
+    const refused = { id: peer, name, url: dialled, reason, until: turn.now + REPORT_MS + maxBackoffMs };
+    this.refusedPeers = [...this.refusedPeers, refused].slice(-MAX_REFUSED_PEERS);
+    return reason;
+  }
+
+  /** Stops reporting the peers that no longer try to connect. Returns when to call it again. */
+  expireRefusedPeers(now: number): number {
+    this.refusedPeers = this.refusedPeers.filter(({ until }) => until > now);
+    return this.refusedPeers[0]?.until ?? Infinity;
+  }
 }
 
 /** Whether the remote peer is new, and will therefore join the local generation. */
@@ -62,31 +120,6 @@ function willRemoteAdopt({ generation }: ReplicaCore, hello: Hello): boolean {
 
 const wasEmptyAfter = (emptyAt: number | null | undefined, time: number): boolean =>
   typeof emptyAt === 'number' && emptyAt > time;
-
-/**
- * Compares the generation in a `hello` with the local one, and adopts it if this peer is new. A remote peer
- * that claims to be new is accepted, because it makes this check too before it sends any data.
- * @returns the reason to refuse the link, if there is one
- */
-export function checkGeneration(core: ReplicaCore, turn: Turn, link: Link, hello: Hello): string | undefined {
-  const { generation, peer, name, url } = hello;
-  const dialled = link.url ?? url;
-  // This handshake replaces any earlier refusal of the same peer, which may have restarted with a new id.
-  core.refusedPeers = core.refusedPeers.filter((refused) => {
-    if (refused.id === peer || refused.url === link.url) return false;
-    return url === null || refused.url !== url || refused.name !== name;
-  });
-  if (generation && mayAdopt(core, generation)) adopt(core, turn, link, generation);
-  if (generation?.id === core.generation?.id) return undefined;
-  if (willRemoteAdopt(core, hello)) return undefined;
-  const reason =
-    `${name} ${describeData(generation)}, but ${core.options.name} ${describeData(core.generation)}; ` +
-    'stop the peer with the unwanted data, and empty its data directory';
-  const [, maxBackoffMs] = core.options.dialBackoffMs;
-  const refused = { id: peer, name, url: dialled, reason, until: turn.now + REPORT_MS + maxBackoffMs };
-  core.refusedPeers = [...core.refusedPeers, refused].slice(-MAX_REFUSED_PEERS);
-  return reason;
-}
 
 const describeData = (generation: Generation | undefined): string =>
   generation ? `was rebuilt from backup ${generation.id}` : 'has data from before the rebuild';
@@ -105,10 +138,4 @@ function adopt(core: ReplicaCore, turn: Turn, from: Link, generation: Generation
     });
     turn.close(link, 'joined a rebuilt cluster');
   }
-}
-
-/** Stops reporting the peers that no longer try to connect. Returns when to call it again. */
-export function expireRefusedPeers(core: ReplicaCore, now: number): number {
-  core.refusedPeers = core.refusedPeers.filter(({ until }) => until > now);
-  return core.refusedPeers[0]?.until ?? Infinity;
 }

@@ -1,10 +1,10 @@
+import { getOrCreate } from '../../model/base/collections.js';
 import type { LinkId } from '../../model/base/ids.js';
 import type { Link, PendingPing } from '../../protocol/link-state.js';
 import type { Hello, Ping, Pong } from '../../protocol/messages.js';
 import { getClockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
 import { activeLinks, findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { countWritesFromOthers } from '../sync/remote-vectors.js';
 
 /**
  * The maximum time between two pings, as a multiple of the ping interval. Even a busy link needs pings to
@@ -21,6 +21,20 @@ const QUEUED_PONG_MS = 2_000;
 /** The minimum interval between warnings about the local clock. */
 const CLOCK_WARNING_MS = 60_000;
 
+/** What this peer had sent on a link at its last pings. */
+interface PingMarks {
+  /** Equals `flow.sent` while this peer has sent nothing but pongs since its last ping. */
+  pingedBytes: number;
+  /** The `PendingPing.writeCount` of the last ping that was answered with a pong. */
+  confirmedWrites: number;
+}
+
+interface HeartbeatHooks {
+  readonly onTimeout: (turn: Turn, link: Link) => void;
+  /** Returns the `newHops` field of a ping (see `FirstStart`). */
+  readonly getNewHops: () => number | undefined;
+}
+
 /**
  * Pings the neighbours to measure round-trip times and clock offsets, and to detect silent links. An
  * unanswered ping is repeated after the link's adaptive timeout. If the second ping also times out, the
@@ -29,15 +43,16 @@ const CLOCK_WARNING_MS = 60_000;
  */
 export class Heartbeat {
   readonly #core: ReplicaCore;
-  readonly #onTimeout: (turn: Turn, link: Link) => void;
+  readonly #hooks: HeartbeatHooks;
+  readonly #marks = new WeakMap<Link, PingMarks>();
   #lastPing = 0;
   /** The wall clock minus the monotonic clock. */
   #gap = 0;
   #clockWarnedAt = -Infinity;
 
-  constructor(core: ReplicaCore, onTimeout: (turn: Turn, link: Link) => void) {
+  constructor(core: ReplicaCore, hooks: HeartbeatHooks) {
     this.#core = core;
-    this.#onTimeout = onTimeout;
+    this.#hooks = hooks;
   }
 
   /**
@@ -77,7 +92,7 @@ export class Heartbeat {
       if (link.ping && awake >= this.#getPongDeadline(link, link.ping)) {
         const wasRepeated = link.ping.repeatedAt !== undefined;
         if (wasRepeated) {
-          this.#onTimeout(turn, link);
+          this.#hooks.onTimeout(turn, link);
         } else {
           link.ping.repeatedAt = awake;
           this.ping(turn, link);
@@ -119,7 +134,27 @@ export class Heartbeat {
   /** Whether a link is on demand, and has answered everything that this peer has sent. Its silence is normal. */
   isIdle(link: Link): boolean {
     if (!isOnDemand(this.#core, link) || link.ping) return false;
-    return link.flow.sent === link.pingedBytes;
+    return link.flow.sent === this.#marks.get(link)?.pingedBytes;
+  }
+
+  /**
+   * Returns an upper bound on the number of writes that an unresponsive peer may have missed, or 0 if the peer
+   * is responsive. It counts the writes since the last ping that the peer answered. Writes sent before that
+   * ping must have arrived, because links deliver messages in order.
+   */
+  countUnconfirmed(link: Link): number {
+    if (!isUnresponsive(link)) return 0;
+    const { confirmedWrites } = this.#getMarks(link);
+    return Math.max(0, countWritesFromOthers(this.#core, link) - confirmedWrites);
+  }
+
+  #getMarks(link: Link): PingMarks {
+    return getOrCreate(this.#marks, link, () => ({
+      pingedBytes: 0,
+      // Assume that the remote peer has all writes made before the first ping, because the two peers compare
+      // their version vectors when the link opens.
+      confirmedWrites: countWritesFromOthers(this.#core, link),
+    }));
   }
 
   /** Returns when a silent link is closed, in awake time. Silence counts from one interval before the ping. */
@@ -147,26 +182,22 @@ export class Heartbeat {
     link.pingSentAt = turn.now;
     const awakeAt = this.#core.pauses.toAwakeTime(turn.now);
     const writeCount = countWritesFromOthers(this.#core, link);
-    // Assume that the remote peer has all writes made before the first ping, because the two peers compare
-    // their version vectors when the link opens.
-    link.confirmedWrites ??= writeCount;
     link.ping ??= { id: ++this.#lastPing, sentAt: turn.now, awakeAt, repeatedAt: undefined, writeCount };
-    const { newHops } = this.#core;
+    const newHops = this.#hooks.getNewHops();
     turn.send(link, {
       type: 'ping',
       id: link.ping.id,
       clock: turn.wall,
       ...(newHops !== undefined && { newHops }),
     });
-    link.pingedBytes = link.flow.sent;
+    this.#getMarks(link).pingedBytes = link.flow.sent;
   }
 
   onPing(turn: Turn, link: Link, message: Ping): void {
-    if (link.newHops !== undefined && message.newHops === undefined) link.caughtUpAt = turn.now;
-    link.newHops = message.newHops;
-    const hasOnlyPinged = link.flow.sent === link.pingedBytes;
+    const marks = this.#getMarks(link);
+    const hasOnlyPinged = link.flow.sent === marks.pingedBytes;
     turn.send(link, { type: 'pong', id: message.id, clock: turn.wall });
-    if (hasOnlyPinged) link.pingedBytes = link.flow.sent;
+    if (hasOnlyPinged) marks.pingedBytes = link.flow.sent;
   }
 
   onPong(turn: Turn, link: Link, message: Pong): void {
@@ -174,7 +205,7 @@ export class Heartbeat {
     link.rttMs = Math.max(0, turn.now - link.ping.sentAt);
     const awake = this.#core.pauses.toAwakeTime(turn.now);
     link.rtt.addSample(Math.max(0, awake - link.ping.awakeAt));
-    link.confirmedWrites = link.ping.writeCount;
+    this.#getMarks(link).confirmedWrites = link.ping.writeCount;
     const hasQueued = link.rttMs > QUEUED_PONG_MS && link.busyAt > link.ping.sentAt;
     link.ping = undefined;
     // A delay in one direction would look like a clock offset of half that delay.
@@ -200,3 +231,17 @@ export class Heartbeat {
     );
   }
 }
+
+/**
+ * Counts the writes that the local peer has made or received since it started, excluding those that arrived
+ * on this link. These are the writes that the remote peer may need.
+ */
+function countWritesFromOthers({ counters }: ReplicaCore, { traffic }: Link): number {
+  const { writes, pushesReceived, pushesDuplicate, deltaEntriesReceived } = counters;
+  const all = writes + pushesReceived - pushesDuplicate + deltaEntriesReceived;
+  return all - traffic.pushesReceived - traffic.deltasReceived;
+}
+
+/** Returns whether a ping has timed out and been repeated, and no message has arrived since. */
+const isUnresponsive = ({ ping, heardAt }: Link): boolean =>
+  ping?.repeatedAt !== undefined && heardAt <= ping.repeatedAt;

@@ -5,7 +5,7 @@ import type { Hello } from '../../protocol/messages.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, gossipLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { checkGeneration, findEmptyAt } from './generation-check.js';
+import type { GenerationCheck } from './generation-check.js';
 import type { PartialView } from './partial-view.js';
 import { mayShare } from '../sync/bucket-sharing.js';
 
@@ -38,11 +38,13 @@ const UPGRADE_TO_TLS: LinkRejection = {
 export class HelloExchange {
   readonly #core: ReplicaCore;
   readonly #view: PartialView;
+  readonly #generations: GenerationCheck;
   readonly #logThrottle = new LogThrottle();
 
-  constructor(core: ReplicaCore, view: PartialView) {
+  constructor(core: ReplicaCore, view: PartialView, generations: GenerationCheck) {
     this.#core = core;
     this.#view = view;
+    this.#generations = generations;
   }
 
   /** Sends the `hello`, and records in the link what it has announced. */
@@ -57,7 +59,7 @@ export class HelloExchange {
     }
     const { zone } = this.#core.placement.getLabels(self.peer);
     link.zone = zone;
-    const emptyAt = findEmptyAt(this.#core);
+    const emptyAt = this.#generations.findEmptyAt();
     turn.send(link, {
       type: 'hello',
       protocol: self.protocol,
@@ -110,7 +112,7 @@ export class HelloExchange {
     const { name } = this.#core.options;
     if (addresses.isRemoved(null, hello.peer)) return rejectRemoved(name, `\`addPeer -- ${hello.peer}\``);
     if (addresses.isRemoved(link.advertisedUrl, hello.peer, hello.name)) return rejectRemoved(name);
-    const reason = checkGeneration(this.#core, turn, link, hello);
+    const reason = this.#generations.check(turn, link, hello);
     return reason === undefined ? undefined : { code: 'GENERATION_MISMATCH', reason };
   }
 

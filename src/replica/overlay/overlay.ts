@@ -19,7 +19,8 @@ import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js';
 import { addToView, Dialer, explainLastFailure, isFailureRepeated } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
-import { expireRefusedPeers, hasData } from './generation-check.js';
+import { FirstStart } from './first-start.js';
+import { GenerationCheck } from './generation-check.js';
 import { HelloExchange, createDuplicateIdError } from './hello-exchange.js';
 import { getRemoteHost, isReachableFrom } from '../core/remote-host.js';
 import { Shuffles } from './shuffles.js';
@@ -32,7 +33,7 @@ import type { Turn } from '../core/turn.js';
 import { addPeer, removePeer } from './add-and-remove.js';
 import { UnlinkedProbes } from './unlinked-probes.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import { isPresumedInSync, countUnconfirmed } from '../sync/remote-vectors.js';
+import { isPresumedInSync } from '../sync/remote-vectors.js';
 
 /** The time limit for the handshake of a new link. */
 const HELLO_TIMEOUT_MS = 5_000;
@@ -65,12 +66,17 @@ export class Overlay implements Component {
   readonly #core: ReplicaCore;
   readonly failureDetector: FailureDetector;
   readonly views: PartialView;
+  readonly heartbeat: Heartbeat;
+  readonly generations: GenerationCheck;
+  /** The replica registers it as a component of its own. */
+  readonly firstStart: FirstStart;
+  /** Whether a neighbour has closed its link because this peer was evicted, and no link has opened since. */
+  isEvicted = false;
   /**
    * The last known sync state of the most recently disconnected neighbours. The map is small, because in a
    * larger cluster the members' announcements give enough information.
    */
   readonly lastSeen = new QuickLRU<PeerId, LastSeenState>({ maxSize: 32 });
-  readonly #heartbeat: Heartbeat;
   readonly #shuffles: Shuffles;
   readonly #discovery: Discovery;
   readonly #dialer: Dialer;
@@ -89,7 +95,10 @@ export class Overlay implements Component {
   #wakeAt: number | undefined;
 
   constructor(core: ReplicaCore) {
-    const heartbeat = new Heartbeat(core, (turn, link) => failureDetector.suspect(turn, link));
+    const heartbeat = new Heartbeat(core, {
+      onTimeout: (turn, link) => failureDetector.suspect(turn, link),
+      getNewHops: () => this.firstStart.newHops,
+    });
     const failureDetector = new FailureDetector(core, heartbeat);
     const view = new PartialView(core, failureDetector);
     const discovery = new Discovery(core, view, failureDetector);
@@ -97,14 +106,16 @@ export class Overlay implements Component {
     this.#core = core;
     this.failureDetector = failureDetector;
     this.views = view;
-    this.#heartbeat = heartbeat;
+    this.heartbeat = heartbeat;
     this.#discovery = discovery;
     this.#shuffles = shuffles;
     this.#dialer = new Dialer(core, view, failureDetector);
     this.#ringLinks = new RingLinks(core);
     this.#successorCheck = new SuccessorCheck(core, view);
     this.#unlinkedProbes = new UnlinkedProbes(core, failureDetector);
-    this.#hellos = new HelloExchange(core, view);
+    this.generations = new GenerationCheck(core);
+    this.firstStart = new FirstStart(core, view);
+    this.#hellos = new HelloExchange(core, view, this.generations);
     this.handlers = {
       // Pings and pongs do not clear the cached wake time, because they schedule nothing.
       ping: (turn, link, message) => heartbeat.onPing(turn, link, message),
@@ -125,19 +136,12 @@ export class Overlay implements Component {
     };
     this.inputs = this.#withReschedule({
       linkOpened: (turn, input) => this.#onOpened(turn, input),
-      checkLink: (turn, { link }) => this.#heartbeat.check(turn, link),
+      checkLink: (turn, { link }) => this.heartbeat.check(turn, link),
       linkClosed: (turn, { link, reason }) => this.#onClosed(turn, link, reason),
       dialFailed: (turn, input) => this.#onDialFailed(turn, input.url, input),
       resolved: (_, { urls }) => core.addresses.setResolved(urls, (id) => findLink(core, id)),
       addPeer: withReply((turn, { url }) => addPeer(core, turn, url)),
-      removePeer: withReply((turn, { target }) => {
-        for (const link of removePeer(core, turn, target)) {
-          this.#refuse(turn, link, 'PEER_REFUSED', 'this peer was removed with removePeer', 'debug');
-          // The transport reports the close later. Until then, the link would keep `addPeer` from dialling,
-          // and its close would give the added address the longest backoff.
-          this.#onClosed(turn, link.id, 'removed');
-        }
-      }),
+      removePeer: withReply((turn, { target }) => this.#removePeer(turn, target)),
       leave: (turn) => {
         this.#leaving = true;
         for (const link of core.links.values()) {
@@ -190,9 +194,18 @@ export class Overlay implements Component {
     }
   }
 
+  #removePeer(turn: Turn, target: string): void {
+    for (const link of removePeer(this.#core, turn, target, this.generations.refusedPeers)) {
+      this.#refuse(turn, link, 'PEER_REFUSED', 'this peer was removed with removePeer', 'debug');
+      // The transport reports the close later. Until then, the link would keep `addPeer` from dialling,
+      // and its close would give the added address the longest backoff.
+      this.#onClosed(turn, link.id, 'removed');
+    }
+  }
+
   #onMemberDown(turn: Turn, peer: PeerId): void {
     const link = findLink(this.#core, peer);
-    if (link && this.#heartbeat.isIdle(link)) this.#heartbeat.ping(turn, link);
+    if (link && this.heartbeat.isIdle(link)) this.heartbeat.ping(turn, link);
     this.#successorCheck.onMemberDown(turn, peer);
   }
 
@@ -294,9 +307,9 @@ export class Overlay implements Component {
       });
     }
     if (link.direction === 'out') this.#dialer.succeeded();
-    this.#heartbeat.ping(turn, link);
+    this.heartbeat.ping(turn, link);
     // A peer that still refuses this one follows its `hello` with a `goodbye`.
-    this.#core.isEvicted = false;
+    this.isEvicted = false;
     turn.emit({ kind: 'linked', link, hello });
     this.#discovery.share(turn, link, hello);
   }
@@ -327,7 +340,7 @@ export class Overlay implements Component {
     // processes have the same id.
     if (code === 'REPLACED' && link.hello) throw createDuplicateIdError();
     link.goodbye = code;
-    if (code === 'EVICTED' && link.hello) this.#core.isEvicted = true;
+    if (code === 'EVICTED' && link.hello) this.isEvicted = true;
     const advice = this.#recordGoodbye(link, code, reason);
     const level = this.#isUsualGoodbye(code)
       ? 'debug'
@@ -378,7 +391,8 @@ export class Overlay implements Component {
     const mayReturn = !hello.temporary && !this.#core.members.isBanned(hello.peer);
     if (!isUsual && mayReturn) {
       const isSuspect = this.failureDetector.isSuspect(hello.peer);
-      this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link, isSuspect));
+      const state = captureLastSeenState(this.#core, turn, link, isSuspect);
+      this.lastSeen.set(hello.peer, { ...state, unconfirmed: this.heartbeat.countUnconfirmed(link) });
     }
     const refused = link.goodbye !== undefined && !USUAL_GOODBYES.has(link.goodbye);
     // A peer with a full view still accepts an on-demand link.
@@ -427,8 +441,8 @@ export class Overlay implements Component {
   }
 
   begin(turn: Turn): void {
-    if (this.#core.emptyAt === undefined) this.#core.emptyAt = hasData(this.#core) ? null : turn.wall;
-    if (this.#heartbeat.detectClockJump(turn)) this.#wakeAt = undefined;
+    this.generations.recordStart(turn);
+    if (this.heartbeat.detectClockJump(turn)) this.#wakeAt = undefined;
   }
 
   wake(turn: Turn): void {
@@ -461,9 +475,9 @@ export class Overlay implements Component {
       this.#dialer.wake(turn),
       this.#discovery.wake(turn),
       this.#shuffles.wake(turn),
-      this.#heartbeat.wake(turn),
+      this.heartbeat.wake(turn),
       this.failureDetector.wake(turn),
-      expireRefusedPeers(this.#core, turn.now),
+      this.generations.expireRefusedPeers(turn.now),
     );
     this.#unlinkedProbes.wake(turn);
     for (const link of this.#core.links.values()) {
@@ -514,12 +528,17 @@ export interface LastSeenState {
  * Captures the sync state of a closed link. The result reuses the link's version vectors instead of copying
  * them.
  */
-function captureLastSeenState(core: ReplicaCore, turn: Turn, link: Link, isSuspect: boolean): LastSeenState {
+function captureLastSeenState(
+  core: ReplicaCore,
+  turn: Turn,
+  link: Link,
+  isSuspect: boolean,
+): Omit<LastSeenState, 'unconfirmed'> {
   const { vectors } = link;
   for (const bucket of core.buckets.values()) {
     if (isPresumedInSync(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);
   }
   const awakeSilentMs = isSuspect ? core.pauses.toAwakeTime(turn.now) - link.heardAt : 0;
   const silentMs = core.pauses.canDate(link.heardAt) ? awakeSilentMs : undefined;
-  return { at: turn.wall, silentMs, vectors, unconfirmed: countUnconfirmed(core, link) };
+  return { at: turn.wall, silentMs, vectors };
 }

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../model/base/collections.js';
 import { type BucketName, TRUST_BUCKET } from '../../model/base/ids.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
@@ -29,6 +30,8 @@ export class BucketSharing implements Component {
   readonly name = 'bucket-sharing';
   readonly #core: ReplicaCore;
   readonly #logThrottle = new LogThrottle();
+  /** The buckets whose close the remote peer has not acknowledged yet. */
+  readonly #withdrawn = new WeakMap<Link, Set<BucketName>>();
 
   readonly handlers: MessageHandlers = {
     bucketHeld: (turn, link, message) => this.#onHeld(turn, link, message),
@@ -40,11 +43,17 @@ export class BucketSharing implements Component {
     linked: (turn, { link, hello }) => this.#onLinked(turn, link, hello),
     bucketOpened: (turn, { bucket }) => this.#core.links.forEach((link) => this.#offer(turn, link, bucket)),
     copyChanged: (turn, { bucket }) => this.#core.links.forEach((link) => this.#offer(turn, link, bucket)),
-    bucketClosed: (turn, { bucket }) => this.#core.links.forEach((link) => withdraw(turn, link, bucket)),
+    bucketClosed: (turn, { bucket }) =>
+      this.#core.links.forEach((link) => this.#withdraw(turn, link, bucket)),
   };
 
   constructor(core: ReplicaCore) {
     this.#core = core;
+  }
+
+  /** The remote peer may send patches for a closed bucket until it acknowledges the close. */
+  expectsPatches(link: Link, name: BucketName): boolean {
+    return link.announced.has(name) || this.#withdrawn.get(link)?.has(name) === true;
   }
 
   #onLinked(turn: Turn, link: Link, hello: Hello): void {
@@ -62,7 +71,7 @@ export class BucketSharing implements Component {
     const { name, policy, copy } = bucket;
     if (!link.hello || link.closing) return;
     // Messages about the old copy may arrive until the neighbour acknowledges the close.
-    if (link.withdrawn.has(name)) return;
+    if (this.#withdrawn.get(link)?.has(name)) return;
     if (!mayShare(link, bucket)) return;
     if (link.announced.get(name) !== copy) {
       link.announced.set(name, copy);
@@ -116,19 +125,20 @@ export class BucketSharing implements Component {
   }
 
   #onCloseAck(turn: Turn, link: Link, name: BucketName): void {
-    if (!link.withdrawn.delete(name)) return;
+    if (!this.#withdrawn.get(link)?.delete(name)) return;
     link.patches.received.delete(name);
     const bucket = this.#core.buckets.get(name);
     if (bucket) this.#offer(turn, link, bucket);
   }
-}
 
-function withdraw(turn: Turn, link: Link, bucket: BucketState): void {
-  if (!link.announced.delete(bucket.name)) return;
-  link.withdrawn.add(bucket.name);
-  unshare(turn, link, bucket);
-  turn.send(link, { type: 'bucketClosed', bucket: bucket.name, isAck: false });
-  if (link.withdrawn.size > 2 * MAX_BUCKETS) turn.close(link, 'closed buckets were not acknowledged');
+  #withdraw(turn: Turn, link: Link, bucket: BucketState): void {
+    if (!link.announced.delete(bucket.name)) return;
+    const withdrawn = getOrCreate(this.#withdrawn, link, () => new Set());
+    withdrawn.add(bucket.name);
+    unshare(turn, link, bucket);
+    turn.send(link, { type: 'bucketClosed', bucket: bucket.name, isAck: false });
+    if (withdrawn.size > 2 * MAX_BUCKETS) turn.close(link, 'closed buckets were not acknowledged');
+  }
 }
 
 function unshare(turn: Turn, link: Link, bucket: BucketState): void {

@@ -1,4 +1,4 @@
-import { incrementCount } from '../../model/base/collections.js';
+import { getOrCreate, incrementCount } from '../../model/base/collections.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { LinkId } from '../../model/base/ids.js';
 import { decodeMessage } from '../../protocol/codec.js';
@@ -7,11 +7,13 @@ import { ACK_EVERY_BYTES } from '../../protocol/limits.js';
 import { applyAck, type Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { PeerMessage } from '../../protocol/messages.js';
+import { VectorParts } from '../../protocol/vector-parts.js';
 import { expandResponse, isPatchable } from '../../protocol/vector-patches.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { ComponentHost } from '../core/component.js';
 import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
+import type { BucketSharing } from './bucket-sharing.js';
 
 /** A smaller message takes too little time to be worth decoding ahead of its turn. */
 const LARGE_MESSAGE_BYTES = 32 * 2 ** 10;
@@ -32,18 +34,43 @@ const DELIVERY_PATHS: Partial<Record<PeerMessage['type'], ChangeSource['via']>> 
   answer: 'repair',
 };
 
+/** What has arrived on one link. See `ack` in docs/internals/protocol.md. */
+interface Inbound {
+  readonly link: Link;
+  readonly vectorParts: VectorParts;
+  bytes: number;
+  acknowledgedBytes: number;
+  /** The start of the current interval of `PROGRESS_ACK`, and the bytes that have arrived in it. */
+  intervalStart: number;
+  intervalBytes: number;
+}
+
+const createInbound = (link: Link): Inbound => ({
+  link,
+  vectorParts: new VectorParts(),
+  bytes: 0,
+  acknowledgedBytes: 0,
+  intervalStart: link.openedAt,
+  intervalBytes: 0,
+});
+
 /** Decodes incoming messages, dispatches them to the components, and reports malformed ones. */
 export class MessageReceiver {
+  /** The number of received messages of each type. */
+  readonly counts = new Map<string, number>();
   readonly #core: ReplicaCore;
   readonly #components: ComponentHost;
+  readonly #sharing: BucketSharing;
+  readonly #inbound = new WeakMap<Link, Inbound>();
   readonly #decoded = new WeakMap<
     Uint8Array,
     { readonly message: PeerMessage } | { readonly error: unknown }
   >();
 
-  constructor(core: ReplicaCore, components: ComponentHost) {
+  constructor(core: ReplicaCore, components: ComponentHost, sharing: BucketSharing) {
     this.#core = core;
     this.#components = components;
+    this.#sharing = sharing;
   }
 
   receive(turn: Turn, { link: id, bytes }: ReceivedMessage): void {
@@ -51,8 +78,9 @@ export class MessageReceiver {
     if (!link || link.closing) return;
     link.heardAt = this.#core.pauses.toAwakeTime(turn.now);
     this.#core.counters.bytesReceived += bytes.length;
+    const inbound = getOrCreate(this.#inbound, link, createInbound);
     try {
-      this.#dispatch(turn, link, this.#read(link, bytes), bytes.length);
+      this.#dispatch(turn, inbound, this.#read(inbound, bytes), bytes.length);
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;
       turn.emit({ kind: 'malformed', link, reason: error.message });
@@ -68,7 +96,7 @@ export class MessageReceiver {
     if (!link?.hello || link.closing) return;
     link.heardAt = this.#core.pauses.toAwakeTime(turn.now);
     link.receivingAt = turn.now;
-    sendAck(turn, link);
+    sendAck(turn, getOrCreate(this.#inbound, link, createInbound));
   }
 
   /** Decodes a large message for a later `receive`. Returns whether it has done so in this call. */
@@ -91,9 +119,9 @@ export class MessageReceiver {
    * that the decoder does not expect cannot stop the replica.
    * @throws MalformedMessage
    */
-  #read(link: Link, bytes: Uint8Array): PeerMessage {
+  #read(inbound: Inbound, bytes: Uint8Array): PeerMessage {
     try {
-      return this.#expand(link, this.#decode(bytes));
+      return this.#expand(inbound, this.#decode(bytes));
     } catch (error) {
       if (error instanceof MalformedMessage) throw error;
       throw new MalformedMessage(`decoding failed: ${toRumeurError(error).message}`);
@@ -108,31 +136,29 @@ export class MessageReceiver {
     return decoded.message;
   }
 
-  #expand(link: Link, decoded: PeerMessage): PeerMessage {
-    const message = link.vectorParts.join(decoded);
+  #expand({ link, vectorParts }: Inbound, decoded: PeerMessage): PeerMessage {
+    const message = vectorParts.join(decoded);
     const { received } = link.patches;
     if (message.type === 'chunk' || message.type === 'differ') return expandResponse(message, received);
     if (!isPatchable(message)) return message;
-    // The remote peer may send patches for a closed bucket until it acknowledges the close.
-    return link.patches.expand(message, (bucket) => link.announced.has(bucket) || link.withdrawn.has(bucket));
+    return link.patches.expand(message, (bucket) => this.#sharing.expectsPatches(link, bucket));
   }
 
-  #dispatch(turn: Turn, link: Link, message: PeerMessage, size: number): void {
+  #dispatch(turn: Turn, inbound: Inbound, message: PeerMessage, size: number): void {
+    const { link } = inbound;
     const { type } = message;
     if (!link.hello && type !== 'hello' && type !== 'goodbye') {
       throw new MalformedMessage(`${type} before hello`);
     }
-    incrementCount(this.#core.messageCounts, type);
-    acknowledge(turn, link, type, size);
+    incrementCount(this.counts, type);
+    acknowledge(turn, inbound, type, size);
     if (type === 'vectorPart') {
-      link.vectorParts.add(message);
+      inbound.vectorParts.add(message);
       return;
     }
     if (type === 'ack') {
       applyAck(link, message.bytes);
-      if (link.relayedBytes > 0) turn.deliver({ drainedLink: link.id });
       link.busyAt = turn.now;
-      return;
     }
     const via = DELIVERY_PATHS[type];
     if (via && link.hello) turn.source = { peer: link.hello.peer, via };
@@ -141,23 +167,22 @@ export class MessageReceiver {
 }
 
 /** Sends a flow-control ack after every `ACK_EVERY_BYTES` received, and during a steady stream. */
-function acknowledge(turn: Turn, link: Link, type: PeerMessage['type'], bytes: number): void {
-  const { flow } = link;
-  flow.received += bytes;
+function acknowledge(turn: Turn, inbound: Inbound, type: PeerMessage['type'], bytes: number): void {
+  inbound.bytes += bytes;
   // The heartbeats of many idle buckets reach the rate of a stream, but nothing waits behind them.
-  if (type !== 'heartbeats' && type !== 'heartbeatAcks') flow.intervalBytes += bytes;
-  if (flow.received - flow.receivedAcknowledged >= ACK_EVERY_BYTES) sendAck(turn, link);
-  const elapsedMs = turn.now - flow.intervalStart;
+  if (type !== 'heartbeats' && type !== 'heartbeatAcks') inbound.intervalBytes += bytes;
+  if (inbound.bytes - inbound.acknowledgedBytes >= ACK_EVERY_BYTES) sendAck(turn, inbound);
+  const elapsedMs = turn.now - inbound.intervalStart;
   if (elapsedMs < PROGRESS_ACK.intervalMs) return;
-  const isSteady = flow.intervalBytes >= PROGRESS_ACK.minBytesPerMs * elapsedMs;
-  flow.intervalStart = turn.now;
-  flow.intervalBytes = 0;
-  if (isSteady && link.hello) sendAck(turn, link);
+  const isSteady = inbound.intervalBytes >= PROGRESS_ACK.minBytesPerMs * elapsedMs;
+  inbound.intervalStart = turn.now;
+  inbound.intervalBytes = 0;
+  if (isSteady && inbound.link.hello) sendAck(turn, inbound);
 }
 
-function sendAck(turn: Turn, link: Link): void {
-  const { flow } = link;
+function sendAck(turn: Turn, inbound: Inbound): void {
+  const { link } = inbound;
   link.busyAt = turn.now;
-  flow.receivedAcknowledged = flow.received;
-  turn.send(link, { type: 'ack', bytes: flow.received });
+  inbound.acknowledgedBytes = inbound.bytes;
+  turn.send(link, { type: 'ack', bytes: inbound.bytes });
 }

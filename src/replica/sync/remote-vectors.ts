@@ -7,7 +7,6 @@ import { MAX_EXACT_INTERVALS, MAX_REMOTE_INTERVALS } from '../../protocol/limits
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { findOverWriterLimit } from '../state/vector-limits.js';
-import type { ReplicaCore } from '../core/replica-core.js';
 
 /**
  * The maximum number of gaps between the sequence number ranges in a remote peer's version vector. Gaps are
@@ -81,29 +80,4 @@ export function findMissingDots(link: Link, bucket: BucketState, among?: Version
   const rest = overLimit.size === 0 ? missing : missing.minus(overLimit);
   const deferred = bucket.deferred.get(link.id);
   return deferred ? rest.minus(deferred.dots) : rest;
-}
-
-/**
- * Counts the writes that the local peer has made or received since it started, excluding those that arrived
- * on this link. These are the writes that the remote peer may need.
- */
-export function countWritesFromOthers({ counters }: ReplicaCore, { traffic }: Link): number {
-  const { writes, pushesReceived, pushesDuplicate, deltaEntriesReceived } = counters;
-  const all = writes + pushesReceived - pushesDuplicate + deltaEntriesReceived;
-  return all - traffic.pushesReceived - traffic.deltasReceived;
-}
-
-/** Returns whether a ping has timed out and been repeated, and no message has arrived since. */
-const isUnresponsive = ({ ping, heardAt }: Link): boolean =>
-  ping?.repeatedAt !== undefined && heardAt <= ping.repeatedAt;
-
-/**
- * Returns an upper bound on the number of writes that an unresponsive peer may have missed, or 0 if the peer
- * is responsive. It counts the writes since the last ping that the peer answered. Writes sent before that
- * ping must have arrived, because links deliver messages in order.
- */
-export function countUnconfirmed(core: ReplicaCore, link: Link): number {
-  if (!isUnresponsive(link)) return 0;
-  const confirmed = link.confirmedWrites ?? 0;
-  return Math.max(0, countWritesFromOthers(core, link) - confirmed);
 }

@@ -28,7 +28,12 @@ import { findWriterLimitError } from '../state/vector-limits.js';
  * frames. The caller must have checked the clock.
  * @returns the outcomes of the executed writes, in order
  */
-export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly LocalWrite[]): WriteOutcome[] {
+export function writeBlind(
+  core: ReplicaCore,
+  turn: Turn,
+  writes: readonly LocalWrite[],
+  liveHosts: ReadonlySet<string>,
+): WriteOutcome[] {
   const outcomes: WriteOutcome[] = [];
   const drafts = new Map<BucketState, FrameDraft>();
   let draft: FrameDraft | undefined;
@@ -45,7 +50,7 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
     if (!draft?.hasRoom(op)) {
       if (findWriterLimitError(core, bucket)) break;
       draft?.commit();
-      draft = new FrameDraft(core, turn, bucket, outcomes);
+      draft = new FrameDraft(core, turn, bucket, outcomes, liveHosts);
       drafts.set(bucket, draft);
     }
     const isAdded = draft.add(op);
@@ -73,6 +78,7 @@ class FrameDraft {
   readonly bucket: BucketState;
   readonly #core: ReplicaCore;
   readonly #turn: Turn;
+  readonly #liveHosts: ReadonlySet<string>;
   /** Shared by all drafts. `#positions` holds the index in this list of each write of this draft. */
   readonly #outcomes: WriteOutcome[];
   readonly #positions: number[] = [];
@@ -84,11 +90,18 @@ class FrameDraft {
   readonly #stored: Cell[] = [];
   #bytes = 0;
 
-  constructor(core: ReplicaCore, turn: Turn, bucket: BucketState, outcomes: WriteOutcome[]) {
+  constructor(
+    core: ReplicaCore,
+    turn: Turn,
+    bucket: BucketState,
+    outcomes: WriteOutcome[],
+    liveHosts: ReadonlySet<string>,
+  ) {
     this.#core = core;
     this.#turn = turn;
     this.bucket = bucket;
     this.#outcomes = outcomes;
+    this.#liveHosts = liveHosts;
   }
 
   hasRoom({ key, value }: BlindOp): boolean {
@@ -163,7 +176,7 @@ class FrameDraft {
       time ??= readClusterTime(this.#core, this.#turn);
       return time;
     };
-    const readClock = withLiveHosts(now, this.#core.liveHosts);
+    const readClock = withLiveHosts(now, this.#liveHosts);
     for (let i = 0; i < frame.count; i++) {
       const before = replaced[i] as Cell;
       const found = before.length > 0 && filterVisible(before, readClock).length > 0;

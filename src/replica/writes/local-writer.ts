@@ -65,6 +65,8 @@ type NewEntries = Map<BucketState, Entry[]>;
  * broadcast.
  */
 export class LocalWriter {
+  /** The hosts whose ephemeral keys are visible, as the runtime last reported them. Preconditions need them. */
+  liveHosts: ReadonlySet<string> = new Set();
   readonly #core: ReplicaCore;
   readonly #runId: string;
   /**
@@ -109,7 +111,7 @@ export class LocalWriter {
     if (!rejection) this.#requireOwnWrites(turn, writes);
     // Internal writes come one at a time, so they gain nothing from sharing a frame.
     const mayWriteBlind = hasCaller && !rejection;
-    const outcomes = mayWriteBlind ? writeBlind(this.#core, turn, writes) : [];
+    const outcomes = mayWriteBlind ? writeBlind(this.#core, turn, writes, this.liveHosts) : [];
     for (const write of writes.slice(outcomes.length)) {
       const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
       const bucket = this.#core.buckets.get(write.bucket);
@@ -318,7 +320,7 @@ export class LocalWriter {
 
   #filterVisible(turn: Turn, cell: Cell): Cell {
     const now = (): number => readClusterTime(this.#core, turn);
-    return filterVisible(cell, withLiveHosts(now, this.#core.liveHosts));
+    return filterVisible(cell, withLiveHosts(now, this.liveHosts));
   }
 
   #checkHorizon(turn: Turn, key: string, above: Stamp | undefined): void {

@@ -57,6 +57,9 @@ export class WritePath implements Component {
     this.inputs = {
       writes: (turn, { writes }) => writer.write(turn, writes),
       flushed: (turn, { mark }) => writer.onFlushed(turn, mark),
+      liveHosts: (_turn, { hosts }) => {
+        writer.liveHosts = hosts;
+      },
       salvage: (turn, input) => salvage.enqueue(turn, input),
       salvaged: () => {
         core.isRecovered = true;

@@ -4,6 +4,7 @@ import { countBucketIntervals, VersionVector } from '../../model/vector/version-
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ReplicaCore } from '../../replica/core/replica-core.js';
+import type { Replica } from '../../replica/replica.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import { isInSync } from './replication-lag.js';
@@ -36,18 +37,18 @@ export interface ReplicationOptions {
  * @param view the stored data; if it is undefined, `gcBlockedBy` is empty
  */
 export function buildBucketStatuses(
-  core: ReplicaCore,
+  replica: Replica,
   links: readonly Link[],
   hasStopped: boolean,
-  members: MemberTable,
   view: StoreView | undefined,
   { ignoresLag = false, countExpiring = () => 0 }: ReplicationOptions = {},
 ): Record<string, BucketStatus> {
+  const { core, members } = replica;
   const isDisconnected = hasStopped || isCutOff(core, links);
   const isBucketInSync = (bucket: BucketState): boolean => {
     if (isDisconnected || bucket.copy === 'joining') return false;
     if (isCopyIsolated(core, links, bucket.name)) return false;
-    return links.every((link) => isInSync(core, bucket, link, ignoresLag));
+    return links.every((link) => isInSync(replica, bucket, link, ignoresLag));
   };
   const shortensAll = countBucketIntervals(core.buckets.values()) > MAX_SHOWN_INTERVALS;
   const buildStatus = (bucket: BucketState): BucketStatus => {

@@ -5,7 +5,6 @@ import { within } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { type Link, mayBeNew } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import { isClusterNew } from '../../replica/overlay/first-start.js';
 import type { Replica } from '../../replica/replica.js';
 import { findMissingDots } from '../../replica/sync/remote-vectors.js';
 import { listUserBuckets } from './bucket-status.js';
@@ -36,7 +35,8 @@ export interface CatchUpProgress {
   readonly isEmpty: boolean;
 }
 
-interface LinkTargets extends Pick<Link, 'caughtUpAt'> {
+interface LinkTargets {
+  readonly caughtUpAt: number | undefined;
   readonly byBucket: Map<BucketName, VersionVector>;
 }
 
@@ -61,6 +61,7 @@ export class CatchUpTracker {
 
   measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
     const { core, liveness } = replica;
+    const { firstStart } = replica.overlay;
     const known = listPeers(core, allLinks, replica);
     const isNewNeighbour = (id: string | null): boolean =>
       allLinks.some(({ hello, newHops }) => hello?.peer === id && newHops !== undefined);
@@ -72,8 +73,9 @@ export class CatchUpTracker {
     const links = allLinks.filter(({ hello }) => countsTemporary || !hello?.temporary);
     const buckets = [...core.buckets.values()];
     const ahead = links.filter((link) => {
+      const targets = this.#getTargets(link, firstStart.getCaughtUpAt(link));
       // Visit every bucket, so that all targets are fixed at the first opportunity.
-      const laggingBuckets = buckets.filter((bucket) => this.#isBehind(link, bucket));
+      const laggingBuckets = buckets.filter((bucket) => this.#isBehind(link, bucket, targets));
       return laggingBuckets.length > 0;
     });
     const synced = links.filter((link) => !ahead.includes(link));
@@ -95,24 +97,22 @@ export class CatchUpTracker {
       waitingFor: listAwaited(others),
       expectsOthers,
       hasSyncedLink: synced.length > 0,
-      hasClusterData: synced.some((link) => !mayBeNew(link) || isClusterNew(core)),
+      hasClusterData: synced.some((link) => !mayBeNew(link) || firstStart.isClusterNew),
       hasOnlyTemporaryLinks: links.length === 0 && allLinks.length > 0,
-      reportsNew: core.newHops !== undefined,
+      reportsNew: firstStart.newHops !== undefined,
       isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
     };
   }
 
   /** A neighbour gets new targets after its first catch-up, because the earlier ones lack what it has fetched. */
-  #getTargets(link: Link): Map<BucketName, VersionVector> {
-    const { caughtUpAt } = link;
+  #getTargets(link: Link, caughtUpAt: number | undefined): Map<BucketName, VersionVector> {
     if (this.#targets.get(link)?.caughtUpAt !== caughtUpAt) this.#targets.delete(link);
     return getOrCreate(this.#targets, link, () => ({ caughtUpAt, byBucket: new Map() })).byBucket;
   }
 
-  #isBehind(link: Link, bucket: BucketState): boolean {
+  #isBehind(link: Link, bucket: BucketState, targets: LinkTargets['byBucket']): boolean {
     if (!link.shared.has(bucket.name)) return false;
     if (!link.completeVectors.has(bucket.name)) return true;
-    const targets = this.#getTargets(link);
     // The target is the set of writes that were missing at the first measurement.
     const target = getOrCreate(targets, bucket.name, () => findMissingDots(link, bucket));
     if (target.within(bucket.vector)) {

@@ -9,6 +9,7 @@ import { explainLastFailure } from '../../replica/overlay/dialer.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isHeardByNeighbour, type ReplicaCore } from '../../replica/core/replica-core.js';
+import type { Replica } from '../../replica/replica.js';
 import type { Liveness } from '../../replica/overlay/failure-detector.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
@@ -288,9 +289,9 @@ export function describeLabels({ placement }: ReplicaCore, peer: PeerId | null):
 }
 
 /** Adds the peers of other generations, with the reason for their refusal. */
-export function addRefusedPeers({ refusedPeers }: ReplicaCore, rows: PeerInfo[]): PeerInfo[] {
+export function addRefusedPeers({ overlay }: Replica, rows: PeerInfo[]): PeerInfo[] {
   let result = rows;
-  for (const { id, name, url, reason } of refusedPeers) {
+  for (const { id, name, url, reason } of overlay.generations.refusedPeers) {
     const isSame = (row: PeerInfo): boolean => {
       // A linked peer has not been refused.
       if (row.direction !== null) return false;
@@ -306,21 +307,18 @@ export function addRefusedPeers({ refusedPeers }: ReplicaCore, rows: PeerInfo[])
   return result;
 }
 
-export const describeGeneration = ({
-  generation,
-  refusedPeers,
-}: ReplicaCore): Pick<Status, 'restoredBackup' | 'refusedPeers'> => ({
-  ...(generation && { restoredBackup: generation.id }),
-  ...(refusedPeers.length > 0 && {
-    refusedPeers: refusedPeers.map(({ id, name, url, reason }) => ({
-      id,
-      name,
-      url,
-      code: 'GENERATION_MISMATCH',
-      reason,
-    })),
-  }),
-});
+export function describeGeneration({
+  core,
+  overlay,
+}: Replica): Pick<Status, 'restoredBackup' | 'refusedPeers'> {
+  const refusedPeers = overlay.generations.refusedPeers.map(({ id, name, url, reason }) => {
+    return { id, name, url, code: 'GENERATION_MISMATCH' as const, reason };
+  });
+  return {
+    ...(core.generation && { restoredBackup: core.generation.id }),
+    ...(refusedPeers.length > 0 && { refusedPeers }),
+  };
+}
 
 function getRoundTripMs(link: Link | undefined): number | null {
   const rtt = link?.rttMs ?? null;

@@ -55,7 +55,7 @@ export class RelayLinks {
   measureBacklog(id: LinkId, enqueued: number): number {
     const link = this.#replica.core.links.get(id);
     if (!link) return 0;
-    const unsent = enqueued - link.relayedBytes;
+    const unsent = enqueued - this.#replica.relay.getSentBytes(link);
     const unacknowledged = link.flow.sent - link.flow.acknowledged;
     return unsent + unacknowledged;
   }

@@ -27,7 +27,7 @@ import { isReachableFrom } from '../../replica/core/remote-host.js';
 import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import { RelayLinks } from './relay-links.js';
 import type { Replica } from '../../replica/replica.js';
-import { findMissingDots, countUnconfirmed, remoteHas } from '../../replica/sync/remote-vectors.js';
+import { findMissingDots, remoteHas } from '../../replica/sync/remote-vectors.js';
 import type { ReplicaSupervisor, DiskState } from '../replica-supervisor.js';
 import {
   countAhead,
@@ -115,7 +115,7 @@ export class ReplicaInspector {
 
   /** The received messages by type, and the wake-ups by component, since the replica last started. */
   get activity(): Record<'messages' | 'wakeUps', ReadonlyMap<string, number>> {
-    return { messages: this.#replica.core.messageCounts, wakeUps: this.#replica.wakeUpCounts };
+    return { messages: this.#replica.messageCounts, wakeUps: this.#replica.wakeUpCounts };
   }
 
   get memoryState(): MemoryState {
@@ -128,8 +128,8 @@ export class ReplicaInspector {
 
   /** Whether this peer has learned of its own eviction, and has no neighbour left. */
   get isEvicted(): boolean {
-    const { core } = this.#replica;
-    return core.isEvicted && activeLinks(core).length === 0;
+    const { core, overlay } = this.#replica;
+    return overlay.isEvicted && activeLinks(core).length === 0;
   }
 
   get writerId(): WriterId {
@@ -317,7 +317,7 @@ export class ReplicaInspector {
   /** Returns one row for each peer that is currently connected, or is disconnected but still known. */
   peers(): PeerInfo[] {
     const { core } = this.#replica;
-    const rows = addRefusedPeers(core, sortByUrl(listPeers(core, this.#links, this.#replica)));
+    const rows = addRefusedPeers(this.#replica, sortByUrl(listPeers(core, this.#links, this.#replica)));
     return rows.map((row) => ({ ...row, ...describeLabels(core, row.id) }));
   }
 
@@ -356,7 +356,7 @@ export class ReplicaInspector {
   /** Lists the peers that are suspected or down. It is cheaper than filtering the result of `peers`. */
   silentPeers(): PeerInfo[] {
     const { core } = this.#replica;
-    const rows = addRefusedPeers(core, listPeers(core, this.#links, this.#replica));
+    const rows = addRefusedPeers(this.#replica, listPeers(core, this.#links, this.#replica));
     return sortByUrl(rows.filter(({ state }) => state === 'down' || state === 'suspect'));
   }
 
@@ -430,7 +430,7 @@ export class ReplicaInspector {
     if (own > 0) lags.set(core.options.name, own);
     for (const link of this.#links) {
       const unsent = link.flow.lagging ? sumOverBuckets((bucket) => countAhead(bucket, link)) : 0;
-      const lag = unsent + countUnconfirmed(core, link);
+      const lag = unsent + this.#replica.overlay.heartbeat.countUnconfirmed(link);
       if (lag > 0) lags.set(link.hello?.name ?? '', lag);
     }
     return Object.fromEntries(lags);
@@ -480,9 +480,9 @@ export class ReplicaInspector {
    * writes are on the voters' disks.
    */
   listUnannouncedWrites(among: 'all' | 'linked'): { bucket: BucketName; dots: VersionVector }[] {
-    const { core, members } = this.#replica;
+    const { core, members, overlay } = this.#replica;
     // A temporary peer that started empty and only read has received every write from a permanent peer.
-    if (core.options.temporary && core.emptyAt && core.counters.writes === 0) return [];
+    if (core.options.temporary && overlay.generations.emptyAt && core.counters.writes === 0) return [];
     return [...core.buckets.values()].flatMap(({ name, policy, vector }) => {
       if (policy.usesConsensus) return [];
       let dots = vector.clone();
@@ -517,7 +517,7 @@ export class ReplicaInspector {
    */
   replication(options: ReplicationOptions = {}): ReplicationStatus {
     const { replica, failure, handle } = this.#supervisor.incarnation;
-    const { core, members } = replica;
+    const { core } = replica;
     const links = this.#links;
     // Unresponsive links stay open until the ping timeout. If all links are unresponsive, treat this peer as
     // isolated, because it cannot determine whether it is in sync.
@@ -525,12 +525,12 @@ export class ReplicaInspector {
       links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
     const hasStopped = failure !== undefined || !core.isRecovered || isIsolated;
     const view = handle.closeReason ? undefined : core.view;
-    const buckets = buildBucketStatuses(core, links, hasStopped, members, view, options);
+    const buckets = buildBucketStatuses(replica, links, hasStopped, view, options);
     const isLinkInSync = (link: Link): boolean => {
       if (describeRefusedBuckets(link).refused) return false;
       return [TRUST_BUCKET, CATALOG_BUCKET].every((name) => {
         const bucket = core.buckets.get(name);
-        return !bucket || isInSync(core, bucket, link, options.ignoresLag ?? false);
+        return !bucket || isInSync(replica, bucket, link, options.ignoresLag ?? false);
       });
     };
     // A peer that holds no replicated bucket still replicates the catalog.
@@ -543,7 +543,7 @@ export class ReplicaInspector {
         isReplicating && Object.values(buckets).every((bucket) => bucket.inSync) && links.every(isLinkInSync),
       ...listReplacedMembers(core),
       ...describeOverlay(core, links, replica),
-      ...describeGeneration(core),
+      ...describeGeneration(replica),
       ...(Object.keys(deferredUntil).length > 0 && { deferredUntil }),
     };
   }

@@ -2,7 +2,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { carriesWrites, isOnDemand, type ReplicaCore } from '../../replica/core/replica-core.js';
 import { mayShare } from '../../replica/sync/bucket-sharing.js';
-import { isPresumedInSync, countUnconfirmed } from '../../replica/sync/remote-vectors.js';
+import { isPresumedInSync } from '../../replica/sync/remote-vectors.js';
 import { type PeerId, isSystemBucket } from '../../model/base/ids.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
@@ -38,7 +38,12 @@ const isVectorPending = ({ name }: BucketState, { differsSince, completeVectors 
  * confirmed. A neighbour that neither holds the bucket nor is assigned to it counts as in sync.
  * @param ignoresLag whether the vectors may differ, because the caller compares them itself
  */
-export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link, ignoresLag = false): boolean {
+export function isInSync(
+  { core, overlay }: Replica,
+  bucket: BucketState,
+  link: Link,
+  ignoresLag = false,
+): boolean {
   const remoteCopy = link.shared.get(bucket.name);
   if (remoteCopy === undefined) {
     if (!mayShare(link, bucket)) return true;
@@ -49,7 +54,7 @@ export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link, ign
   if (remoteCopy === 'joining') return false;
   // The known vector of an on-demand link falls behind, although its peer does not.
   if (isOnDemand(core, link) && !carriesWrites(core, link, bucket.name)) return true;
-  if (countUnconfirmed(core, link) > 0) return false;
+  if (overlay.heartbeat.countUnconfirmed(link) > 0) return false;
   if (ignoresLag) return true;
   return !isVectorPending(bucket, link) && countBehind(bucket, link) === 0 && countAhead(bucket, link) === 0;
 }
@@ -75,7 +80,7 @@ export function listPeerLags(core: ReplicaCore, links: readonly Link[], membersh
     if (id === null) return [];
     const link = byId.get(id);
     let peerLag: PeerLag = { buckets: {} };
-    if (link) peerLag = measureLinkLag(core, link);
+    if (link) peerLag = measureLinkLag(membership, link);
     else if (state !== 'alive') peerLag = findLastKnownLag(core, id, membership);
     const { buckets, ...more } = peerLag;
     const lags = Object.values(buckets);
@@ -98,10 +103,10 @@ export function listPeerLags(core: ReplicaCore, links: readonly Link[], membersh
   });
 }
 
-function measureLinkLag(core: ReplicaCore, link: Link): PeerLag {
+function measureLinkLag({ core, overlay }: Replica, link: Link): PeerLag {
   return {
     buckets: measureBucketLags(core, link),
-    ...toUnconfirmedField(countUnconfirmed(core, link)),
+    ...toUnconfirmedField(overlay.heartbeat.countUnconfirmed(link)),
     ...describeRefusedBuckets(link),
     traffic: { ...link.traffic },
   };

@@ -9,7 +9,8 @@ const has = (peer: SimPeer, key: string): boolean => {
   const [entry] = peer.view.get(BUCKET, key);
   return typeof entry?.value === 'string';
 };
-const listRefused = (peer: SimPeer): string[] => peer.replica.core.refusedPeers.map(({ name }) => name);
+const listRefused = (peer: SimPeer): string[] =>
+  peer.replica.overlay.generations.refusedPeers.map(({ name }) => name);
 
 /** Starts peers that each dial the one before them. The key `lost` is newer than the backup. */
 function startChain(seed: number, length: number, { discovery = true } = {}) {

@@ -186,8 +186,14 @@ describe('flow control', () => {
     subject.receiveWrites(a, op('a', 1, 1, 'x', value));
     expect(subject.sent('ack', a)).toHaveLength(0);
     subject.receiveWrites(a, op('a', 2, 2, 'y', value));
-    const [ack] = subject.sent('ack', a);
-    expect(ack?.bytes).toBe(getLink(subject, a).flow.received);
+    const [first] = subject.sent('ack', a);
+    const { counters } = subject.replica.core;
+    const receivedBefore = counters.bytesReceived;
+    subject.receiveWrites(a, op('a', 3, 3, 'x', value));
+    subject.receiveWrites(a, op('a', 4, 4, 'y', value));
+    const second = subject.sent('ack', a).at(-1);
+    expect(first?.bytes).toBeGreaterThan(2 * value.length);
+    expect(second?.bytes).toBe((first?.bytes ?? NaN) + counters.bytesReceived - receivedBefore);
   });
 });
 

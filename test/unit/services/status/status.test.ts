@@ -15,10 +15,10 @@ import { member, receiveMembers } from '../../replica/membership/builders.js';
  * Returns whether the peer considers itself in sync, and how many writes it believes each neighbour lacks.
  */
 function getSyncState({ replica }: TestReplica): { inSync: boolean | undefined; lacking: number[] } {
-  const { core, members } = replica;
+  const { core } = replica;
   const links = activeLinks(core);
   const hasStopped = false;
-  const statuses = buildBucketStatuses(core, links, hasStopped, members, core.view);
+  const statuses = buildBucketStatuses(replica, links, hasStopped, core.view);
   const lacking = listPeerLags(core, links, replica).map(({ ahead }) => ahead);
   return { inSync: statuses[BUCKET]?.inSync, lacking };
 }
@@ -256,11 +256,11 @@ test('reports no lag for a live member without a link, whose announcement is out
 
 test('ignores the outdated vector of an on-demand link when it decides whether a bucket is in sync', () => {
   const peer = new PartialViewReplica();
-  const { core, members } = peer.replica;
+  const { core } = peer.replica;
   const link = core.links.get(peer.x) as Link;
   peer.write(['k', 'v']);
   peer.receive(peer.x, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('')]] });
-  const isInSync = () => buildBucketStatuses(core, [link], false, members, core.view)[BUCKET]?.inSync;
+  const isInSync = () => buildBucketStatuses(peer.replica, [link], false, core.view)[BUCKET]?.inSync;
   expect(isInSync()).toBe(false);
   link.isOnDemand = true;
   expect(isInSync()).toBe(true);
