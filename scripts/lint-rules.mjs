@@ -109,7 +109,67 @@ const noErrorText = {
   },
 };
 
-const plugins = { rumeur: { rules: { 'named-numbers': namedNumbers, 'no-error-text': noErrorText } } };
+/** Functions that declare tests, such as `test`, `describeOnLinux` and `longTest`. */
+const TEST_DECLARATIONS = /^(it|test|describe)([A-Z]\w*)?$|Test$/;
+const MACHINE_PROBES = /\b(process\.(platform|arch|versions?|gete?uid)|findProgram|canMount)\b/;
+
+/** Returns `test` for `test.each(rows)`. */
+function readRootName(node) {
+  const inner = node.callee ?? node.object ?? node.tag;
+  return inner ? readRootName(inner) : (node.name ?? '');
+}
+
+function isTestBody(node) {
+  const { type, callee, arguments: args } = node.parent;
+  return type === 'CallExpression' && args[1] === node && TEST_DECLARATIONS.test(readRootName(callee));
+}
+
+/** A test that cannot run must be reported as skipped, and not as passed. */
+const noSilentSkip = {
+  meta: { type: 'problem', schema: [] },
+  create(context) {
+    const { sourceCode } = context;
+    const report = (node) =>
+      context.report({ node, message: 'Declare a test that cannot run with `canRun ? test : test.skip`.' });
+    return {
+      'IfStatement ReturnStatement'(node) {
+        const owner = sourceCode.getScope(node).variableScope.block;
+        const condition = sourceCode.getAncestors(node).findLast(({ type }) => type === 'IfStatement');
+        if (condition.range[0] > owner.range[0] && isTestBody(owner)) report(node);
+      },
+      IfStatement(node) {
+        const isTestFile = /\.(test|suite)\.ts$/.test(context.filename);
+        if (isTestFile && MACHINE_PROBES.test(sourceCode.getText(node.test))) report(node);
+      },
+    };
+  },
+};
+
+/** A failure must be replayable. `randomBytes` and `randomUUID` remain for secrets, names and filler. */
+const seededRandom = {
+  meta: { type: 'problem', schema: [] },
+  create(context) {
+    const reportWith = (message) => (node) => context.report({ node, message });
+    const reportUnseeded = reportWith('Use test/tools/seeds.ts, which prints the seed and can replay it.');
+    return {
+      'MemberExpression[object.name="Math"][property.name="random"]': reportUnseeded,
+      'CallExpression Identifier[name=/^(randomInt|getRandomValues)$/]': reportUnseeded,
+      ':matches(VariableDeclarator[id.name=/seed$/i], Property[key.name=/seed$/i], CallExpression[callee.object.name="Random"]) MemberExpression[property.name="now"]':
+        reportUnseeded,
+      'ImportDeclaration[source.value="fast-check"][importKind!="type"]': reportWith(
+        'Import fast-check from test/tools/properties.ts, which sets the seed.',
+      ),
+    };
+  },
+};
+
+const rules = {
+  'named-numbers': namedNumbers,
+  'no-error-text': noErrorText,
+  'no-silent-skip': noSilentSkip,
+  'seeded-random': seededRandom,
+};
+const plugins = { rumeur: { rules } };
 
 const TUPLE = 'ArrayExpression[elements.length>1]:not(:has(> SpreadElement))';
 const CONTROL_STATEMENT =
@@ -169,5 +229,11 @@ export const plainStatements = [
     files: ['{src,cli,console}/**/*.{ts,tsx}'],
     plugins,
     rules: { 'rumeur/no-error-text': 'error' },
+  },
+  {
+    files: ['{test,simulator}/**/*.{ts,mjs}'],
+    ignores: ['test/tools/{properties,seeds}.ts'],
+    plugins,
+    rules: { 'rumeur/no-silent-skip': 'error', 'rumeur/seeded-random': 'error' },
   },
 ];

@@ -5,12 +5,11 @@ import { drawPlan } from './plan/draw.js';
 import { runPlan } from './run-plan.js';
 import { isLong } from '../tools/long.js';
 import { dumpState } from '../../simulator/state-dump.js';
+import { listSeeds } from '../tools/seeds.js';
 
 /** With this many seeds, every kind of fault, write and message is expected to occur. */
 const FULL_RUN_SEEDS = 400;
-const DEFAULT_SEEDS = isLong ? FULL_RUN_SEEDS : 8;
-const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? DEFAULT_SEEDS);
-const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);
+const SEEDS = listSeeds(isLong ? FULL_RUN_SEEDS : 8);
 const REDUCE_MS = 15_000;
 
 /** The message types that must occur at least once across all seeds. A single seed need not use them all. */
@@ -30,38 +29,42 @@ const ACTIONS: Readonly<Record<string, string>> = {
 const TRAITS: ReadonlySet<string> = new Set(['otherPolicy', 'nonDurable']);
 
 describe('simulated peers', () => {
+  const tally = new Map<string, number>();
+
   test(
-    `keep every invariant under every kind of fault (${SEEDS} seeds from ${FIRST})`,
+    `keep every invariant under every kind of fault (${SEEDS.length} seeds from ${String(SEEDS[0])})`,
     () => {
-      const tally = new Map<string, number>();
-      for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
+      for (const seed of SEEDS) {
         const result = trySeed(seed, REDUCE_MS);
         if (!result.ok) throw new Error(formatFailure(result.finding));
         for (const [what, n] of result.outcome.tally) tally.set(what, (tally.get(what) ?? 0) + n);
       }
       // Check that the runs did real work, because an idle run would satisfy every invariant.
-      expect(tally.get('writes')).toBeGreaterThan(SEEDS * 30);
-      expect(tally.get('cells')).toBeGreaterThan(SEEDS * 100);
-      if (SEEDS < FULL_RUN_SEEDS) return;
-      const faults = FAULT_NAMES.filter((name) => !TRAITS.has(name)).map((name) => ACTIONS[name] ?? name);
-      const writes = [
-        'set',
-        'delete',
-        'touch',
-        'invalidate',
-        'incr',
-        'sadd',
-        'srem',
-        'read',
-        'resolve',
-        'batch',
-      ];
-      const checks = ['purges', 'collections', 'acknowledged', 'replays', 'remoteReplays', 'refusedKeys'];
-      const missing = [...faults, ...writes, ...KINDS, ...checks].filter((what) => !tally.get(what));
-      expect(missing).toEqual([]);
+      expect(tally.get('writes')).toBeGreaterThan(SEEDS.length * 30);
+      expect(tally.get('cells')).toBeGreaterThan(SEEDS.length * 100);
     },
-    Math.max(60_000, SEEDS * 1000),
+    Math.max(60_000, SEEDS.length * 1000),
   );
+
+  const testAfterFullRun = SEEDS.length >= FULL_RUN_SEEDS ? test : test.skip;
+  testAfterFullRun('have met every kind of fault, write and message in those seeds', () => {
+    const faults = FAULT_NAMES.filter((name) => !TRAITS.has(name)).map((name) => ACTIONS[name] ?? name);
+    const writes = [
+      'set',
+      'delete',
+      'touch',
+      'invalidate',
+      'incr',
+      'sadd',
+      'srem',
+      'read',
+      'resolve',
+      'batch',
+    ];
+    const checks = ['purges', 'collections', 'acknowledged', 'replays', 'remoteReplays', 'refusedKeys'];
+    const missing = [...faults, ...writes, ...KINDS, ...checks].filter((what) => !tally.get(what));
+    expect(missing).toEqual([]);
+  });
 
   test('produce the same run from the same plan, also after a JSON round trip', () => {
     const describeRun = (plan: ReturnType<typeof drawPlan>): string => {

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { isLong } from './long.js';
+import { getSeed } from './seeds.js';
 
 /**
  * Returns how many random cases a property test runs: `longRunCount` in `npm run test:long`, and a quarter of
@@ -27,6 +28,6 @@ export const anyCharacter = fc
     },
   );
 
-fc.configureGlobal({ numRuns: scaleRuns(100) });
+fc.configureGlobal({ numRuns: scaleRuns(100), seed: getSeed() });
 
 export default fc;

@@ -13,8 +13,21 @@ export class SmallDisk {
     this.path = path;
   }
 
-  /** Mounts a tmpfs of the given size. Returns `undefined` if this process has no permission to mount. */
-  static mount(mebibytes: number): SmallDisk | undefined {
+  /** Whether this process has the permission to mount. A test that needs it is skipped otherwise. */
+  static canMount(): boolean {
+    const disk = SmallDisk.#tryMount(1);
+    disk?.unmount();
+    return disk !== undefined;
+  }
+
+  /** Mounts a tmpfs of the given size. @throws unless `canMount` */
+  static mount(mebibytes: number): SmallDisk {
+    const disk = SmallDisk.#tryMount(mebibytes);
+    if (!disk) throw new Error('cannot mount a tmpfs: skip the test unless SmallDisk.canMount()');
+    return disk;
+  }
+
+  static #tryMount(mebibytes: number): SmallDisk | undefined {
     const mount = requireProgram('mount');
     const path = mkdtempSync(join(tmpdir(), 'rumeur-disk-'));
     try {

@@ -1,5 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { getSeed } from '../tools/seeds.js';
 import { isExpected } from './run/known-problems.js';
 import type { CaseResult, SuiteContext, OpenSuite, Suite } from './run/suite.js';
 import { missingTool } from './tools/install-tool.js';
@@ -22,7 +23,7 @@ export async function runCases(
   workers = 1,
 ): Promise<CaseResult[]> {
   const folder = mkdtempSync(join(scratch(), 'rumeur-torture-'));
-  const seed = Date.now() % 2 ** 31;
+  const seed = getSeed();
   const suite = await open({ folder, seed, keep: join(folder, 'kept') });
   try {
     const todo = [...choose(suite.cases)];

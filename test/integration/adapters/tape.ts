@@ -41,7 +41,6 @@ export function tape(name: string, run: (t: object) => unknown): void {
     const isAsync = result !== undefined;
     const hasPlan = remainingChecks !== undefined;
     // An asynchronous test without a plan ends with its promise.
-    if (isAsync && !hasPlan) return;
-    await ended;
+    if (hasPlan || !isAsync) await ended;
   });
 }

@@ -60,7 +60,7 @@ describe.each<[string, () => Promise<Database>]>([
 
   test('publishes a call once, even if it sends several requests', async () => {
     const bank = { bucket: 'bank' };
-    await db.getOrSet(`missing ${Math.random()}`, () => 1);
+    await db.getOrSet(`missing ${crypto.randomUUID()}`, () => 1);
     await db.locks.request('job', bank, () => undefined);
     await db.atomic().set('a', 1, bank).commit();
     await db.transaction((tx) => tx.get('a', bank));

@@ -144,12 +144,12 @@ describe('a config that cannot be read', () => {
     }
   });
 
-  test('has no read permission', async () => {
+  // Root can read every file.
+  const testWithoutRoot = process.getuid?.() === 0 ? test.skip : test;
+  testWithoutRoot('has no read permission', async () => {
     const path = join(cluster.folder, 'secret.json');
     writeFileSync(path, '{"port":0}');
     chmodSync(path, 0);
-    // Root can read every file, so this case does not apply.
-    if (process.getuid?.() === 0) return;
     expect(await cli([path, 'start'])).toMatchObject({
       code: 2,
       stderr: expect.stringMatching(/permission denied/),

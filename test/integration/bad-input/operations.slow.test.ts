@@ -161,12 +161,13 @@ describe('a Socket.IO event', () => {
       );
       await fc.assert(refused, { numRuns: scaleRuns(60) });
       expect(await readState()).toEqual(before);
-      if (event.access === 'admin') return;
-      const accepted = fc.asyncProperty(validCalls(event), async (args) => {
-        await succeeds(name, args);
-      });
-      await fc.assert(accepted, { numRuns: scaleRuns(30) });
-      expect(await peer.get('before', { bucket: 'kept' })).toBe('whole');
+      if (event.access !== 'admin') {
+        const accepted = fc.asyncProperty(validCalls(event), async (args) => {
+          await succeeds(name, args);
+        });
+        await fc.assert(accepted, { numRuns: scaleRuns(30) });
+        expect(await peer.get('before', { bucket: 'kept' })).toBe('whole');
+      }
     },
   );
 });
@@ -306,12 +307,13 @@ describe('an HTTP request', () => {
       );
       await fc.assert(refused, { numRuns: scaleRuns(60) });
       expect(await readState()).toEqual(before);
-      if (operation.access === 'admin') return;
-      const accepted = fc.asyncProperty(validRequests(operation), async (request) => {
-        await succeeds(operation, request);
-      });
-      await fc.assert(accepted, { numRuns: scaleRuns(30) });
-      expect(await peer.get('before', { bucket: 'kept' })).toBe('whole');
+      if (operation.access !== 'admin') {
+        const accepted = fc.asyncProperty(validRequests(operation), async (request) => {
+          await succeeds(operation, request);
+        });
+        await fc.assert(accepted, { numRuns: scaleRuns(30) });
+        expect(await peer.get('before', { bucket: 'kept' })).toBe('whole');
+      }
     },
   );
 });

@@ -165,10 +165,11 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
         [key, 1],
       ];
       expect(await callForError(socket, 'setMany', pairs)).toMatchObject(error);
-      if (key === '') return;
-      expect(await callForError(socket, 'keys', { prefix: key })).toMatchObject(error);
-      expect(await callForError(socket, 'entries', { after: key })).toMatchObject(error);
-      expect(await callForError(socket, 'watch', { prefix: key })).toMatchObject(error);
+      if (key !== '') {
+        expect(await callForError(socket, 'keys', { prefix: key })).toMatchObject(error);
+        expect(await callForError(socket, 'entries', { after: key })).toMatchObject(error);
+        expect(await callForError(socket, 'watch', { prefix: key })).toMatchObject(error);
+      }
     });
 
     test('reports the length and the limit for a key that is too long', async () => {

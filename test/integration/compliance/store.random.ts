@@ -38,7 +38,11 @@ const STEP = fc.oneof(
  * Applies random batches to a store and compares every kind of read with a simple model, even while batches
  * are still being written to disk.
  */
-export function testRandomBatches(engine: () => Promise<StoreUnderTest>, runs: number): void {
+export function testRandomBatches(
+  engine: () => Promise<StoreUnderTest>,
+  isPersistent: boolean,
+  runs: number,
+): void {
   test('random batches, scans and restarts agree with a plain model', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(STEP, { minLength: 5, maxLength: 40 }), async (steps) => {
@@ -56,7 +60,7 @@ export function testRandomBatches(engine: () => Promise<StoreUnderTest>, runs: n
           }
           expectSame(store.view, expected);
           store = await run.reopen(store);
-          if (run.isPersistent) expect(comparable(store.initial)).toEqual(expected.stored());
+          if (isPersistent) expect(comparable(store.initial)).toEqual(expected.stored());
           expectSame(store.view, expected);
         } finally {
           await run.dispose(store);

@@ -6,11 +6,10 @@ import { openMemory, openStore } from '../../../src/storage/open-store.js';
 import type { Store } from '../../../src/storage/store-types.js';
 import { storeCompliance } from './store.suite.js';
 
-storeCompliance('on disk', async () => {
+storeCompliance('on disk', { isPersistent: true }, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'rumeur-store-'));
   const open = async (): Promise<Store> => (await openStore({ directory, newId })).begin();
   return {
-    isPersistent: true,
     open,
     reopen: async (store) => {
       await store.close();
@@ -23,9 +22,8 @@ storeCompliance('on disk', async () => {
   };
 });
 
-storeCompliance('in memory', () =>
+storeCompliance('in memory', { isPersistent: false }, () =>
   Promise.resolve({
-    isPersistent: false,
     open: async () => (await openMemory(newId)).begin(),
     reopen: (store) => Promise.resolve(store),
     dispose: (store) => store.close(),

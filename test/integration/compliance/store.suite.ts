@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { setImmediate as nextTurn, setTimeout } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { DEFAULT_BUCKET, type BucketName, type WriterId, type PeerId } from '../../../src/model/base/ids.js';
@@ -14,8 +15,6 @@ import { isLong } from '../../tools/long.js';
 /** Opens, reopens and disposes of one store at a time. */
 export interface StoreUnderTest {
   open(): Promise<Store>;
-  /** Whether the data survives a close. */
-  readonly isPersistent: boolean;
   /**
    * Closes the store cleanly and opens the same data again. Does nothing for a store that is not persistent.
    */
@@ -38,13 +37,16 @@ const EMPTY_BATCH: StoreBatch = { puts: [], vectors: [], gcWatermarks: [], dropp
 
 /**
  * Checks the `Store` contract, for any file system.
+ * @param isPersistent whether the store has files, so that its data survives a close
  * @param randomRuns the number of random histories to run
  */
 export function storeCompliance(
   name: string,
+  { isPersistent }: { isPersistent: boolean },
   engine: () => Promise<StoreUnderTest>,
   randomRuns = isLong ? 40 : 8,
 ): void {
+  const testWithFiles = isPersistent ? test : test.skip;
   describe(`${name} store`, () => {
     let fixture: StoreUnderTest;
     let store: Store;
@@ -154,8 +156,7 @@ export function storeCompliance(
       expect([...store.view.cells(BUCKET, { prefix: 'key' })]).toHaveLength(10);
     });
 
-    test('stored data survives a reopen', async () => {
-      if (!fixture.isPersistent) return;
+    testWithFiles('stored data survives a reopen', async () => {
       const addresses = [
         { url: 'http://a:1', source: 'added', id: 'P'.repeat(21) as PeerId, removed: true },
       ] as const;
@@ -171,17 +172,16 @@ export function storeCompliance(
       expectSame(store.view, model);
     });
 
-    test('a changed writer id is used after a reopen', async () => {
-      if (!fixture.isPersistent) return;
+    testWithFiles('a changed writer id is used after a reopen', async () => {
       const writerId = 'N'.repeat(21) as WriterId;
       store.commit({ ...EMPTY_BATCH, writerId });
       store = await fixture.reopen(store);
       expect(store.initial.writerId).toBe(writerId);
     });
 
-    test('the reported sizes grow with the content', async () => {
+    testWithFiles('the reported sizes grow with the content', async () => {
       const before = store.sizes();
-      if (before === undefined) return;
+      assert.ok(before);
       commit(...KEYS.map((key) => op(key, 'v'.repeat(30_000))));
       await store.flushed();
       const { fileBytes, liveBytes, freeBytes } = store.sizes() ?? before;
@@ -240,70 +240,78 @@ export function storeCompliance(
       expectSame(store.view, model);
     });
 
-    test('GC watermarks and members survive a reopen, but removed vector rows and removed members stay removed', async () => {
-      if (!fixture.isPersistent) return;
-      // Each pair of numbers bounds an interval: 1 to 6, 11 to 16, and so on.
-      const createIntervals = (): number[] => Array.from({ length: 2_000 }, (_, i) => 5 * i + 1);
-      const vector = new VersionVector(WRITER_IDS.map((writerId) => [writerId, createIntervals()] as const));
-      vector.add(WRITER_ID, 2 ** 52, 2 ** 53 - 1);
-      const record: MemberRecord = {
-        peer: 'P'.repeat(21) as PeerId,
-        name: 'Zoë',
-        url: 'http://zoe.example:3001',
-        number: 0xffff_ffff_ffff_ffffn as Stamp,
-        writerIds: WRITER_IDS,
-        vectors: BUCKETS.map((bucket) => [bucket, vector.clone()] as const),
-        evictedUpTo: 1n as Stamp,
-        downUpTo: 2n as Stamp,
-        bannedAt: 4n as Stamp,
-        readmittedAt: 3n as Stamp,
-      };
-      const rows = (intervals: number[]) => [{ bucket: BUCKET, writerId: WRITER_ID, intervals }];
-      const upTo = 0xffff_ffff_ffff_ffffn as Stamp;
-      store.commit({
-        ...EMPTY_BATCH,
-        vectors: rows([1, 5]),
-        gcWatermarks: rows([2, 3]),
-        dropped: [{ bucket: BUCKET, upTo }],
-        members: [{ ...record, number: 1n as Stamp }, record, { ...record, peer: 'Q'.repeat(21) as PeerId }],
-      });
-      // The store must not be affected if the caller later modifies a vector that it passed in.
-      const [, passedVector] = record.vectors[0] ?? [];
-      passedVector?.add(OTHER_WRITER_ID, 1, 100_000);
-      store = await fixture.reopen(store);
-      const storedRows = (): object => {
-        const { vector: covered, gcWatermark, droppedUpTo } = store.initial.buckets.get(BUCKET) ?? {};
-        return {
-          vector: covered && [...covered.entries()],
-          gcWatermark: gcWatermark && [...gcWatermark.entries()],
-          droppedUpTo,
+    testWithFiles(
+      'GC watermarks and members survive a reopen, but removed vector rows and removed members stay removed',
+      async () => {
+        // Each pair of numbers bounds an interval: 1 to 6, 11 to 16, and so on.
+        const createIntervals = (): number[] => Array.from({ length: 2_000 }, (_, i) => 5 * i + 1);
+        const vector = new VersionVector(
+          WRITER_IDS.map((writerId) => [writerId, createIntervals()] as const),
+        );
+        vector.add(WRITER_ID, 2 ** 52, 2 ** 53 - 1);
+        const record: MemberRecord = {
+          peer: 'P'.repeat(21) as PeerId,
+          name: 'Zoë',
+          url: 'http://zoe.example:3001',
+          number: 0xffff_ffff_ffff_ffffn as Stamp,
+          writerIds: WRITER_IDS,
+          vectors: BUCKETS.map((bucket) => [bucket, vector.clone()] as const),
+          evictedUpTo: 1n as Stamp,
+          downUpTo: 2n as Stamp,
+          bannedAt: 4n as Stamp,
+          readmittedAt: 3n as Stamp,
         };
-      };
-      expect(storedRows()).toMatchObject({
-        vector: [[WRITER_ID, [1, 5]]],
-        gcWatermark: [[WRITER_ID, [2, 3]]],
-        droppedUpTo: upTo,
-      });
-      const toComparable = ({ vectors, ...rest }: MemberRecord): unknown => ({
-        ...rest,
-        vectors: vectors.map(([bucket, bucketVector]) => [bucket, bucketVector.toText()]),
-      });
-      const expected = { ...record, vectors: BUCKETS.map((bucket) => [bucket, vector] as const) };
-      expect(store.initial.members.map(toComparable)).toEqual(
-        [expected, { ...expected, peer: 'Q'.repeat(21) as PeerId }].map(toComparable),
-      );
-      store.commit({
-        ...EMPTY_BATCH,
-        vectors: rows([]),
-        removedMembers: [record.peer],
-      });
-      store = await fixture.reopen(store);
-      // GC watermarks never decrease.
-      const left = { vector: [], gcWatermark: [[WRITER_ID, [2, 3]]] };
-      expect(storedRows()).toMatchObject(left);
-      expect(store.initial.members.map(({ peer }) => peer)).toEqual(['Q'.repeat(21)]);
-    });
+        const rows = (intervals: number[]) => [{ bucket: BUCKET, writerId: WRITER_ID, intervals }];
+        const upTo = 0xffff_ffff_ffff_ffffn as Stamp;
+        store.commit({
+          ...EMPTY_BATCH,
+          vectors: rows([1, 5]),
+          gcWatermarks: rows([2, 3]),
+          dropped: [{ bucket: BUCKET, upTo }],
+          members: [
+            { ...record, number: 1n as Stamp },
+            record,
+            { ...record, peer: 'Q'.repeat(21) as PeerId },
+          ],
+        });
+        // The store must not be affected if the caller later modifies a vector that it passed in.
+        const [, passedVector] = record.vectors[0] ?? [];
+        passedVector?.add(OTHER_WRITER_ID, 1, 100_000);
+        store = await fixture.reopen(store);
+        const storedRows = (): object => {
+          const { vector: covered, gcWatermark, droppedUpTo } = store.initial.buckets.get(BUCKET) ?? {};
+          return {
+            vector: covered && [...covered.entries()],
+            gcWatermark: gcWatermark && [...gcWatermark.entries()],
+            droppedUpTo,
+          };
+        };
+        expect(storedRows()).toMatchObject({
+          vector: [[WRITER_ID, [1, 5]]],
+          gcWatermark: [[WRITER_ID, [2, 3]]],
+          droppedUpTo: upTo,
+        });
+        const toComparable = ({ vectors, ...rest }: MemberRecord): unknown => ({
+          ...rest,
+          vectors: vectors.map(([bucket, bucketVector]) => [bucket, bucketVector.toText()]),
+        });
+        const expected = { ...record, vectors: BUCKETS.map((bucket) => [bucket, vector] as const) };
+        expect(store.initial.members.map(toComparable)).toEqual(
+          [expected, { ...expected, peer: 'Q'.repeat(21) as PeerId }].map(toComparable),
+        );
+        store.commit({
+          ...EMPTY_BATCH,
+          vectors: rows([]),
+          removedMembers: [record.peer],
+        });
+        store = await fixture.reopen(store);
+        // GC watermarks never decrease.
+        const left = { vector: [], gcWatermark: [[WRITER_ID, [2, 3]]] };
+        expect(storedRows()).toMatchObject(left);
+        expect(store.initial.members.map(({ peer }) => peer)).toEqual(['Q'.repeat(21)]);
+      },
+    );
 
-    testRandomBatches(engine, randomRuns);
+    testRandomBatches(engine, isPersistent, randomRuns);
   });
 }

@@ -26,7 +26,7 @@ describe.each(['watch', 'changes'] as const)('%s', (method) => {
   async function follow(): Promise<() => unknown[]> {
     const { items } = collect<{ key?: string | undefined; value?: unknown }>(db[method]());
     await eventually('the stream has started', async () => {
-      await peer.set('probe', Math.random());
+      await peer.set('probe', crypto.randomUUID());
       return items.some(({ key }) => key === 'probe');
     });
     return () => items.filter(({ key }) => key === 'city').map(({ value }) => value);

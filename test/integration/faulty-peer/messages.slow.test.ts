@@ -1,5 +1,4 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { randomBytes } from 'node:crypto';
 import { nanoid } from 'nanoid';
 import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
 import { STAMP_ZERO } from '../../../src/model/timestamp.js';
@@ -26,6 +25,7 @@ import {
 } from '../../tools/sample-messages.js';
 import type { Ack } from '../../tools/socket-client.js';
 import { RawPeer } from '../../tools/raw-peer.js';
+import { createRandom, drawBytes } from '../../tools/seeds.js';
 
 const CARTS = 'carts' as BucketName;
 const HOUR = 3_600_000;
@@ -67,7 +67,7 @@ describe('a faulty peer', () => {
 
   // In MessagePack, 0xc1 is unused, 0xdd starts a list with a 32-bit length, and 0x91 a list of one item.
   const malformedMessages: [string, () => Uint8Array, RegExp][] = [
-    ['random bytes', () => Buffer.concat([Buffer.from([0xc1]), randomBytes(200)]), /malformed/],
+    ['random bytes', () => Buffer.concat([Buffer.from([0xc1]), drawBytes(200)]), /malformed/],
     ['an empty message', () => new Uint8Array(0), /truncated/],
     [
       'a name with terminal escape codes',
@@ -164,12 +164,13 @@ describe('a faulty peer', () => {
   });
 
   test('truncated or bit-flipped messages do no harm beyond closing the link', async () => {
+    const random = createRandom();
     let links = 1;
     for (let round = 0; round < 150; round++) {
       for (const message of buildValidMessages()) {
         const bytes = Buffer.from(encodeMessage(message));
-        const at = Math.floor(Math.random() * bytes.length);
-        const flippedBit = Math.floor(Math.random() * 8);
+        const at = random.integer(0, bytes.length - 1);
+        const flippedBit = random.integer(0, 7);
         bytes[at] = (bytes[at] ?? 0) ^ (1 << flippedBit);
         const damaged = round % 3 === 0 ? bytes.subarray(0, at) : bytes;
         raw.sendBytes(damaged);

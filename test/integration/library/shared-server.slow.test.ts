@@ -147,19 +147,23 @@ describe("a peer that shares an application's HTTP server", () => {
     socket.close();
   });
 
-  test('checks access only on its own paths, and rejects other machines unless security is explicitly off', async () => {
+  test('checks access only on its own paths', async () => {
     const host = await listen();
-    const peer = await share();
+    await share();
     const foreign = { headers: { origin: 'http://evil.example' } };
     expect(await fetchStatus(`${host}/rumeur/status`, foreign)).toBe(403);
     expect(await fetchStatus(`${host}/rumeur/socket.io/?EIO=4&transport=polling`, foreign)).toBe(403);
     expect(await fetchStatus(host, foreign)).toBe(200);
+  });
 
-    const outer = Object.values(networkInterfaces())
-      .flatMap((addresses = []) => addresses)
-      .find(({ internal, family }) => !internal && family === 'IPv4');
-    if (!outer) return;
-    const remoteHost = `${outer.address}:${peer.port}`;
+  const outer = Object.values(networkInterfaces())
+    .flatMap((addresses = []) => addresses)
+    .find(({ internal, family }) => !internal && family === 'IPv4');
+  const testWithNetwork = outer ? test : test.skip;
+  testWithNetwork('rejects other machines unless security is explicitly off', async () => {
+    await listen();
+    const peer = await share();
+    const remoteHost = `${outer?.address}:${peer.port}`;
     expect(await fetchText(remoteHost)).toEqual([200, 'the app at /']);
     expect(await fetchBody(`${remoteHost}/rumeur/status`)).toContain('this peer has no authentication');
     await peer.close();

@@ -107,7 +107,7 @@ test('reports a wrong clock, a mismatched policy and a stopped peer', async () =
   await expectHeadline(b, /^d is unreachable, for/);
 });
 
-const disk = SmallDisk.mount(8);
+const disk = SmallDisk.canMount() ? SmallDisk.mount(8) : undefined;
 afterAll(() => disk?.unmount());
 
 const testWithDisk = disk ? test : test.skip;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../tools/properties.js';
 import { isPermanent } from '../../../src/model/cell.js';
 import { counter, counterValue } from '../../../src/model/policies/counter.js';
 import { planKey } from '../../../src/services/restore/plan-key.js';

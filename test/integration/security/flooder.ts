@@ -2,7 +2,6 @@
  * A process that floods a port from one address until it is killed. Arguments: the kind of flood, and the
  * port.
  */
-import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -13,6 +12,8 @@ import {
   requestStatus,
   acceptsGarbage,
 } from '../../tools/intruder.js';
+import { Random } from '../../../src/model/base/random.js';
+import { drawBytes } from '../../tools/seeds.js';
 
 /**
  * The number of concurrent attempts, and the pause after each attempt in milliseconds. The pause simulates a
@@ -22,11 +23,12 @@ const CONCURRENCY = 64;
 const PAUSE_MS = 50;
 const peer = { port: Number(process.argv[3]) };
 const key = createUnknownIdentity();
+const random = Random.fromNumber(1);
 const bloatedPath = Array<number>(125_000).fill(1);
 
 const sendGarbage = (socket: Socket): Promise<unknown> => {
-  const length = randomInt(1, 2000);
-  socket.end(randomBytes(length));
+  const length = random.integer(1, 1999);
+  socket.end(drawBytes(length, random));
   socket.resume();
   return once(socket, 'close');
 };

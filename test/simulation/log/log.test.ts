@@ -12,16 +12,15 @@ import { LIMITS, LogSimulation } from './simulation.js';
 import { FaultyFileSystem } from './faulty-file-system.js';
 import { BatchBuilder } from './batch-builder.js';
 import { isLong } from '../../tools/long.js';
+import { listSeeds } from '../../tools/seeds.js';
 
-const DEFAULT_SEEDS = isLong ? 2000 : 25;
-const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? DEFAULT_SEEDS);
-const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);
+const SEEDS = listSeeds(isLong ? 2000 : 25);
 
 test(
-  `the log keeps its guarantees under disk faults (${SEEDS} seeds from ${FIRST})`,
+  `the log keeps its guarantees under disk faults (${SEEDS.length} seeds from ${String(SEEDS[0])})`,
   () => {
     const tally = new Map<string, number>();
-    for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
+    for (const seed of SEEDS) {
       const simulation = new LogSimulation(seed);
       try {
         simulation.run(seed % 2 === 0 ? 10 : Infinity);
@@ -42,11 +41,11 @@ test(
       'closed',
       'wiped',
     ];
-    const tooRare = rare.filter((what) => (tally.get(what) ?? 0) < SEEDS / 10);
-    if (SEEDS >= 100) expect(tooRare).toEqual([]);
-    expect(tally.get('turns')).toBeGreaterThan(SEEDS * 20);
+    const tooRare = rare.filter((what) => (tally.get(what) ?? 0) < SEEDS.length / 10);
+    if (SEEDS.length >= 100) expect(tooRare).toEqual([]);
+    expect(tally.get('turns')).toBeGreaterThan(SEEDS.length * 20);
   },
-  Math.max(60_000, SEEDS * 500),
+  Math.max(60_000, SEEDS.length * 500),
 );
 
 describe('the disk usage of a log', () => {

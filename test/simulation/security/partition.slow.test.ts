@@ -4,10 +4,9 @@ import { BUCKET } from '../../../simulator/world.js';
 import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
 import { isLong } from '../../tools/long.js';
 import { SecureWorld, getKey, getTrustStore } from './secure-world.js';
+import { listSeeds } from '../../tools/seeds.js';
 
-const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);
-const DEFAULT_SEEDS = isLong ? 500 : 6;
-const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? DEFAULT_SEEDS);
+const SEEDS = listSeeds(isLong ? 500 : 6);
 
 /**
  * Partitions the cluster and performs random actions on both sides. It predicts the result with its own
@@ -136,7 +135,7 @@ function listTrusted(peer: SimPeer): string[] {
   return [self, ...state.trustedKeys.keys(), ...state.tokens.keys()].sort();
 }
 
-test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))(
+test.each(SEEDS)(
   'partitioned halves that admit, evict and rotate keys agree after healing, and eviction wins (seed %i)',
   (seed) => {
     const world = new SecureWorld(seed);

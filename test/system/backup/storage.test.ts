@@ -25,12 +25,9 @@ afterEach(async () => {
   disk = undefined;
 });
 
-test('a full disk fails the backup, keeps the earlier one and leaves no partial file', async () => {
+const testWithDisk = SmallDisk.canMount() ? test : test.skip;
+testWithDisk('a full disk fails the backup, keeps the earlier one and leaves no partial file', async () => {
   disk = SmallDisk.mount(1);
-  if (!disk) {
-    console.warn('skipped: this process may not mount a file system');
-    return;
-  }
   disk.fill(300_000);
   const to = disk.path;
   const a = await cluster.start('a', { port: 0, backup: { to, everyMs: 1000, keep: 1 } });

@@ -43,22 +43,23 @@ test('reports the wrong clock and the slow disk of other peers', async () => {
   );
 }, 60_000);
 
-test('reports a small disk, and then a full disk', async () => {
-  disk = SmallDisk.mount(8);
-  if (!disk) {
-    console.warn('skipped: this process may not mount a tmpfs');
-    return;
-  }
-  const [one, two] = await configurePair(cluster, {}, { dataDir: join(disk.path, 'data') });
-  await startAll([one, two]);
-  const report = await waitForCodes(one, 'DISK_LOW');
-  expect(getFinding(report, 'DISK_LOW')?.message).toMatch(/^two has .* MiB/);
-  disk.fill(0);
-  await eventually('a write fails', async () => !(await two.call('set', 'k', 'x'.repeat(20_000))).ok);
-  await eventually('doctor reports the full disk', async () =>
-    (await one.cli('doctor')).stdout.includes('The disk of two is full'),
-  );
-}, 60_000);
+const testWithDisk = SmallDisk.canMount() ? test : test.skip;
+testWithDisk(
+  'reports a small disk, and then a full disk',
+  async () => {
+    disk = SmallDisk.mount(8);
+    const [one, two] = await configurePair(cluster, {}, { dataDir: join(disk.path, 'data') });
+    await startAll([one, two]);
+    const report = await waitForCodes(one, 'DISK_LOW');
+    expect(getFinding(report, 'DISK_LOW')?.message).toMatch(/^two has .* MiB/);
+    disk.fill(0);
+    await eventually('a write fails', async () => !(await two.call('set', 'k', 'x'.repeat(20_000))).ok);
+    await eventually('doctor reports the full disk', async () =>
+      (await one.cli('doctor')).stdout.includes('The disk of two is full'),
+    );
+  },
+  60_000,
+);
 
 test('passes a secure cluster, and reports a certificate that expires or has expired', async () => {
   const write = (name: string, text: string): void => writeFileSync(join(cluster.folder, name), text);

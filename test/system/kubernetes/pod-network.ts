@@ -1,6 +1,6 @@
 /** A network of namespaces on one bridge, with dnsmasq as the cluster's DNS server. It needs root. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requireProgram } from '../../tools/programs.js';
@@ -19,7 +19,7 @@ export interface PodAddress {
 
 export class PodNetwork {
   /** RFC 2544 reserves 198.18.0.0/15 for tests. */
-  readonly #subnet = `198.18.${randomInt(256)}`;
+  readonly #subnet = `198.18.${randomBytes(1).readUInt8()}`;
   readonly #name = `rumeur${process.pid}`;
   readonly #free = [...POD_HOSTS];
   readonly #namespaces = new Set<string>();

@@ -5,19 +5,21 @@ import { requireProgram } from '../../tools/programs.js';
 import { SmallDisk } from '../../tools/small-disk.js';
 import { folder, hold, inUseBy } from '../../unit/storage/lock-holders.js';
 
+const apart = [requireProgram('unshare'), '--map-root-user', '--net'];
+const canUnshare = spawnSync('unshare', [...apart.slice(1), 'true']).status === 0;
+const testWithNamespaces = canUnshare ? test : test.skip;
+const describeWithDisk = SmallDisk.canMount() ? describe : describe.skip;
+
 describe('the directory lock', () => {
-  test('is visible from a container with its own network namespace', async () => {
-    const apart = [requireProgram('unshare'), '--map-root-user', '--net'];
-    if (spawnSync('unshare', [...apart.slice(1), 'true']).status !== 0) return;
+  testWithNamespaces('is visible from a container with its own network namespace', async () => {
     const child = await hold(folder(), apart);
     await expect(lockDirectory(folder())).rejects.toMatchObject(inUseBy(`process ${child.process.pid}`));
   });
 });
 
-describe('a disk', () => {
+describeWithDisk('a disk', () => {
   const withDisk = async (run: (disk: SmallDisk) => Promise<void>): Promise<void> => {
     const disk = SmallDisk.mount(1);
-    if (disk === undefined) return;
     try {
       await run(disk);
     } finally {

@@ -11,15 +11,22 @@ import { requireProgram } from '../../tools/programs.js';
 const VALUE = 'x'.repeat(20_000);
 
 let cluster: Cluster;
-let disk: SmallDisk | undefined;
+let mounted: SmallDisk | undefined;
 beforeEach(() => {
   cluster = new Cluster();
-  disk = SmallDisk.mount(8);
 });
 afterEach(async () => {
   await cluster.stop();
-  disk?.unmount();
+  mounted?.unmount();
+  mounted = undefined;
 });
+
+const describeWithDisk = SmallDisk.canMount() ? describe : describe.skip;
+
+function mountDisk(): SmallDisk {
+  mounted = SmallDisk.mount(8);
+  return mounted;
+}
 
 /** Writes new keys until a write fails. */
 async function writeUntilRejected(
@@ -71,16 +78,15 @@ async function expectRecovery(peer: TestPeer, space: { less(): void; more(): voi
   expect(await listKeys(peer)).toEqual([...written, 'again'].sort());
 }
 
-describe('a full disk', () => {
+describeWithDisk('a full disk', () => {
   test('once space is freed, the peer resumes without a restart and has exactly the acknowledged writes', async () => {
-    if (!disk) return expectRecoveryFromFileLimit();
-    const small = disk;
-    const peer = cluster.configure('one', { port: 0, dataDir: `${small.path}/data` });
-    await expectRecovery(peer, { less: () => small.fill(400_000), more: () => small.release() });
+    const disk = mountDisk();
+    const peer = cluster.configure('one', { port: 0, dataDir: `${disk.path}/data` });
+    await expectRecovery(peer, { less: () => disk.fill(400_000), more: () => disk.release() });
   });
 
   test('the peer stays readable and reports why writes fail, even after a restart', async () => {
-    if (!disk) return;
+    const disk = mountDisk();
     const peer = cluster.configure('one', { port: 0, dataDir: `${disk.path}/data` });
     await peer.start();
     disk.fill(400_000);
@@ -120,24 +126,21 @@ describe('a full disk', () => {
     expect(state?.state).toBe('ok');
     expect(await peer.kill('SIGTERM')).toBe(0);
   });
-
-  /**
-   * Used when the test lacks permission to mount a tmpfs. Simulates a full disk with a file size limit, then
-   * lifts the limit.
-   */
-  async function expectRecoveryFromFileLimit(): Promise<void> {
-    const peer = cluster.configure('one', { port: 0 });
-    peer.launcher = ['bash', '-c', 'ulimit -S -f 1000; exec "$@"', 'peer'];
-    const more = (): void => {
-      execFileSync(requireProgram('prlimit'), ['--pid', String(peer.pid), '--fsize=unlimited']);
-    };
-    await expectRecovery(peer, { less: () => undefined, more });
-  }
 });
 
-describe('a disk that the OS has remounted read-only', () => {
+// This test needs no permission to mount.
+test('once a limit on the file size is lifted, the peer resumes as after a full disk', async () => {
+  const peer = cluster.configure('one', { port: 0 });
+  peer.launcher = ['bash', '-c', 'ulimit -S -f 1000; exec "$@"', 'peer'];
+  const more = (): void => {
+    execFileSync(requireProgram('prlimit'), ['--pid', String(peer.pid), '--fsize=unlimited']);
+  };
+  await expectRecovery(peer, { less: () => undefined, more });
+});
+
+describeWithDisk('a disk that the OS has remounted read-only', () => {
   longTest('the peer stays readable, and accepts writes as soon as the disk is writable again', async () => {
-    if (!disk) return;
+    const disk = mountDisk();
     const peer = cluster.configure('one', { port: 0, dataDir: `${disk.path}/data` });
     await peer.start();
     const { id } = peer;
@@ -163,9 +166,9 @@ describe('a disk that the OS has remounted read-only', () => {
   });
 });
 
-describe('a full disk in a cluster', () => {
+describeWithDisk('a full disk in a cluster', () => {
   test('the peer closes its links, and later catches up on the writes that it missed', async () => {
-    if (!disk) return;
+    const disk = mountDisk();
     const two = await cluster.start('two', { port: 0 });
     const one = await cluster.start('one', { port: 0, dataDir: `${disk.path}/data`, peers: [two.url] });
     await one.connected(1);

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createRandom } from '../../tools/seeds.js';
 import { addItem, type Cart, COUPON_LIMIT } from './app-protocol.js';
 import type { Audience } from './audience.js';
 import { Browser } from './browser.js';
@@ -28,6 +29,7 @@ export class Users {
   readonly #pace: Pace;
   readonly #recorder: Recorder;
   readonly #loops: Promise<void>[] = [];
+  readonly #random = createRandom();
   #lastBroadcastId = 0;
   #isStopped = false;
 
@@ -52,8 +54,12 @@ export class Users {
     await Promise.all(this.#loops);
   }
 
+  #vary(meanMs: number): number {
+    return 2 * meanMs * this.#random.float();
+  }
+
   async #shop(browser: Browser, habit: Habit): Promise<void> {
-    await sleep(vary(MEAN_ARRIVAL_MS));
+    await sleep(this.#vary(MEAN_ARRIVAL_MS));
     let dueAt = performance.now();
     for (;;) {
       for (const request of planVisit(browser.user, habit)) {
@@ -63,7 +69,7 @@ export class Users {
         const isRight = await this.#sendAndCheck(browser, request);
         // A killed peer may have sent the logout to only one other, where the repeat finds no session to end.
         if (method === 'DELETE' && this.#recorder.wasInFlightAtKill(startedAt)) break;
-        dueAt = Math.max(dueAt, performance.now() - MAX_BACKLOG_MS) + vary(this.#pace.shopperMs);
+        dueAt = Math.max(dueAt, performance.now() - MAX_BACKLOG_MS) + this.#vary(this.#pace.shopperMs);
         // Like a redirect, the next request follows a write at once.
         if (method === 'GET') await sleep(Math.max(0, dueAt - performance.now()));
         if (!isRight) break;
@@ -95,7 +101,7 @@ export class Users {
       const sentAt = performance.now();
       const reply = await browser.send('PUT', `/news/${id}`);
       if (reply) audience.expect({ id, sentAt, confirmedAt: performance.now(), sender: reply.appName });
-      await sleep(vary(this.#pace.publisherMs));
+      await sleep(this.#vary(this.#pace.publisherMs));
     }
   }
 
@@ -135,5 +141,3 @@ function classifyMismatch(expected: Cart, body: string): ProblemKind {
   if (expected.user === undefined) return 'undone logouts';
   return body === '{}' ? 'lost logins' : 'wrong carts';
 }
-
-const vary = (meanMs: number): number => 2 * meanMs * Math.random();

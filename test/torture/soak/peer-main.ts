@@ -3,7 +3,7 @@
  * IPC message with its resource usage.
  */
 import { createHook } from 'node:async_hooks';
-import { randomInt, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -21,6 +21,7 @@ const EXPIRING_KEYS_PER_WRITE = 15;
 const config = JSON.parse(process.argv[2] as string) as ConfigInput & { dataDir: string };
 const timers = new Set<{ _destroyed?: boolean }>();
 const stopping = new AbortController();
+let writes = 0;
 
 /** `process.getActiveResourcesInfo` would miss the timers that are unreferenced. */
 function trackTimers(): void {
@@ -59,11 +60,12 @@ function measureUsage(): ResourceUsage {
 }
 
 async function write(peer: Peer): Promise<void> {
+  writes++;
   const keys = Array.from({ length: EXPIRING_KEYS_PER_WRITE }, () => randomUUID());
   await Promise.all([
     ...keys.map((key) => peer.set(key, peer.name, { bucket: 'sessions', ttlMs: 5_000 })),
-    peer.incr(`page${randomInt(10)}`, 1, { bucket: 'visits' }),
-    peer.set(`setting${randomInt(50)}`, peer.name),
+    peer.incr(`page${writes % 10}`, 1, { bucket: 'visits' }),
+    peer.set(`setting${writes % 50}`, peer.name),
   ]);
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../tools/properties.js';
 import { checkValueBytes } from '../../../src/contract/attached-value.js';
 import { isCompactJson } from '../../../src/contract/compact-json.js';
 import { encodeRaw, measureDepth } from '../../../src/contract/key-value-validation.js';
@@ -88,5 +88,5 @@ test('the two forms of a value convert into each other', () => {
     expect(toValueText(bytes)).toBe(stored);
     expect(measureValueBytes(stored)).toBe(bytes.length);
   });
-  fc.assert(property);
+  fc.assert(property, { numRuns: 100 });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../tools/properties.js';
 import { getPropertyText, splitJson } from '../../../src/contract/json-text.js';
 
 /** JSON text with a space after every comma and colon. */
@@ -10,6 +10,7 @@ test('splits an array into the unchanged texts of its items', () => {
     fc.property(fc.array(anyJson), (items) => {
       expect(splitJson(`[${items.join(',')}]`)).toEqual(items);
     }),
+    { numRuns: 100 },
   );
   expect(splitJson(' [ ] ')).toEqual([]);
 });

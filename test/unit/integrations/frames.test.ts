@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../tools/properties.js';
 import { type Frame, FrameReader, FrameWriter } from '../../../src/integrations/socket-io/frames.js';
 
 const LOSS = '<loss>';
@@ -26,7 +26,7 @@ test('lines of any length arrive whole', () => {
     const lines = sizes.map((size, i) => i.toString(36) + 'x'.repeat(size));
     return read(write(lines)).join() === lines.join();
   });
-  fc.assert(property);
+  fc.assert(property, { numRuns: 100 });
 });
 
 test.each([

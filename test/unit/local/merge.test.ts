@@ -1,5 +1,5 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../tools/properties.js';
 import { copyJson, isEqual } from '../../../src/local/json.js';
 import { acceptIfEqual, merge } from '../../../src/local/merge.js';
 import { CONFLICT, type Resolve } from '../../../src/local/types.js';

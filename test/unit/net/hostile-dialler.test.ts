@@ -13,6 +13,7 @@ import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';
 import { open } from './raw-http.js';
+import { drawBytes } from '../../tools/seeds.js';
 
 const MAX_MESSAGE_BYTES = 100_000;
 
@@ -81,7 +82,7 @@ describe('invalid input on the peer path', () => {
   const nested = (open: string, close: string): string => open.repeat(5000) + close.repeat(5000);
   const beforeJoining: [string, string | Buffer][] = [
     ['random text', 'what is this'],
-    ['random bytes', randomBytes(1000)],
+    ['random bytes', drawBytes(1000)],
     ['an Engine.IO packet of no type', '9'],
     ['an Engine.IO ping, which only the server may send', '2'],
     ['an empty Engine.IO message', '4'],
@@ -167,7 +168,7 @@ describe('invalid input on the peer path', () => {
   test('delivers any bytes as a message without inspecting them', async () => {
     const ws = await dialRaw(victim.port);
     const all = [
-      randomBytes(1),
+      drawBytes(1),
       Buffer.alloc(0),
       Buffer.from(nested('[', ']')),
       randomBytes(MAX_MESSAGE_BYTES),

@@ -6,8 +6,9 @@ import { describe, expect, test } from '@jest/globals';
 import { lockDirectory } from '../../../src/storage/lock/directory-lock.js';
 import { sampleRows } from '../../tools/long.js';
 import { folder, hold, inUseBy, start } from './lock-holders.js';
+import { createRandom } from '../../tools/seeds.js';
 
-const onLinux = process.platform === 'linux' ? test : test.skip;
+const testOnLinux = process.platform === 'linux' ? test : test.skip;
 
 async function lockAndRelease(directory: string): Promise<void> {
   const lock = await lockDirectory(directory);
@@ -49,7 +50,7 @@ describe('the directory lock', () => {
     expect(child.process.exitCode).toBe(0);
   });
 
-  onLinux('leaves no files behind, including those of rejected and killed processes', async () => {
+  testOnLinux('leaves no files behind, including those of rejected and killed processes', async () => {
     await holdAndKill();
     await mkdir(join(folder(), 'in-use.killed-while-trying'));
     await writeFile(join(folder(), 'in-use.killed-while-trying', 'socket'), '');
@@ -62,7 +63,7 @@ describe('the directory lock', () => {
 });
 
 describe('an unresponsive holder', () => {
-  onLinux('keeps the lock while it is suspended, even with a full backlog', async () => {
+  testOnLinux('keeps the lock while it is suspended, even with a full backlog', async () => {
     const child = await hold();
     child.process.kill('SIGSTOP');
     await expect(lockDirectory(folder())).rejects.toMatchObject(inUseBy('another process'));
@@ -74,7 +75,7 @@ describe('an unresponsive holder', () => {
     expect(await child.release()).toEqual({ at: 'released' });
   });
 
-  onLinux('keeps the lock when many clients connect and stay connected', async () => {
+  testOnLinux('keeps the lock when many clients connect and stay connected', async () => {
     const child = await hold();
     const clients = await connectMany(800);
     await expect(lockDirectory(folder())).rejects.toMatchObject({ code: 'IN_USE' });
@@ -109,11 +110,12 @@ describe('competing processes that are killed at random times', () => {
         // A holder writes its id several times in a row.
         return entries.filter((entry, at) => entry !== entries[at - 1]);
       };
+      const random = createRandom();
       // On a busy machine, many processes are killed before they get the lock. Keep starting processes until
       // the lock has been acquired often enough.
       const runRacers = async (): Promise<void> => {
         for (let started = 1; ; started++) {
-          const lifetimeMs = 50 * started + Math.random() * 250;
+          const lifetimeMs = 50 * started + random.float() * 250;
           await start([mode, directory, journal, `${lifetimeMs}`]).ended;
           if (started < 4) continue;
           const turnsSoFar = await readTurns();

@@ -32,7 +32,7 @@ export interface SinkTestTarget {
    * append-only target, it returns the state that a consumer derives from the messages.
    */
   read(): Promise<Map<string, unknown>>;
-  /** The same target with a wrong credential that contains `WRONG_SECRET`. */
+  /** The same target with a wrong credential that contains `WRONG_SECRET`. `describeSink` needs it. */
   readonly toWithWrongSecret?: object;
   /** A value of less than 1 MiB that this target rejects. */
   readonly rejectedValue?: Json;
@@ -242,7 +242,7 @@ function testFailures(fixture: SinkFixture, harness: SinkHarness): void {
 
   test('reports a wrong credential with a hint, and does not reveal it', async () => {
     const to = fixture.target.toWithWrongSecret;
-    if (to === undefined) return;
+    expect(to).toBeDefined();
     const openAndWrite = async (): Promise<unknown> => {
       const { sink } = await fixture.open({}, to);
       return sink.write(toBatch('1', createRecord('a', 1)));

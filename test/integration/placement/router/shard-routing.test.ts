@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../../tools/properties.js';
 import type { Reply } from '../../../../src/contract/operation.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import type { Caller } from '../../../../src/services/define-operation.js';

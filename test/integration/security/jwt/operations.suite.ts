@@ -49,11 +49,12 @@ describe('a JWT with grants on everything', () => {
     const isForbidden = !ALLOWED.includes(name);
     const { error } = await call(socket, name, ...args.map(({ example }) => example));
     expect(error?.code === 'FORBIDDEN').toBe(isForbidden);
-    if (!http) return;
-    const method = 'method' in http ? http.method : 'GET';
-    const response = await send(peer, signer.sign(name), http.path.replace(/\{\w+\}/, 'x'), method);
-    await response.body?.cancel();
-    expect(response.status === 403).toBe(isForbidden);
+    if (http) {
+      const method = 'method' in http ? http.method : 'GET';
+      const response = await send(peer, signer.sign(name), http.path.replace(/\{\w+\}/, 'x'), method);
+      await response.body?.cancel();
+      expect(response.status === 403).toBe(isForbidden);
+    }
   });
 
   test('gets no new option without a review of what that option opens', () => {

@@ -69,13 +69,6 @@ const PEER_FAULT_PAUSE_MS = 3000;
 const OUTAGE_MS = 1500;
 const TOKEN_TTL_MS = 15_000;
 
-/** Returns the seeds that `RUMEUR_SEED` and `RUMEUR_SEEDS` select. */
-export function listSeeds(defaultCount: number): number[] {
-  const first = Number(process.env['RUMEUR_SEED'] ?? 1);
-  const length = Number(process.env['RUMEUR_SEEDS'] ?? defaultCount);
-  return Array.from({ length }, (_, i) => first + i);
-}
-
 const pick = <T>(random: Random, items: readonly T[]): T => random.pick(items) as T;
 
 export class RandomCheck {

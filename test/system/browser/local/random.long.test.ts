@@ -6,12 +6,12 @@ import {
   type CheckOptions,
   type CheckResult,
   DEVICE_FAULTS,
-  listSeeds,
   PEER_FAULTS,
   RandomCheck,
 } from './random-check.js';
 import { LEADER_BUCKET, LWW_BUCKET } from './secure-cluster.js';
 import type { Patch } from './site.js';
+import { listSeeds } from '../../../tools/seeds.js';
 
 /** The reply to an upload settles its writes, and the receipt in the feed does not. */
 const SETTLE_BY_REPLY: Patch[] = [

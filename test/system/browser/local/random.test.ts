@@ -2,8 +2,9 @@
 import { expect, test } from '@jest/globals';
 import { closeAfterEach } from '../../../tools/close-after-each.js';
 import { OfflineFixture } from './offline-fixture.js';
-import { DEVICE_FAULTS, listSeeds, RandomCheck } from './random-check.js';
+import { DEVICE_FAULTS, RandomCheck } from './random-check.js';
 import { LEADER_BUCKET } from './secure-cluster.js';
+import { listSeeds } from '../../../tools/seeds.js';
 
 const track = closeAfterEach();
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../../tools/properties.js';
 import { RecencyMap } from '../../../../src/client/cache/recency-map.js';
 
 test('knows the least recently used key after any sequence of calls', () => {
@@ -15,5 +15,6 @@ test('knows the least recently used key after any sequence of calls', () => {
         expect(map.oldestKey).toBe([...oldestFirst][0]);
       }
     }),
+    { numRuns: 100 },
   );
 });

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../../tools/properties.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { compareEntries, type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { counter } from '../../../../src/model/policies/counter.js';
@@ -28,5 +28,6 @@ test('adding concurrent totals in one step equals admitting each of them', () =>
       const concurrent = counter.findConcurrent?.(cell, incoming) ?? [];
       expect(cell.concat(concurrent).sort(compareEntries)).toEqual(admitAll(cell, concurrent));
     }),
+    { numRuns: 100 },
   );
 });

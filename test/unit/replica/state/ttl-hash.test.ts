@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import fc from '../../../tools/properties.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { SetHash } from '../../../../src/model/state-hash.js';
 import { hashEntry } from '../../../tools/hash-entry.js';
@@ -35,5 +35,6 @@ test('the TTL hash covers exactly the stored values that expire after the cutoff
         expect(hash.isEmpty).toBe(stored.length === 0);
       }
     }),
+    { numRuns: 100 },
   );
 });

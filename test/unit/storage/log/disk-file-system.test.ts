@@ -15,7 +15,7 @@ import { basename, join } from 'node:path';
 import { DiskFileSystem } from '../../../../src/storage/log/disk-file-system.js';
 import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
 
-const onLinux = process.platform === 'linux' ? test : test.skip;
+const testOnLinux = process.platform === 'linux' ? test : test.skip;
 /** Windows can keep the name of a deleted file until the file is closed. */
 const testWithImmediateUnlink = process.platform === 'win32' ? test.skip : test;
 
@@ -35,14 +35,19 @@ afterEach(async () => {
 const append = (name: string, text: string): Promise<unknown> =>
   new Promise((resolve) => fs.append(name, [Buffer.from(text)], resolve));
 
+testWithImmediateUnlink('a removed file is no longer listed', () => {
+  fs.create('1.log');
+  fs.create('2.log');
+  fs.remove(['1.log']);
+  expect(fs.list()).toEqual(['2.log']);
+});
+
 test('removed files stay readable until the next removal', async () => {
   for (const name of ['1.log', '2.log']) {
     fs.create(name);
     await append(name, `in ${name}`);
   }
   fs.remove(['1.log']);
-  // Windows can list a deleted file until it is closed.
-  if (process.platform !== 'win32') expect(fs.list()).toEqual(['2.log']);
   expect(fs.read('1.log', 3, 5).toString()).toBe('1.log');
   fs.remove(['2.log']);
   expect(fs.list()).not.toContain('1.log');
@@ -65,23 +70,26 @@ test('plain and synchronous writes append in order, also to an older file', asyn
   expect(readFileSync(join(directory, '1.log'), 'utf8')).toBe(`abcd${'e'.repeat(2000)}f`);
 });
 
-onLinux('synchronous writes replace preallocated zeros, which a finished file no longer has', async () => {
-  const appendAndFlush = (text: string): Promise<unknown> =>
-    new Promise((resolve) => fs.appendAndFlush('1.log', [Buffer.from(text)], resolve));
-  const earlier = 'a'.repeat(10_000);
-  fs.create('1.log');
-  await append('1.log', earlier);
-  await appendAndFlush('b');
-  const { size } = fs.identify('1.log');
-  await append('1.log', 'c');
-  await appendAndFlush('d');
-  expect(fs.identify('1.log').size).toBe(size);
-  expect(fs.read('1.log', earlier.length, 4).toString()).toBe('bcd\0');
-  fs.create('2.log');
-  expect(readFileSync(join(directory, '1.log'), 'utf8')).toBe(`${earlier}bcd`);
-});
+testOnLinux(
+  'synchronous writes replace preallocated zeros, which a finished file no longer has',
+  async () => {
+    const appendAndFlush = (text: string): Promise<unknown> =>
+      new Promise((resolve) => fs.appendAndFlush('1.log', [Buffer.from(text)], resolve));
+    const earlier = 'a'.repeat(10_000);
+    fs.create('1.log');
+    await append('1.log', earlier);
+    await appendAndFlush('b');
+    const { size } = fs.identify('1.log');
+    await append('1.log', 'c');
+    await appendAndFlush('d');
+    expect(fs.identify('1.log').size).toBe(size);
+    expect(fs.read('1.log', earlier.length, 4).toString()).toBe('bcd\0');
+    fs.create('2.log');
+    expect(readFileSync(join(directory, '1.log'), 'utf8')).toBe(`${earlier}bcd`);
+  },
+);
 
-onLinux('only the newest file is open with O_DSYNC', async () => {
+testOnLinux('only the newest file is open with O_DSYNC', async () => {
   const listSynchronous = (): string[] =>
     readdirSync('/proc/self/fd').flatMap((fd) => {
       try {
@@ -142,7 +150,7 @@ test('isStillLinked is false for a file that was moved or replaced', async () =>
   for (const name of ['2.log', '3.log']) expect(await fs.isStillLinked(name)).toBe(false);
 });
 
-onLinux('an unreadable block is returned as zeros', async () => {
+testOnLinux('an unreadable block is returned as zeros', async () => {
   // Reading unmapped memory through /proc/self/mem fails like reading a bad sector. The read below starts in
   // unmapped memory and ends in the first mapping, which is the executable.
   const start = parseInt(readFileSync('/proc/self/maps', 'latin1'), 16);
