@@ -171,11 +171,8 @@ export class PeerNode {
       tables,
       httpAuth: security?.httpAuth,
       loginCommand: commandLine?.loginCommand,
-      refusalCounts: security?.refusalCounts,
       demoPeerUrls: faultInjector?.urls,
       diskSpace: () => measureDiskSpace(config),
-      readActivity: () => engine.inspector.activity,
-      readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });
     this.#socketIo = this.#attachClients(tables);
   }
@@ -309,7 +306,7 @@ export class PeerNode {
       createBackup: () => backupStreams.create(),
       onLog: (event) => writeLogEvent(this.logger, event),
     });
-    status.backupSchedule = this.#backupScheduler;
+    status.addBackupSchedule(this.#backupScheduler);
   }
 
   async #hostConnectors(): Promise<void> {

@@ -33,10 +33,10 @@ export const NEXT_RELEASE: readonly Patch[] = [
   // New fields in the status replies to peers, in the replies to clients, and in the checkpoints of the log.
   [
     'services/diagnostics/cluster-monitor',
-    /JSON\.stringify\((buildNodeSummary\(.*\))\);/,
+    /JSON\.stringify\((this\.#summarize\(.*\))\);/,
     'JSON.stringify($1, (_, one) => (one?.id || one?.role || one?.policy ? { ...one, added: 1 } : one));',
   ],
-  ['services/status/peer-reporter', 'identity: this.#engine.inspector.describeCluster()', '$&, added: 1'],
+  ['reporting/snapshot/build-peer-report', 'identity: snapshot.clusterIdentity', '$&, added: 1'],
   ['storage/log/log', 'format: LOG_FORMAT,', '$& added: 1,'],
 ];
 

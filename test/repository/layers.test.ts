@@ -39,10 +39,12 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   integrations: ['model', 'contract'],
   // The `rumeur` sink uses the public client as its driver.
   connectors: ['model', 'contract', 'client/connect', 'security/server-verification/fingerprint-agent'],
+  // Every report is therefore derived from a snapshot, and never from the engine or a service.
   reporting: ['model', 'contract'],
   backup: ['model', 'protocol', 'contract', 'storage/disk-errors', 'storage/optional-file-features'],
   services: [
     ...['model', 'protocol', 'config', 'net', 'security', 'contract', 'backup'],
+    'reporting/snapshot',
     'runtime/engine',
     // The following files contain only data types and pure helpers. None of them gives access to the replica.
     'replica/anti-entropy/delta-source',
@@ -61,7 +63,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage/log/file-system',
     'storage/optional-file-features',
   ],
-  server: ['model', 'net', 'contract', 'services/dispatcher', 'services/auth'],
+  server: ['model', 'net', 'contract', 'reporting/snapshot', 'services/dispatcher', 'services/auth'],
   node: [...ENGINE_LAYERS, 'contract', 'backup', 'client', 'connectors', 'services', 'server'],
 };
 /** The pure layers, which must not use I/O, timers, promises, clocks, randomness or the environment. */

@@ -9,7 +9,7 @@ import type {
   SyncCheck,
 } from '../../src/contract/schemas/status.js';
 import type { VerifyOptions } from '../../src/contract/types/verify-options.js';
-import type { Health } from '../../src/contract/types/health.js';
+import type { Readiness } from '../../src/contract/types/health.js';
 import type { QuorumOutcome } from '../../src/services/kv/writes/write-quorum.js';
 import type { Explanation } from '../../src/contract/types/explain-key-result.js';
 import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types/rows.js';
@@ -32,9 +32,8 @@ export class FakeService {
   readonly monitor = {
     loadQuery: throwNoCluster,
     nodeSummary: throwNoCluster,
-    recentMetrics: throwNoCluster,
-    injectFault: throwNoCluster,
   };
+  readonly recorder = { read: throwNoCluster };
   readonly clients = new ClientTable();
   readonly watches = new Set<Watch>();
   readonly #buckets: Map<string, Map<string, Row>>;
@@ -107,12 +106,8 @@ export class FakeService {
     return lww;
   }
 
-  readiness(): Health {
-    return this.health();
-  }
-
-  health(): Health {
-    return { replica: undefined, store: undefined, sync: undefined, writes: undefined };
+  readiness(): Readiness {
+    return { replica: undefined, store: undefined, sync: undefined, notReady: undefined };
   }
 
   snapshot(): never {

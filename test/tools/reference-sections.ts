@@ -8,7 +8,7 @@ import { PROGRAM_NAME } from '../../cli/program-name.js';
 import type { Resource } from '../../src/contract/operation.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { CAPACITIES } from '../../src/model/base/table-definitions.js';
-import { COUNTERS, GAUGES } from '../../src/server/http/monitoring/metrics.js';
+import { COUNTERS, GAUGES } from '../../src/reporting/snapshot/metric-definitions.js';
 import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.js';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
 import { buildJsonSchema, type Field } from './config-fields.js';
@@ -190,7 +190,10 @@ const renderGauges = (): string =>
 const renderCounters = (): string =>
   table(
     ['Metric', 'Description'],
-    Object.values(COUNTERS).map(([name, help]) => [code(`rumeur_${name}`), escapeProse(help)]),
+    COUNTERS.filter(({ labelNames }) => !labelNames).map(({ name, help }) => [
+      code(`rumeur_${name}`),
+      escapeProse(help),
+    ]),
   );
 
 /** Maps the `resource` of an operation to a description of the data for which the caller needs permission. */

@@ -404,6 +404,20 @@ export const status = z.strictObject({
 /** The state of a peer, and its view of the cluster. @interface */
 export type Status = Infer<typeof status>;
 
+/** The parts of `Status` that describe replication. */
+export type ReplicationStatus = Pick<
+  Status,
+  | 'buckets'
+  | 'peers'
+  | 'inSync'
+  | 'replacedMembers'
+  | 'unreachedSeeds'
+  | 'activeView'
+  | 'deferredUntil'
+  | 'restoredBackup'
+  | 'refusedPeers'
+>;
+
 export const syncCheck = z.strictObject({
   /** True if the peer is ready, all live peers have responded, and all have the writes from before the call. */
   inSync: z.boolean(),

@@ -1,4 +1,5 @@
 import type { BucketWarning } from '../schemas/buckets.js';
+import type { NotReady } from '../schemas/status.js';
 import type { BackupStatus, ReplacedMember, WriteError } from '../schemas/shared-reply-fields.js';
 
 /** Formats a write error as one line. */
@@ -40,8 +41,8 @@ export function isBackupOverdue({ everyMs, ageMs }: BackupStatus, uptimeMs: numb
   return timeWithoutBackupMs > 2 * everyMs + BACKUP_TOLERANCE_MS;
 }
 
-/** The problems of a peer. Each field is a short description, or `undefined` if that check passes. */
-export interface Health {
+/** The checks that decide whether a peer is alive and ready. A check that passes is `undefined`. */
+export interface Readiness {
   /**
    * Describes a problem that a restart would fix. Lost connections to neighbours are not reported here, and
    * neither is a full disk.
@@ -54,6 +55,6 @@ export interface Health {
    * replication is paused because the heap is full.
    */
   readonly sync: string | undefined;
-  /** Set if writes to at least one bucket would fail. */
-  readonly writes: string | undefined;
+  /** Why `/readyz` fails: the problem of `store` or of `sync`, with the peers that this peer waits for. */
+  readonly notReady: NotReady | undefined;
 }

@@ -1,6 +1,12 @@
 import type { LinkSummary } from '../../contract/schemas/diagnostics.js';
 import type { PeerRef, WriteError } from '../../contract/schemas/shared-reply-fields.js';
-import type { BucketInfo, LinkOutcome, PeerInfo, Status } from '../../contract/schemas/status.js';
+import type {
+  BucketInfo,
+  LinkOutcome,
+  PeerInfo,
+  ReplicationStatus,
+  Status,
+} from '../../contract/schemas/status.js';
 import type { ClusterIdentity } from '../../contract/types/peer-report.js';
 import {
   type BucketName,
@@ -61,20 +67,6 @@ import { findWriteError } from './find-write-error.js';
 import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.js';
 import { MAX_ZONE_RTT_MS } from '../../contract/limits.js';
 import { findLinkUrl, findPeerUrl, mayBeRemoteLoopback } from '../../replica/core/peer-addresses.js';
-
-/** The parts of `Status` that describe replication. */
-export type ReplicationStatus = Pick<
-  Status,
-  | 'buckets'
-  | 'peers'
-  | 'inSync'
-  | 'replacedMembers'
-  | 'unreachedSeeds'
-  | 'activeView'
-  | 'deferredUntil'
-  | 'restoredBackup'
-  | 'refusedPeers'
->;
 
 /**
  * Builds read-only reports from the state of the current replica. Services use these reports instead of

@@ -54,9 +54,8 @@ export async function catchUp(
 ): Promise<CatchUpResult> {
   const { engine, status, consensus } = dependencies;
   await status.whenReady(getMaxStallMs(dependencies)).catch((error: unknown) => {
-    const { store, sync } = status.health();
     if (engine.state.error) throw engine.state.error;
-    const reason = store ?? sync ?? String(error);
+    const reason = status.readiness().notReady?.reason ?? String(error);
     throw createCatchingUpError(reason);
   });
   const isSelected: BucketFilter = (name) => selected?.includes(name) ?? true;

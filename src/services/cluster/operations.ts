@@ -158,7 +158,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
         bucket === undefined
           ? await cluster.checkSync(wait)
           : await syncBucket(caller, placement.resolve(bucket).storedNames);
-      const notReady = status.findNotReady();
+      const { notReady } = status.readiness();
       return { value: notReady ? toFailedCheck(notReady) : check };
     },
   }),

@@ -5,11 +5,12 @@ import type { PeerId } from '../../model/base/ids.js';
 import { isJson } from '../../model/base/is-json.js';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import { createDialFailure, type DialFailure } from '../../model/links/dial-failures.js';
+import type { Config } from '../../config/config.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import { trySpend } from '../../replica/core/rate-limits.js';
 import { fetchSummary } from './fetch-summary.js';
 import { type DiskCheckup, measureDisk } from './measure-disk.js';
-import type { LocalState } from './node-summary.js';
+import type { StatusService } from '../status/status-service.js';
 import { pollUntil } from '../../contract/poll-until.js';
 import type { Engine } from '../../runtime/engine.js';
 import { startDiskTimer } from '../../storage/flush-times.js';
@@ -33,10 +34,11 @@ export function checkLinks(engine: Engine, since?: number): number {
 
 export interface CheckupContext {
   readonly eventLoop: EventLoopMonitor;
-  readonly secureChannels?: SecureChannelProvider | undefined;
-  /** `undefined` for a store in memory. */
-  readonly dataDir: string | undefined;
-  readState(): LocalState;
+  readonly engine: Engine;
+  readonly config: Config;
+  readonly status: Pick<StatusService, 'snapshot'>;
+  /** Absent if security is off. */
+  readonly security: { readonly secureChannels: SecureChannelProvider } | undefined;
 }
 
 /**
@@ -59,8 +61,8 @@ export class Checkups {
    */
   async run(requester: PeerId): Promise<Checkup | undefined> {
     if (!trySpend(this.#budget, performance.now(), 1)) return undefined;
-    const { engine, ownStatus } = this.#context.readState();
-    this.#context.eventLoop.probeFor(LINK_TEST.timeoutMs);
+    const { engine, status, eventLoop } = this.#context;
+    eventLoop.probeFor(LINK_TEST.timeoutMs);
     const since = performance.now() - FRESH_PING_MS;
     const linkTest = pollUntil(() => checkLinks(engine, since) === 0, LINK_TEST);
     const isRequester = requester === engine.peerId;
@@ -76,7 +78,7 @@ export class Checkups {
         const { reason, ...code } = failure;
         return { peer, url, error: reason, ...code };
       });
-    const { certificateExpiresAt, jwtKeys, temporary } = ownStatus;
+    const { certificateExpiresAt, jwtKeys, temporary } = status.snapshot().self;
     const [disk] = await Promise.all([this.#testDisk(), linkTest]);
     return {
       ...disk,
@@ -89,7 +91,7 @@ export class Checkups {
 
   /** Returns why `url` does not lead to `peer`, or `undefined` if it does. */
   async #dial(peer: PeerId, url: string): Promise<DialFailure | undefined> {
-    const fetched = await fetchSummary(url, CHECKUP_TIMEOUT_MS, this.#context.secureChannels);
+    const fetched = await fetchSummary(url, CHECKUP_TIMEOUT_MS, this.#context.security?.secureChannels);
     if ('reason' in fetched) return fetched;
     if (!isJson(fetched.text)) return createDialFailure('notAPeer');
     const summary = JSON.parse(fetched.text) as { id?: unknown } | null;
@@ -99,8 +101,8 @@ export class Checkups {
   }
 
   async #testDisk(): Promise<DiskCheckup> {
-    const { dataDir } = this.#context;
-    if (dataDir === undefined) return {};
+    const { storage, dataDir } = this.#context.config;
+    if (storage === 'memory') return {};
     this.#diskTest ??= measureDisk(dataDir).finally(() => (this.#diskTest = undefined));
     const diskError = `a test write took more than ${CHECKUP_TIMEOUT_MS / 1000} s`;
     const readMs = startDiskTimer();

@@ -1,12 +1,15 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
-import { readLocalMetrics, buildNodeSummary, type SummaryRequest } from './node-summary.js';
+import type { Checkup, NodeSummary, RecentWrite, WriteArrival } from '../../contract/schemas/diagnostics.js';
+import { splitSetMemberKey } from '../../model/policies/set.js';
+import { dotToText } from '../../model/vector/dot.js';
+import type { StatusResponse, StatusRequest, TracedWrite } from '../../protocol/messages.js';
+import { buildNodeSummary } from '../../reporting/snapshot/build-node-summary.js';
+import type { Engine } from '../../runtime/engine.js';
 import { SAMPLE_INTERVAL_MS } from './metrics-recorder.js';
 import { checkLinks, Checkups } from './checkup.js';
-import type { Fault } from '../../contract/demo-fault.js';
-import type { Checkup, DemoTopology, RecentMetrics } from '../../contract/schemas/diagnostics.js';
-import type { ClusterQuery, MonitorContext } from './cluster-query.js';
+import type { ClusterQuery, MonitorContext, SummaryRequest } from './cluster-query.js';
 
+/** The maximum number of recent local writes in a peer's summary. */
+const MAX_RECENT_WRITES = 4;
 /** With longer blocks of the event loop, a checkup would end too late, and the peer would look unreachable. */
 const MAX_CHECKUP_BLOCK_MS = 500;
 
@@ -20,34 +23,31 @@ export class ClusterMonitor {
   constructor(context: MonitorContext) {
     this.#context = context;
     this.#checkups = new Checkups(context);
+    const { status, clients, calls, eventLoop, recorder } = context;
     const sample = (): void => {
-      const local = context.readState();
-      local.clients.endInterval();
-      const metrics = readLocalMetrics(local);
-      const blockedMs = context.eventLoop.endInterval();
-      const calls = context.calls.endInterval();
-      context.recorder.endInterval({ ...metrics, ...calls, blockedMs }, performance.now());
+      clients.endInterval();
+      const measured = { ...calls.endInterval(), blockedMs: eventLoop.endInterval() };
+      recorder.endInterval(status.snapshot(), measured, performance.now());
     };
     this.#timer = setInterval(sample, SAMPLE_INTERVAL_MS).unref();
   }
 
-  recentMetrics(): RecentMetrics {
-    return this.#context.recorder.read();
-  }
-
-  async injectFault(fault: Fault): Promise<DemoTopology> {
-    const { faultInjector } = this.#context;
-    if (faultInjector) return faultInjector.injectFault(fault);
-    throw new RumeurError('FORBIDDEN', 'faults can only be injected into a demo cluster', {
-      hint: 'start one with `rumeur demo`',
-    });
-  }
-
   nodeSummary(request: SummaryRequest = {}, checkup?: Checkup): string {
-    const local = this.#context.readState();
     // The next query then shows whether a slow link has recovered.
-    checkLinks(local.engine);
-    return JSON.stringify(buildNodeSummary(local, request, checkup));
+    checkLinks(this.#context.engine);
+    return JSON.stringify(this.#summarize(request, checkup));
+  }
+
+  /** Uses only state that the peer keeps anyway, so it adds no cost to writes. */
+  #summarize({ traced = [], maxClients }: SummaryRequest, checkup?: Checkup): NodeSummary {
+    const context = this.#context;
+    return buildNodeSummary(context.status.snapshot(), {
+      traced,
+      writes: listRecentWrites(context),
+      arrivals: traced.map((write) => describeArrival(context, write)),
+      ...(checkup && { checkup }),
+      ...(maxClients !== undefined && { callers: context.clients.list(maxClients) }),
+    });
   }
 
   handleMessage(message: StatusRequest | StatusResponse): void {
@@ -57,7 +57,12 @@ export class ClusterMonitor {
     }
     const { sender: to, round, checkupFor } = message;
     const respond = (checkup?: Checkup): void =>
-      this.#context.enqueue({ kind: 'statusResponse', to, round, text: this.nodeSummary(message, checkup) });
+      this.#context.engine.enqueue({
+        kind: 'statusResponse',
+        to,
+        round,
+        text: this.nodeSummary(message, checkup),
+      });
     const eventLoop = this.#context.eventLoop.read();
     const isTooBlocked = eventLoop?.isBlocked && eventLoop.longestMs > MAX_CHECKUP_BLOCK_MS;
     if (checkupFor === undefined || isTooBlocked) {
@@ -77,7 +82,7 @@ export class ClusterMonitor {
    */
   async loadQuery(): Promise<ClusterQuery> {
     const { ClusterQuery } = await import('./cluster-query.js');
-    this.#query ??= new ClusterQuery(this.#context, this.#checkups);
+    this.#query ??= new ClusterQuery(this.#context, this.#checkups, (request) => this.#summarize(request));
     return this.#query;
   }
 
@@ -85,4 +90,30 @@ export class ClusterMonitor {
     clearInterval(this.#timer);
     this.#context.eventLoop.stop();
   }
+}
+
+function describeArrival({ engine, provenance }: MonitorContext, write: TracedWrite): WriteArrival | null {
+  const arrival = provenance.findArrival(write.bucket, write);
+  if (!arrival) return null;
+  if (arrival.from) return arrival;
+  // Only the peer that made the write reports its key.
+  return { at: arrival.at, key: findKey(engine, write) };
+}
+
+const listRecentWrites = ({ engine, provenance }: MonitorContext): RecentWrite[] =>
+  provenance.listRecentWrites(MAX_RECENT_WRITES).flatMap((write) => {
+    const key = findKey(engine, write);
+    return key === undefined ? [] : { bucket: write.bucket, version: dotToText(write), key, at: write.at };
+  });
+
+/**
+ * Returns the key that a write changed. If the write changed a member of a set, returns the key of that set.
+ */
+function findKey(engine: Engine, { bucket, writerId, seq }: TracedWrite): string | undefined {
+  const { view, error } = engine.state;
+  if (error) return undefined;
+  const [entry] = view.dots(bucket, writerId, seq, seq, 'rising');
+  if (!entry) return undefined;
+  const state = engine.buckets().find(({ name }) => name === bucket);
+  return state?.policy.storesSetMembers ? splitSetMemberKey(entry.key).key : entry.key;
 }

@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
 import type { StatusRequest, TracedWrite } from '../../protocol/messages.js';
-import { nameClusterStatus, nameWrite } from '../status/display-names.js';
+import { nameClusterStatus, nameWrite } from '../../reporting/snapshot/display-names.js';
+import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.js';
+import type { Engine } from '../../runtime/engine.js';
 import { ResponseCollector, type PeerResponse } from './response-collector.js';
 import type { MetricsRecorder } from './metrics-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
@@ -11,15 +13,16 @@ import type {
   ClusterPeer,
   DemoTopology,
   ClusterStatus,
+  NodeSummary,
   Trace,
   WriteId,
 } from '../../contract/schemas/diagnostics.js';
 import type { FaultInjector } from './fault-injector.js';
-import type { ReplicaInput } from '../../replica/core/inputs-and-effects.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { CHECKUP_TIMEOUT_MS, checkLinks, type Checkups, type CheckupContext } from './checkup.js';
 import { fetchSummary } from './fetch-summary.js';
-import { buildNodeSummary, listExpectedPeers, type LocalState } from './node-summary.js';
+import type { ClientTable } from './client-table.js';
+import type { ProvenanceLog } from './provenance-log.js';
 import type { ClientList } from '../../contract/schemas/clients.js';
 import type { ClientSource } from './client-usage.js';
 import { markCaller, mergeClients } from './merge-clients.js';
@@ -69,26 +72,41 @@ export interface MonitorContext extends CheckupContext {
   readonly faultInjector: FaultInjector | undefined;
   readonly recorder: MetricsRecorder;
   readonly calls: CallRecorder;
-  /** Returns the current time, in milliseconds since 1970. */
-  clock(): number;
-  /** Passes a `ReplicaInput` to the replica, if the replica is running. */
-  enqueue(input: ReplicaInput): void;
+  readonly clients: ClientTable;
+  readonly provenance: ProvenanceLog;
+  /** Milliseconds since 1970. */
+  readonly wallClock: () => number;
+}
+
+export type SummaryRequest = Partial<Pick<StatusRequest, 'traced' | 'maxClients'>>;
+
+/**
+ * Lists the peers that should answer a status query: all members, and all other peers with a known address.
+ */
+function listExpectedPeers({ inspector }: Engine): ExpectedPeer[] {
+  return inspector.knownPeers().map((peer) => {
+    const { id, name, url } = peer;
+    return { id: id ?? url ?? '', name, url, silentMs: inspector.measureSilenceMs(peer) };
+  });
 }
 
 const listAwaited = ({ awaited }: ResponseCollector): ExpectedPeer[] =>
   awaited.map((id) => ({ id, name: null, url: null }));
 
-function correctUrl(peer: ClusterPeer, { engine }: LocalState): ClusterPeer {
+function correctUrl(peer: ClusterPeer, engine: Engine): ClusterPeer {
   const { id, url, status } = peer;
   if (!status || url === null || id === engine.peerId) return peer;
   return { ...peer, url: engine.inspector.correctReportedUrl(id as PeerId, url) };
 }
 
-function addCheckup(peer: ClusterPeer, checkup: Checkup | undefined, local: LocalState): ClusterPeer {
+function addCheckup(
+  peer: ClusterPeer,
+  checkup: Checkup | undefined,
+  { speed, links }: StatusSnapshot,
+): ClusterPeer {
   if (!checkup || !peer.status) return peer;
   // The checkup has measured the links and the event loop since the summary was built.
-  const links = local.engine.inspector.responsiveLinks();
-  return { ...peer, status: { ...peer.status, ...local.describeSpeed(), links, checkup } };
+  return { ...peer, status: { ...peer.status, ...speed, links, checkup } };
 }
 
 /**
@@ -98,6 +116,7 @@ function addCheckup(peer: ClusterPeer, checkup: Checkup | undefined, local: Loca
 export class ClusterQuery {
   readonly #checkups: Checkups;
   readonly #context: MonitorContext;
+  readonly #summarize: (request: SummaryRequest) => NodeSummary;
   readonly #lagTable = new LagTable();
   readonly #sampler = new TraceSampler();
   #round = 0;
@@ -114,7 +133,12 @@ export class ClusterQuery {
   #nextClients: Promise<ClientList> | undefined;
   #clientLimit = 0;
 
-  constructor(context: MonitorContext, checkups: Checkups) {
+  constructor(
+    context: MonitorContext,
+    checkups: Checkups,
+    summarize: (request: SummaryRequest) => NodeSummary,
+  ) {
+    this.#summarize = summarize;
     this.#context = context;
     this.#checkups = checkups;
   }
@@ -143,7 +167,7 @@ export class ClusterQuery {
       this.#last = this.#nextClients.catch(() => undefined);
     }
     const list = await this.#nextClients;
-    const ownName = this.#context.readState().ownStatus.name;
+    const ownName = this.#context.config.name;
     return { ...list, clients: markCaller(list.clients.slice(0, limit), ownName, caller) };
   }
 
@@ -152,13 +176,11 @@ export class ClusterQuery {
     const limit = this.#clientLimit;
     this.#nextClients = undefined;
     this.#clientLimit = 0;
-    const local = this.#context.readState();
-    const known = listExpectedPeers(local);
+    const known = listExpectedPeers(this.#context.engine);
     const peerCount = known.length + 1;
     this.#readyAt = performance.now() + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * peerCount);
     const request = { traced: [], maxClients: Math.min(limit, Math.ceil(MAX_GATHERED_CLIENTS / peerCount)) };
-    const own = buildNodeSummary(local, request);
-    const collector = new ResponseCollector(own, () => this.#context.clock(), new Map());
+    const collector = new ResponseCollector(this.#summarize(request), this.#context.wallClock, new Map());
     // The peer with the busiest client may be the slowest to respond.
     await this.#queryLinkedPeers(collector, request, MAX_ROUND_MS);
     return mergeClients(collector.responses, [...known, ...listAwaited(collector)]);
@@ -178,7 +200,7 @@ export class ClusterQuery {
       new TraceBuilder(name);
     this.#traced.set(id, builder);
     await this.queryPeers();
-    return nameWrite(this.#context.readState().engine.placement, builder.trace);
+    return nameWrite(this.#context.engine.placement, builder.trace);
   }
 
   /** Ignores responses to earlier rounds. */
@@ -192,7 +214,7 @@ export class ClusterQuery {
     // This round starts now, so later callers must wait for a new one.
     this.#next = undefined;
     this.#traced = new Map<string, TraceBuilder>();
-    const checkupFor = this.#wantsCheckup ? this.#context.readState().engine.peerId : undefined;
+    const checkupFor = this.#wantsCheckup ? this.#context.engine.peerId : undefined;
     this.#wantsCheckup = false;
     const minWaitMs = this.#minWaitMs;
     this.#minWaitMs = QUIET_MS;
@@ -203,25 +225,25 @@ export class ClusterQuery {
     const pendingRound = this.#gather(traced, checkupFor, minWaitMs);
     const [round, checkup] = await Promise.all([pendingRound, pendingCheckup]);
     const { responses, expected, demo } = round;
-    const local = this.#context.readState();
+    const { engine, recorder } = this.#context;
+    const snapshot = this.#context.status.snapshot();
     this.#readyAt = startedAt + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * responses.length);
     const silent = findMissing(responses, expected);
     for (const [index, builder] of builders.entries()) builder.update(responses, index, silent);
     const peers = this.#lagTable.update(responses, expected, startedAt);
-    const { recorder } = this.#context;
-    const convergenceTimes = this.#sampler.update(responses, this.#context.clock());
+    const convergenceTimes = this.#sampler.update(responses, snapshot.clock);
     recorder.addClusterStatus(peers, convergenceTimes);
     const status = {
       self: (responses[0] as PeerResponse).id,
       peers: peers.map((peer) =>
-        peer.id === checkupFor ? addCheckup(peer, checkup, local) : correctUrl(peer, local),
+        peer.id === checkupFor ? addCheckup(peer, checkup, snapshot) : correctUrl(peer, engine),
       ),
       writes: this.#sampler.latest.map(({ propagation }) => propagation),
       writesPerSecond: recorder.writesPerSecond,
-      clock: local.clock,
+      clock: snapshot.clock,
       ...(demo && { demo }),
     };
-    const named = nameClusterStatus(local.engine.placement, status, local.describePlacement().placement);
+    const named = nameClusterStatus(snapshot.placement, status, snapshot.placed.placement);
     return { status: named, responses, silent };
   }
 
@@ -230,27 +252,26 @@ export class ClusterQuery {
     checkupFor: PeerId | undefined,
     minWaitMs: number,
   ): Promise<RoundResult> {
-    const context = this.#context;
-    const local = context.readState();
-    checkLinks(local.engine);
-    const own = buildNodeSummary(local, { traced });
-    const vectors = new Map(local.engine.buckets().map(({ name, vector }) => [name, vector.clone()]));
-    const collector = new ResponseCollector(own, () => context.clock(), vectors);
-    if (context.faultInjector) {
-      const { demo, reports } = await context.faultInjector.gather(traced);
+    const { engine, faultInjector, security, wallClock } = this.#context;
+    checkLinks(engine);
+    const own = this.#summarize({ traced });
+    const vectors = new Map(engine.buckets().map(({ name, vector }) => [name, vector.clone()]));
+    const collector = new ResponseCollector(own, wallClock, vectors);
+    if (faultInjector) {
+      const { demo, reports } = await faultInjector.gather(traced);
       for (const text of reports) collector.add(text);
       const demoPeers = demo.peers.map(({ name, url }) => ({ id: url, name, url }));
-      const expected = [...listExpectedPeers(context.readState()), ...demoPeers];
+      const expected = [...listExpectedPeers(engine), ...demoPeers];
       return { responses: collector.responses, expected, demo };
     }
     await this.#queryLinkedPeers(collector, { traced, ...(checkupFor && { checkupFor }) }, minWaitMs);
     // If a response reports another peer as unreachable, include that peer in the result without probing it.
     const reportedUnreachable = collector.responses.flatMap(({ unreachable }) => unreachable);
     const timeoutMs = checkupFor ? CHECKUP_TIMEOUT_MS : PROBE_TIMEOUT_MS;
-    const missing = findMissing(collector.responses, listExpectedPeers(context.readState()));
+    const missing = findMissing(collector.responses, listExpectedPeers(engine));
     const probes = missing.map(async (peer, i): Promise<ExpectedPeer[]> => {
       if (peer.url === null || i >= MAX_PROBES) return [peer];
-      const fetched = await fetchSummary(peer.url, timeoutMs, context.secureChannels);
+      const fetched = await fetchSummary(peer.url, timeoutMs, security?.secureChannels);
       if ('reason' in fetched) {
         const { reason, ...code } = fetched;
         return [{ ...peer, lastError: reason, ...code }];
@@ -275,8 +296,8 @@ export class ClusterQuery {
   ): Promise<void> {
     if (collector.isComplete) return;
     this.#round++;
-    this.#context.enqueue({ kind: 'statusRequest', round: this.#round, ...request });
-    const { inspector } = this.#context.readState().engine;
+    this.#context.engine.enqueue({ kind: 'statusRequest', round: this.#round, ...request });
+    const { inspector } = this.#context.engine;
     const isSuspected = (id: string): boolean => inspector.isSuspected(id as PeerId);
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {

@@ -3,7 +3,6 @@ import type { Explanation } from '../../contract/types/explain-key-result.js';
 import type { WriterId } from '../../model/base/ids.js';
 import { STAMP_ZERO, stampFromText } from '../../model/timestamp.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import type { Stamp } from '../../model/timestamp.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList, ChangeSource, Delivery, LogEvent } from '../../replica/core/inputs-and-effects.js';
@@ -11,39 +10,32 @@ import type { EngineListener } from '../../runtime/engine.js';
 import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import type { KvService } from '../kv/kv-service.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
-import { nameWrite } from '../status/display-names.js';
-import type { StatusDependencies, StatusService } from '../status/status-service.js';
+import { nameWrite } from '../../reporting/snapshot/display-names.js';
+import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
+import type { LatencyTracker } from '../status/latency-tracker.js';
 import type { ClearInfo } from '../../contract/schemas/clients.js';
 import { ClientTable } from './client-table.js';
 import { ClusterMonitor } from './cluster-monitor.js';
 import { Explainer } from './explainer.js';
-import type { FaultInjector } from './fault-injector.js';
 import { MetricsRecorder } from './metrics-recorder.js';
 import { ProvenanceLog } from './provenance-log.js';
-import type { LocalState } from './node-summary.js';
+import type { MonitorContext } from './cluster-query.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
-import type { ThrottledCallers } from '../auth/throttled-callers.js';
 import { CallRecorder } from './call-recorder.js';
-import { EventLoopMonitor } from './event-loop-monitor.js';
-import { MAX_LISTED_PEERS } from '../../contract/limits.js';
 
 /** The dependencies of `DiagnosticsService`. */
-export interface DiagnosticsDependencies extends Pick<
-  StatusDependencies,
-  'engine' | 'config' | 'wallClock' | 'latency' | 'ephemeral'
+interface DiagnosticsDependencies extends Omit<
+  MonitorContext,
+  'calls' | 'clients' | 'provenance' | 'recorder'
 > {
-  readonly lagGuard: { readonly hasDelayedReads: boolean };
   readonly kv: KvService;
   readonly reads: ReaderProvider;
-  readonly status: StatusService;
+  readonly ephemeral: EphemeralService;
+  readonly latency: LatencyTracker;
   readonly tables: TableRegistry;
   readonly onLog: (event: LogEvent) => void;
-  /** Set only in a demo cluster. */
-  readonly faultInjector: FaultInjector | undefined;
-  /** Absent if security is off. */
-  readonly secureChannels: SecureChannelProvider | undefined;
   readonly security:
-    { readonly throttled: ThrottledCallers; readonly refusalCounts: ReadonlyMap<string, number> } | undefined;
+    (MonitorContext['security'] & { readonly refusalCounts: ReadonlyMap<string, number> }) | undefined;
 }
 
 /** Explains where the value of a key came from, traces writes, and collects the status of all peers. */
@@ -51,27 +43,22 @@ export class DiagnosticsService implements EngineListener {
   readonly monitor: ClusterMonitor;
   readonly clients = new ClientTable();
   readonly calls: CallRecorder;
-  readonly #eventLoop = new EventLoopMonitor();
+  readonly recorder = new MetricsRecorder(performance.now());
   readonly #dependencies: DiagnosticsDependencies;
   readonly #provenance = new ProvenanceLog();
-  readonly #recorder = new MetricsRecorder(performance.now());
 
   constructor(dependencies: DiagnosticsDependencies) {
-    const { engine, config, faultInjector, secureChannels, tables, wallClock, security, onLog } =
-      dependencies;
+    const { config, tables, security, onLog } = dependencies;
     this.#dependencies = dependencies;
     this.#provenance.registerTables(tables);
     this.calls = new CallRecorder(config.log.slowCallMs, onLog, security?.refusalCounts);
+    const { calls, clients, recorder } = this;
     this.monitor = new ClusterMonitor({
-      calls: this.calls,
-      eventLoop: this.#eventLoop,
-      faultInjector,
-      secureChannels,
-      dataDir: config.storage === 'memory' ? undefined : config.dataDir,
-      recorder: this.#recorder,
-      clock: () => Math.floor(wallClock()),
-      readState: () => this.#describePeer(),
-      enqueue: (input) => engine.enqueue(input),
+      ...dependencies,
+      calls,
+      clients,
+      recorder,
+      provenance: this.#provenance,
     });
   }
 
@@ -126,7 +113,7 @@ export class DiagnosticsService implements EngineListener {
     // latency.
     const isReplicated = from !== undefined && from.via !== 'repair';
     const delayMs = isReplicated ? this.#dependencies.latency.recordArrivals(count, stamp, at) : undefined;
-    this.#recorder.addWrites(count, delayMs);
+    this.recorder.addWrites(count, delayMs);
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {
@@ -139,44 +126,5 @@ export class DiagnosticsService implements EngineListener {
 
   onClose(): void {
     this.monitor.close();
-  }
-
-  #describePeer(): LocalState {
-    const { engine, wallClock, status } = this.#dependencies;
-    return {
-      engine,
-      ownStatus: status.describeSelf(),
-      callCounters: status.callCounters,
-      clock: Math.floor(wallClock()),
-      provenance: this.#provenance,
-      clients: this.clients,
-      findNotReady: () => status.findNotReady(),
-      describeLimits: () => status.describeLimits(),
-      describeSpeed: () => this.#describeSpeed(),
-      describePlacement: () => status.describePlacement(),
-      buckets: () => this.#describeBuckets(),
-    };
-  }
-
-  #describeSpeed(): ReturnType<LocalState['describeSpeed']> {
-    const { engine, security, lagGuard } = this.#dependencies;
-    const { flushMs } = engine.inspector;
-    const eventLoop = this.#eventLoop.read();
-    const throttled = security?.throttled.list() ?? [];
-    const lateHolders = engine.inspector.listLateHolders().slice(0, MAX_LISTED_PEERS);
-    return {
-      ...(lateHolders.length > 0 && { lateHolders }),
-      ...(eventLoop && { eventLoop }),
-      ...(lagGuard.hasDelayedReads && { isLagging: true }),
-      ...(flushMs !== undefined && { flushMs }),
-      ...(throttled.length > 0 && { throttled }),
-    };
-  }
-
-  #describeBuckets(): ReturnType<LocalState['buckets']> {
-    const { kv, status } = this.#dependencies;
-    const buckets = Object.entries(kv.buckets());
-    const checked = buckets.map(([name, info]) => [name, { ...info, ...status.checkBucket(name) }] as const);
-    return Object.fromEntries(checked);
   }
 }

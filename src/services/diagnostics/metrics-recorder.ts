@@ -5,7 +5,7 @@ import type {
   RecentMetrics,
   ClusterPeer,
 } from '../../contract/schemas/diagnostics.js';
-import type { CallCounters } from '../status/status-service.js';
+import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.js';
 import type { CallMetrics } from './call-recorder.js';
 
 export const SAMPLE_INTERVAL_MS = 2_000;
@@ -14,18 +14,6 @@ const MAX_SAMPLES = 300;
 type LagFields = Pick<MetricsSample, 'behind' | 'unreachable'>;
 type RatioFields = Pick<MetricsSample, 'redundancy' | 'valueCacheHitRate' | 'callsPerPacket'>;
 
-/** The cumulative status counters from which a sample's ratios are computed. */
-interface SampledCounters extends CallCounters {
-  readonly pushesReceived: number;
-  readonly pushesDuplicate: number;
-}
-
-/** The state of a peer at the end of a sample interval. */
-export interface LocalMetrics
-  extends LagFields, Pick<MetricsSample, 'at' | 'links' | 'memoryBytes' | 'diskBytes' | 'flushMs'> {
-  readonly counters: SampledCounters;
-}
-
 /** Keeps the last ten minutes of metric samples in a buffer of fixed size. */
 export class MetricsRecorder {
   readonly #ring: { readonly point: MetricsSample; readonly convergenceLatency: readonly number[] }[] = [];
@@ -33,11 +21,11 @@ export class MetricsRecorder {
   #replicationLatency: number[] = [];
   #convergenceLatency: number[] = [];
   #clusterLag: LagFields | undefined;
-  #before: { readonly now: number; readonly counters?: SampledCounters };
+  #before: { readonly now: number; readonly counters: StatusSnapshot['counters'] };
 
   /** @param now monotonic time in milliseconds */
   constructor(now: number) {
-    this.#before = { now };
+    this.#before = { now, counters: {} };
   }
 
   get writesPerSecond(): number {
@@ -69,20 +57,28 @@ export class MetricsRecorder {
 
   /** Ends the current interval and stores its sample. */
   endInterval(
-    { counters, ...metrics }: LocalMetrics & CallMetrics & Pick<MetricsSample, 'blockedMs'>,
+    snapshot: Pick<StatusSnapshot, 'clock' | 'counters' | 'load' | 'resources' | 'unreachable'>,
+    measured: CallMetrics & Pick<MetricsSample, 'blockedMs'>,
     now: number,
   ): void {
+    const { counters, load } = snapshot;
     const before = this.#before;
-    const { behind, unreachable } = this.#clusterLag ?? metrics;
+    const getIncrease = (name: string): number => (counters[name] ?? 0) - (before.counters[name] ?? 0);
+    const behind = this.#clusterLag?.behind ?? load.behind;
+    const unreachable =
+      this.#clusterLag?.unreachable ?? snapshot.unreachable.flatMap(({ name, url }) => name ?? url ?? []);
     const elapsedMs = Math.max(1, now - before.now);
     const point = {
-      ...metrics,
+      at: snapshot.clock,
+      ...load,
+      diskBytes: snapshot.resources.disk?.fileBytes ?? null,
+      ...measured,
       writesPerSecond: roundToHundredths((1000 * this.#writes) / elapsedMs),
       replicationLatency: summarizeLatency(this.#replicationLatency),
       convergenceLatency: summarizeLatency(this.#convergenceLatency),
-      ...computeRatios(before.counters, counters),
-      topicGaps: counters.topicGaps - (before.counters?.topicGaps ?? 0),
-      laggedReads: counters.laggedReads - (before.counters?.laggedReads ?? 0),
+      ...computeRatios(getIncrease),
+      topicGaps: getIncrease('topicGaps'),
+      laggedReads: getIncrease('laggedReads'),
       behind: Object.fromEntries(Object.entries(behind).slice(0, MAX_LISTED_PEERS)),
       unreachable: unreachable.slice(0, MAX_LISTED_PEERS),
     };
@@ -105,9 +101,9 @@ export class MetricsRecorder {
   }
 }
 
-function computeRatios(before: SampledCounters | undefined, after: SampledCounters): RatioFields {
-  const getIncrease = (name: keyof SampledCounters): number => {
-    const increase = after[name] - (before?.[name] ?? 0);
+function computeRatios(getChange: (counter: string) => number): RatioFields {
+  const getIncrease = (counter: string): number => {
+    const increase = getChange(counter);
     // A counter resets when the replica restarts. Its increase is then unknown.
     return increase < 0 ? NaN : increase;
   };

@@ -11,7 +11,7 @@ import type { CurrentWrite } from '../../contract/types/explain-key-result.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { type AuthContext, defineOperation, type Operation } from '../define-operation.js';
 import type { ExplainedValue, ValueOf } from '../../contract/operations/operation-map.js';
-import { invalidArgument } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import type { PeerSummary } from '../../contract/schemas/diagnostics.js';
 import { ALL_KEYS, CLUSTER } from '../../model/security/grant.js';
 
@@ -151,7 +151,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     resource: 'cluster',
     http: { method: 'GET', path: '/recent-metrics' },
     uses: ['diagnostics'],
-    handler: ({ services }) => ({ value: services.diagnostics.monitor.recentMetrics() }),
+    handler: ({ services }) => ({ value: services.diagnostics.recorder.read() }),
   }),
   defineOperation({
     name: 'fault',
@@ -162,9 +162,12 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'everything',
     http: { method: 'POST', path: '/fault' },
-    uses: ['diagnostics'],
-    handler: async ({ services }, [fault]) => ({
-      value: await services.diagnostics.monitor.injectFault(fault),
-    }),
+    uses: ['faultInjector'],
+    handler: async ({ services: { faultInjector } }, [fault]) => {
+      if (faultInjector) return { value: await faultInjector.injectFault(fault) };
+      throw new RumeurError('FORBIDDEN', 'faults can only be injected into a demo cluster', {
+        hint: 'start one with `rumeur demo`',
+      });
+    },
   }),
 ];

@@ -105,7 +105,7 @@ export class ResponseCollector {
     if (this.#size > MAX_TOTAL_CHARACTERS) return false;
     if (this.#responses.size >= MAX_MEMBERS) return false;
     if (!isJson(text)) return false;
-    const response = parseResponse(JSON.parse(text), this.#own.clock, this.#clock());
+    const response = parseResponse(JSON.parse(text), this.#own.clock, Math.floor(this.#clock()));
     if (response?.cluster !== this.#own.cluster) return false;
     if (!this.#responses.has(response.id)) this.#keep(response);
     return true;

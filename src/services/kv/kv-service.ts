@@ -107,11 +107,6 @@ export class KvService implements Reads, EngineListener {
     return this.#engine.bucket(bucket).policy;
   }
 
-  buckets(): Record<string, BucketInfo> {
-    const rows = this.#engine.buckets().map(({ name }) => [name, this.describe(name)] as const);
-    return Object.fromEntries(rows);
-  }
-
   describe(name: string): BucketInfo {
     const bucket = this.#engine.bucket(name);
     return this.#engine.inspector.describeBucket(bucket, this.#ephemeral.countExpiring(bucket.name));

@@ -1,5 +1,5 @@
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
-import type { Health } from '../../contract/types/health.js';
+import type { Readiness } from '../../contract/types/health.js';
 import type { NotReady } from '../../contract/schemas/status.js';
 import { describeWait } from '../../contract/wait-errors.js';
 import type { Engine } from '../../runtime/engine.js';
@@ -14,9 +14,6 @@ import { START_OVER_HINT } from '../../model/base/absent-peer-hints.js';
  * fails.
  */
 const MAX_RECOVERY_MS = 60_000;
-
-/** The checks that decide whether a peer is alive and ready. */
-export type Readiness = Omit<Health, 'writes'>;
 
 export interface HealthDependencies {
   readonly engine: Engine;
@@ -43,19 +40,13 @@ export class HealthChecker {
 
   check(): Readiness {
     const startupProblem = this.#updateStartup();
-    const running = this.#checkRunningPeer();
-    return { ...running, sync: running.sync ?? startupProblem?.reason };
-  }
-
-  /** Returns the reason for which `/readyz` fails, if it does. */
-  findNotReady(): NotReady | undefined {
-    const startupProblem = this.#updateStartup();
-    const { store, sync } = this.#checkRunningPeer();
+    const { replica, store, sync } = this.#checkRunningPeer();
     const reason = store ?? sync;
-    return reason === undefined ? startupProblem : { reason, waitingFor: [] };
+    const notReady = reason === undefined ? startupProblem : { reason, waitingFor: [] };
+    return { replica, store, sync: sync ?? startupProblem?.reason, notReady };
   }
 
-  #checkRunningPeer(): Readiness {
+  #checkRunningPeer(): Omit<Readiness, 'notReady'> {
     const { engine, wallClock } = this.#dependencies;
     const { inspector, state, writeRefusal } = engine;
     const { failure } = inspector.resources();

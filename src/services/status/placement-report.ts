@@ -1,28 +1,23 @@
 import type { Config } from '../../config/config.js';
-import type {
-  BucketDetails,
-  BucketHolder,
-  NamedBucketWarning,
-  PlacementSummary,
-} from '../../contract/schemas/buckets.js';
+import type { BucketHolder, NamedBucketWarning, PlacementSummary } from '../../contract/schemas/buckets.js';
 import type { Status } from '../../contract/schemas/status.js';
 import type { Engine } from '../../runtime/engine.js';
-
-export type PlacementReport = Pick<Status, 'placement' | 'bucketWarnings'>;
+import type { PlacementService } from '../placement/placement-service.js';
 
 /**
- * Condenses the details of buckets into the fields of a status. It omits the warnings of a bucket that this
- * peer is not meant to serve, because they would be permanent, and the holders report any real problem.
+ * Condenses the buckets that are not plain into the fields of a status. It omits the warnings of a bucket that
+ * this peer is not meant to serve, because they would be permanent, and the holders report any real problem.
  */
 export function reportPlacement(
   engine: Engine,
   config: Config,
-  buckets: readonly (readonly [name: string, BucketDetails])[],
-): PlacementReport {
+  buckets: PlacementService,
+): Pick<Status, 'placement' | 'bucketWarnings'> {
   const placed = new Map<string, PlacementSummary>();
   const bucketWarnings: NamedBucketWarning[] = [];
-  for (const [bucket, details] of buckets) {
-    const { policy, on, shards, replicas, placement, warnings } = details;
+  for (const { name, uniqueName: bucket } of buckets.list()) {
+    if (engine.placement.isPlain(name)) continue;
+    const { policy, on, shards, replicas, placement, warnings } = buckets.show(bucket);
     const holders = placement.flatMap((shard) => shard.holders);
     const access = findAccess(engine, config, holders);
     if (on.length > 0 || shards !== null) {

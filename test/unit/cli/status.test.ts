@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { formatStatus } from '../../../cli/commands/status.js';
 import { formatGossipStats } from '../../../cli/format/gossip-stats.js';
-import { filterByBucket } from '../../../src/services/status/filter-by-bucket.js';
+import { filterByBucket } from '../../../src/reporting/snapshot/build-status.js';
 import type { BucketStatus, PeerSync, Status } from '../../../src/contract/schemas/status.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 

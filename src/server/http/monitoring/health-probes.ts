@@ -1,11 +1,15 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { Health } from '../../../contract/types/health.js';
+import { formatWriteError } from '../../../contract/types/health.js';
 import { HTTP_STATUS } from '../../../model/base/http-status.js';
+import { listWriteErrors } from '../../../reporting/snapshot/list-write-errors.js';
+import type { StatusSnapshot } from '../../../reporting/snapshot/status-snapshot.js';
 import { canReadCluster } from '../../../services/auth/allow-all.js';
 import type { Services } from '../../../services/dispatcher.js';
 
+type Check = 'replica' | 'store' | 'sync' | 'writes';
+
 /** The health checks that each probe runs. */
-const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
+const PROBES: Readonly<Record<string, readonly Check[]>> = {
   livez: ['replica'],
   readyz: ['store', 'sync'],
 };
@@ -21,24 +25,26 @@ const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
 export function addHealthProbes(app: FastifyInstance, services: Services): void {
   for (const [name, checks] of Object.entries(PROBES)) {
     app.get(`/${name}`, (request, reply) =>
-      sendProbe(name, checks, services.status.health(), request, reply),
+      sendProbe(name, checks, services.status.snapshot(), request, reply),
     );
   }
 }
 
 function sendProbe(
   name: string,
-  baseChecks: readonly (keyof Health)[],
-  health: Health,
+  baseChecks: readonly Check[],
+  snapshot: StatusSnapshot,
   request: FastifyRequest,
   reply: FastifyReply,
 ): FastifyReply {
   const query = request.query as object;
   const isReadiness = name === 'readyz';
+  const [writeError] = isReadiness ? listWriteErrors(snapshot).values() : [];
+  const health = { ...snapshot.readiness, writes: writeError && formatWriteError(writeError) };
   const requiresWrites = isReadiness && 'writes' in query;
   const checks = [...baseChecks];
   if (requiresWrites) checks.push('writes');
-  const warning = isReadiness && !requiresWrites ? health.writes : undefined;
+  const warning = requiresWrites ? undefined : health.writes;
   const isHealthy = checks.every((check) => health[check] === undefined);
   const showsReasons = canReadCluster(request.server.getAuthContext(request));
   const redact = (reason: string): string => (showsReasons ? reason : 'reason withheld');

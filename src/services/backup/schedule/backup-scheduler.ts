@@ -41,7 +41,7 @@ interface SchedulerDependencies {
   readonly engine: Engine;
   readonly config: Config;
   readonly schedule: NonNullable<Config['backup']>;
-  readonly status: Pick<StatusService, 'health' | 'status'>;
+  readonly status: Pick<StatusService, 'readiness' | 'status'>;
   readonly createBackup: () => AsyncIterable<Uint8Array>;
   readonly onLog: (event: LogEvent) => void;
 }
@@ -122,9 +122,8 @@ export class BackupScheduler {
     const records = this.#read();
     // After the clock was set back, every failure would seem to precede the start, and be retried at once.
     this.#startedAt = Math.min(this.#startedAt, engine.now());
-    const { store, sync } = status.health();
     // A peer that has not caught up, or was evicted, may lack both data and the record of the last backup.
-    const isReady = store === undefined && sync === undefined;
+    const isReady = status.readiness().notReady === undefined;
     if (!isReady || !isDue(records, this.#self, engine.now())) {
       this.#dueSince = undefined;
       return false;

@@ -182,8 +182,8 @@ test('for a write superseded during a partition, the sampler reports how long a 
 });
 
 /** Returns the state of a peer after some intervals of constant load. */
-const createMetrics = (intervals: number): Parameters<MetricsRecorder['endInterval']>[0] => ({
-  at: intervals,
+const createSnapshot = (intervals: number): Parameters<MetricsRecorder['endInterval']>[0] => ({
+  clock: intervals,
   counters: {
     pushesReceived: 150 * intervals,
     pushesDuplicate: 50 * intervals,
@@ -194,25 +194,24 @@ const createMetrics = (intervals: number): Parameters<MetricsRecorder['endInterv
     topicGaps: 3 * intervals,
     laggedReads: 5 * intervals,
   },
-  links: 2,
-  behind: {},
+  load: { links: 2, behind: {}, memoryBytes: 1, flushMs: null },
   unreachable: [],
-  memoryBytes: 1,
-  diskBytes: null,
-  flushMs: null,
+  resources: { readOnly: false },
+});
+const NO_CALLS = {
   blockedMs: 0,
   callsPerSecond: 0,
   errorsPerSecond: 0,
   refusalsPerSecond: 0,
   callLatency: null,
-});
+};
 
 test('the recorder keeps the last ten minutes of an hour of samples', () => {
   const recorder = new MetricsRecorder(0);
   for (let i = 1; i <= 1_800; i++) {
     for (let ms = 1; ms <= 100; ms++) recorder.addWrites(1, ms);
     recorder.addClusterStatus([], [i]);
-    recorder.endInterval(createMetrics(i), 2_000 * i);
+    recorder.endInterval(createSnapshot(i), NO_CALLS, 2_000 * i);
   }
   const { points, convergenceLatency } = recorder.read();
   // Ten minutes are 300 intervals of two seconds: numbers 1,501 to 1,800.
@@ -232,7 +231,7 @@ test('the recorder keeps the last ten minutes of an hour of samples', () => {
 
 test('a sample has no ratios if the counters have not changed, or were reset', () => {
   const recorder = new MetricsRecorder(0);
-  for (const intervals of [2, 2, 1]) recorder.endInterval(createMetrics(intervals), 0);
+  for (const intervals of [2, 2, 1]) recorder.endInterval(createSnapshot(intervals), NO_CALLS, 0);
   const unknown = { redundancy: null, valueCacheHitRate: null, callsPerPacket: null };
   expect(recorder.read().points.slice(1)).toMatchObject([unknown, unknown]);
 });

@@ -1,28 +1,21 @@
 import { expect, test } from '@jest/globals';
 import type { PeerState } from '../../../../src/contract/schemas/status.js';
 import type { PeerReport } from '../../../../src/contract/types/peer-report.js';
-import type { Engine } from '../../../../src/runtime/engine.js';
-import type { ConsensusService } from '../../../../src/services/consensus/consensus-service.js';
-import type { Readiness } from '../../../../src/services/status/health-checker.js';
+import type { StatusSnapshot } from '../../../../src/reporting/snapshot/status-snapshot.js';
 import { PeerReporter } from '../../../../src/services/status/peer-reporter.js';
 
 /** Returns the report of a peer that knows 98 live peers without a link, and then one neighbour. */
 function createReport(neighbourState: PeerState): PeerReport {
   const others = Array.from({ length: 98 }, (_, i) => ({ id: `n${i}`, url: `http://n${i}`, state: 'alive' }));
   const rows = [...others, { id: 'neighbour', url: 'http://neighbour', state: neighbourState }];
-  const ignore = (): undefined => undefined;
-  const engine = {
-    inspector: {
-      isPartialView: true,
-      peers: () => rows,
-      findWriteError: ignore,
-      findAuthenticatedUrl: ignore,
-      describeCluster: ignore,
-    },
+  const snapshot = {
+    self: { name: 'one' },
+    readiness: {},
+    overlay: { peers: rows, isPartialView: true },
     placement: { getLabels: () => ({}), catalog: { list: () => [] } },
-  } as unknown as Engine;
-  const consensus = { buckets: new Map(), findDefaultName: ignore } as unknown as ConsensusService;
-  const reporter = new PeerReporter('one', engine, consensus, () => ({}) as Readiness);
+    leaderships: new Map(),
+  } as unknown as StatusSnapshot;
+  const reporter = new PeerReporter(() => snapshot);
   return reporter.report({ isAllowed: () => true }, true);
 }
 

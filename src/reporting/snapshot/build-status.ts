@@ -1,6 +1,49 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
-import type { PeerSync, Status } from '../../contract/schemas/status.js';
+import type { BucketStatus, PeerSync, Status } from '../../contract/schemas/status.js';
+import { nameReplication } from './display-names.js';
+import { listWriteErrors } from './list-write-errors.js';
+import type { StatusSnapshot } from './status-snapshot.js';
+
+/** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
+export function buildStatus(snapshot: StatusSnapshot, bucket?: string): Status {
+  const { replication, bucketChecks, dns, backup, limitWarnings } = snapshot;
+  const { notReady } = snapshot.readiness;
+  const checked = addToBuckets(replication.buckets, (stored) => bucketChecks[stored]);
+  const named = nameReplication(snapshot.placement, { ...replication, buckets: checked });
+  const writeErrors = listWriteErrors(snapshot);
+  const full: Status = {
+    ...snapshot.self,
+    ...snapshot.resources,
+    ...(dns && { dns }),
+    ...(backup && { backup }),
+    clock: snapshot.clock,
+    ...named,
+    buckets: addToBuckets(named.buckets, (name) => {
+      const writeError = writeErrors.get(name);
+      return writeError && { writeError };
+    }),
+    ...snapshot.placed,
+    ...(limitWarnings.length > 0 && { limitWarnings }),
+    latency: snapshot.latency,
+    counters: snapshot.counters,
+  };
+  const status = filterByBucket(full, bucket);
+  if (!notReady) return status;
+  // A peer that is not ready is not in sync, even if it has all the writes of its neighbours.
+  const buckets = addToBuckets(status.buckets, () => ({ inSync: false }));
+  return { ...status, buckets, notReady, inSync: false };
+}
+
+function addToBuckets(
+  buckets: Status['buckets'],
+  getFields: (name: string) => Partial<BucketStatus> | undefined,
+): Status['buckets'] {
+  const entries = Object.entries(buckets).map(
+    ([name, bucket]) => [name, { ...bucket, ...getFields(name) }] as const,
+  );
+  return Object.fromEntries(entries);
+}
 
 /** Keeps the entries of the selected bucket. Returns `undefined` if there are none. */
 type Filter = <T>(byBucket?: Readonly<Record<string, T>>) => Record<string, T> | undefined;

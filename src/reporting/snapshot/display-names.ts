@@ -4,11 +4,16 @@
  */
 import { MAX_GC_BLOCKERS } from '../../contract/limits.js';
 import type { BucketSummary, ClusterStatus, LinkSummary } from '../../contract/schemas/diagnostics.js';
-import type { BucketLag, BucketStatus, PeerSync, Status } from '../../contract/schemas/status.js';
+import type {
+  BucketLag,
+  BucketStatus,
+  PeerSync,
+  ReplicationStatus,
+  Status,
+} from '../../contract/schemas/status.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.js';
-import type { ReplicationStatus } from '../../runtime/engine.js';
 
 /** Returns the name under which reports show a stored bucket. */
 export function toDisplayName(placement: PlacementView, stored: string): string {
