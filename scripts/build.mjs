@@ -131,6 +131,11 @@ function isInstalled(name) {
   return folders.some((folder) => existsSync(`${folder}/${name}`));
 }
 
+// npm 10 runs the script `prepare` even for `npm pack --ignore-scripts`. The tests pack in that way, and a build
+// would delete files that other tests are running.
+const { npm_command: npmCommand, npm_config_ignore_scripts: ignoresScripts } = process.env;
+if (npmCommand === 'pack' && ignoresScripts === 'true') process.exit(0);
+
 if (process.argv.includes('--bundles')) {
   if (!isInstalled('esbuild')) installBasicPackages();
   await buildBundles();

@@ -103,3 +103,11 @@ describe('cli.js in a built clone', () => {
     expect(runNode('cli.js', 'get').status).not.toBe(0);
   });
 });
+
+test('npm pack --ignore-scripts builds nothing, although npm 10 runs the script prepare', () => {
+  const env = { ...process.env, npm_command: 'pack', npm_config_ignore_scripts: 'true' };
+  const options = { cwd: ROOT, env, encoding: 'utf8' } as const;
+  const { status, stderr } = spawnSync(process.execPath, ['scripts/build.mjs', '--package'], options);
+  expect(stderr).toBe('');
+  expect(status).toBe(0);
+});
