@@ -5,6 +5,7 @@ process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
 const ALL = ['**/*.test.ts'];
 const LONG = ['**/*.long.test.ts'];
+const SIMULATIONS = ['**/test/simulation/**/*.test.ts'];
 const SYSTEM = ['**/test/system/**/*.test.ts'];
 /** Give a suite this suffix if it takes more than about 5 s alone, so that `npm test` stays under 2 minutes. */
 const SLOW = ['**/*.slow.test.ts'];
@@ -15,6 +16,8 @@ const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`)
 const GROUPS = {
   // `npm test`: needs only Node.js.
   core: [...ALL, ...exclude(SLOW, SYSTEM, LONG)],
+  // `npm run test:simulations`: needs only Node.js.
+  simulations: [...SIMULATIONS, ...exclude(LONG)],
   // `npm run test:e2e`: needs other programs, such as a browser or a proxy.
   e2e: [...SLOW, ...SYSTEM, ...exclude(LONG)],
   // `npm run test:e2e -- --no-system`: needs only Node.js and POSIX utilities, such as cp and mkfifo.
@@ -22,6 +25,13 @@ const GROUPS = {
   // `npm run test:long`: every test, in its long form.
   long: ALL,
 };
+
+/**
+ * These numbers keep two cores busy. A simulation never waits, and an end-to-end test spends about half of its time
+ * waiting for timers and other processes.
+ */
+const WORKERS = { simulations: 2, e2e: 5 };
+const DEFAULT_WORKERS = 3;
 
 /** @type {import('jest').Config} */
 export default {
@@ -42,8 +52,8 @@ export default {
       },
     ],
   },
-  // These numbers keep two cores busy, because many tests mostly wait for other processes.
-  maxWorkers: process.env.RUMEUR_TEST === 'e2e' ? 4 : 3,
+  maxWorkers: WORKERS[process.env.RUMEUR_TEST] ?? DEFAULT_WORKERS,
+  testSequencer: '<rootDir>/test/tools/jest-sequencer.mjs',
   testTimeout: 30000,
   // A worker with a large heap needs more than the default 500 ms to exit. A leaked handle still causes a warning.
   workerGracefulExitTimeout: 5000,

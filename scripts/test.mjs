@@ -10,7 +10,8 @@ const group = name === 'e2e' && words.includes('--no-system') ? 'e2e-no-system' 
 const args = group === name ? words : words.filter((word) => word !== '--no-system');
 // Each test file loads all modules again, so a larger young generation saves a tenth of the CPU time.
 // The other groups keep the default, because their allocation tests also count garbage.
-const HEAP_OPTIONS = name === 'e2e' ? ['--min-semi-space-size=64', '--max-semi-space-size=64'] : [];
+const hasLargeHeap = name === 'e2e' || name === 'simulations';
+const HEAP_OPTIONS = hasLargeHeap ? ['--min-semi-space-size=64', '--max-semi-space-size=64'] : [];
 const JEST = [
   ...HEAP_OPTIONS,
   // Each test file compiles the modules again. V8 cannot reuse the cached ones, and each one slows its lookups.
@@ -20,10 +21,11 @@ const JEST = [
   'node_modules/jest/bin/jest.js',
 ];
 
-const CORE_ANNOUNCEMENT = `npm test takes 3 to 4 minutes on two cores, after the first install and build.
+const CORE_ANNOUNCEMENT = `npm test takes 2 to 4 minutes on two cores, after the first install and build.
 It runs the unit tests, short simulations, and each system once on real peers (test/integration/mission.test.ts).
 It leaves out most integration tests, the long simulations, and every test that needs another program.
-\`npm run test:e2e\` runs those in about half an hour, and \`npm run torture -- cluster\` combines features with faults.`;
+\`npm run test:simulations\` simulates every protocol in a few minutes. \`npm run test:e2e\` runs all that npm test leaves out
+in about half an hour, and \`npm run torture -- cluster\` combines features with faults.`;
 
 function run(...argv) {
   const env = { ...process.env, NODE_ENV: 'test', RUMEUR_TEST: group };

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [checks site, lint, test]
+        steps: [test, simulations, checks site, lint]
     runs-on: ubuntu-latest
     timeout-minutes: 15
     steps:

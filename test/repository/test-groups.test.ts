@@ -11,9 +11,23 @@ function listTests(group: string): string[] {
   return JSON.parse(execFileSync(process.execPath, [jest, '--listTests', '--json'], options)) as string[];
 }
 
-test('npm test and npm run test:e2e together run every test file once, except the long ones', () => {
-  const files = readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
+/** Returns the sorted paths of the test files in a folder, except the long ones. */
+const listFiles = (folder: string): string[] =>
+  readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.test.ts') && !file.endsWith('.long.test.ts'))
-    .map((file) => join(ROOT, 'test', file));
-  expect([...listTests('core'), ...listTests('e2e')].sort()).toEqual(files.sort());
+    .map((file) => join(ROOT, folder, file))
+    .sort();
+
+test('npm test and npm run test:e2e together run every test file once, except the long ones', () => {
+  expect([...listTests('core'), ...listTests('e2e')].sort()).toEqual(listFiles('test'));
+});
+
+test('npm run test:simulations runs every simulation, except the long ones', () => {
+  expect(listTests('simulations').sort()).toEqual(listFiles('test/simulation'));
+});
+
+test('a small file that runs for long starts before the largest files', () => {
+  const files = listTests('simulations');
+  const findPosition = (name: string): number => files.indexOf(join(ROOT, 'test/simulation', name));
+  expect(findPosition('placement/seeds.slow.test.ts')).toBeLessThan(findPosition('fleet.slow.test.ts'));
 });

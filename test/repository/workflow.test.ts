@@ -19,6 +19,11 @@ test('a plain .ci/run and the hosted workflow run the same steps', () => {
   expect(sortUnique(listSteps('ci.yml'))).toEqual(sortUnique(called));
 });
 
+test('the simulations run right after npm test', () => {
+  const awaited = findAll(script, /^step_(\w+)$/gm);
+  expect(awaited.slice(0, 2)).toEqual(['test', 'simulations']);
+});
+
 test('every other step runs nightly', () => {
   const defined = findAll(script, /^step_(\w+)\(\)/gm);
   expect(sortUnique([...listSteps('ci.yml'), ...listSteps('nightly.yml')])).toEqual(sortUnique(defined));
