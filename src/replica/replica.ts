@@ -15,6 +15,7 @@ import { countDefinedBuckets, MAX_DEFINED_BUCKETS } from './placement/bucket-cha
 import { MAX_BUCKETS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
 import type { StoredState, StoreView } from './state/store-interface.js';
 import { type BucketState, openBucket } from './core/bucket-state.js';
+import { CLOCK_JUMP_MS } from './core/clock-offset.js';
 import { HybridClock } from './core/hybrid-clock.js';
 import {
   type ReplicaCore,
@@ -34,7 +35,7 @@ import { type BroadcastStrategy, Plumtree } from './broadcast/plumtree.js';
 import { MemoryPressure } from './core/memory-pressure.js';
 import { Broadcast } from './broadcast/broadcast.js';
 import { PauseDetector } from './core/pause-detector.js';
-import { ComponentHost } from './core/component.js';
+import { ComponentHost } from './core/component-host.js';
 import { BucketSharing } from './sync/bucket-sharing.js';
 import { MessageReceiver } from './sync/message-receiver.js';
 import { Repair } from './repair/repair.js';
@@ -97,6 +98,9 @@ export class Replica {
   readonly #receiver: MessageReceiver;
   readonly #writerReuse: WriterReuse | undefined;
   #storedWriterId: WriterId;
+  #placementVersion = 0;
+  /** The wall clock minus the monotonic clock, in the last turn. */
+  #clockGap = 0;
 
   /**
    * @param stored the state of the store when it was opened
@@ -237,9 +241,11 @@ export class Replica {
     const oldClock = core.clock.last;
     const turn = new Turn(now, core.view, core.counters, this.#components.emit);
     core.pauses.beforeInput(now.mono);
+    this.#detectClockJump(turn);
     this.#components.begin(turn);
     if (input.kind === 'received') {
       for (const message of input.messages) this.#receiver.receive(turn, message);
+      this.deliveryStats.count(turn.changes);
     } else if (input.kind === 'receiving') {
       this.#receiver.recordProgress(turn, input.link);
     } else if (input.kind === 'disk') {
@@ -249,8 +255,12 @@ export class Replica {
     } else {
       this.#components.dispatchInput(turn, input);
     }
+    // The members, the trust records and the bucket definitions together determine this version.
+    const { version } = core.placement;
+    if (version !== this.#placementVersion) turn.concernsAll = true;
+    this.#placementVersion = version;
     this.#components.end(turn);
-    const wakeAt = this.#components.scheduleWake(now.mono);
+    const wakeAt = this.#components.scheduleWake(turn);
     core.pauses.afterInput(wakeAt);
     this.#storedWriterId = core.writerId;
     return turn.finish(wakeAt, {
@@ -260,6 +270,12 @@ export class Replica {
       generation: core.generation === oldGeneration ? undefined : core.generation,
       addresses: core.addresses.takeChanges(),
     });
+  }
+
+  #detectClockJump(turn: Turn): void {
+    const oldGap = this.#clockGap;
+    this.#clockGap = turn.wall - turn.now;
+    if (Math.abs(this.#clockGap - oldGap) >= CLOCK_JUMP_MS) turn.emit({ kind: 'clockJumped' });
   }
 
   /**

@@ -58,6 +58,9 @@ export class AntiEntropy implements Component {
         if (isOlder) rounds.sendDigest(turn, link);
       },
       vectorsWanted: (turn, { link, onAnswer }) => rounds.sendDigest(turn, link, onAnswer),
+      congested: (_turn, { link }) => {
+        link.flow.lagging = true;
+      },
       behind: (turn, { link }) => rounds.sendDigest(turn, link),
       vectorNeeded: (turn, { link, bucket }) => digests.sendVector(turn, link, bucket),
       mayFetch: (turn) => scheduler.schedule(turn.now),
@@ -74,6 +77,10 @@ export class AntiEntropy implements Component {
     this.#rounds.wake(turn);
     this.#digests.wake(turn);
     if (!turn.hasWritten) this.#source.serve(turn);
+  }
+
+  get isBusy(): boolean {
+    return this.#source.isBusy || this.#digests.isBusy;
   }
 
   nextWakeAt(now: number): number {

@@ -118,6 +118,10 @@ export class DeltaSource {
     return this.#serving.some(({ link, credit }) => credit > 0 && !link.closing);
   }
 
+  get isBusy(): boolean {
+    return this.#serving.length > 0;
+  }
+
   /**
    * Sends one chunk of each delta that has flow-control credit, until the turn is full. Do not call this after a
    * write in the same `Replica.handle` call, because the store does not include that write yet.

@@ -300,6 +300,13 @@ export class DigestExchange {
     return random.pick(activeLinks(this.#core).filter(({ shared }) => shared.has(name)));
   }
 
+  /** Whether a link is congested, or a pull or a repair is running. */
+  get isBusy(): boolean {
+    const { links, buckets } = this.#core;
+    const isCongested = [...links.values()].some(({ flow }) => flow.lagging);
+    return isCongested || [...buckets.values()].some(({ activeSync }) => activeSync);
+  }
+
   nextWakeAt(now: number): number {
     for (const link of this.#core.links.values()) {
       if (hasDrained(link)) return now;

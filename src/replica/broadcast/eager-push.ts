@@ -292,7 +292,7 @@ export class EagerPush {
       // The neighbour already has the writes. This also skips a link that is listed twice.
       if (remoteHas(link, bucket, writerId, seqs)) continue;
       if (!canPush(link)) {
-        link.flow.lagging = true;
+        turn.emit({ kind: 'congested', link });
         this.#core.counters.pushesDropped += count;
       } else {
         bytes ??= encodePush(frames, nextHops);

@@ -136,7 +136,7 @@ export class LazyPush {
 
   #send(turn: Turn, link: Link, have: Have): void {
     if (!canPush(link)) {
-      link.flow.lagging = true;
+      turn.emit({ kind: 'congested', link });
       return;
     }
     this.#core.counters.havesSent++;

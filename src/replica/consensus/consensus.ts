@@ -259,6 +259,10 @@ export class Consensus implements Component {
     return false;
   }
 
+  get isBusy(): boolean {
+    return this.groups.size > 0;
+  }
+
   nextWakeAt(): number {
     let next = Infinity;
     for (const { dueAt } of this.groups.values()) next = Math.min(next, dueAt);

@@ -87,6 +87,10 @@ export type ReplicaEvent =
     }
   /** This peer is about to report that it is no longer new. */
   | { readonly kind: 'caughtUp' }
+  /** A link has had no room for a write or an announcement, so the remote peer misses it. */
+  | { readonly kind: 'congested'; readonly link: Link }
+  /** The wall clock has jumped since the last turn. */
+  | { readonly kind: 'clockJumped' }
   /** A component needs a ping on the link, for a current round-trip time or to report `newHops`. */
   | { readonly kind: 'rttWanted'; readonly link: Link }
   /** A caller is waiting for missing writes, which the remote peer may have. */

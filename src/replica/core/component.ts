@@ -4,7 +4,6 @@ import type { ReplicaEvent, ReplicaEventOf } from './component-events.js';
 import type { ReplicaInput, RequestOutcome } from './inputs-and-effects.js';
 import type { Turn } from './turn.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { getOrCreate, incrementCount } from '../../model/base/collections.js';
 
 /**
  * Handles a received message.
@@ -38,7 +37,7 @@ export type EventListeners = {
  *
  * The handling of one `ReplicaInput` is called a *turn*. In each turn, the replica calls `begin`, then the
  * matching `handlers`, `inputs` or `wake`, then `end`, and finally `nextWakeAt`. Each phase calls the
- * components in registration order.
+ * components in registration order, and skips those that have nothing to do (see `ComponentHost`).
  *
  * A component must:
  * - be synchronous and deterministic. It does no I/O and sets no timers. It gets the time from the `Turn` and
@@ -57,9 +56,14 @@ export interface Component {
   readonly handlers?: MessageHandlers;
   readonly inputs?: InputHandlers;
   readonly on?: EventListeners;
-  /** Runs at the start of every `Replica.handle` call. */
+  /**
+   * Whether the component has work in progress that depends on the state of other components, such as a
+   * transfer that waits for a link to drain. It then takes part in every turn. Default: false.
+   */
+  readonly isBusy?: boolean;
+  /** Runs at the start of the first turn, and of each turn while `isBusy` is true. */
   begin?(turn: Turn): void;
-  /** Runs at the end of every `Replica.handle` call, when all changes made by the call are known. */
+  /** Runs at the end of a turn in which the component takes part, when all changes of that turn are known. */
   end?(turn: Turn): void;
   /**
    * Performs the work that is due. It is called on every wake-up of the replica, including wake-ups that
@@ -94,82 +98,4 @@ export function withReply<T extends { readonly request: number }>(perform: Input
 export function rejectRequest(turn: Turn, request: number, error: unknown): void {
   if (!(error instanceof RumeurError)) throw error;
   turn.reply(request, error);
-}
-
-type Listener = (turn: Turn, ...args: unknown[]) => unknown;
-
-/** Dispatches peer messages, `ReplicaInput` values and events to the components. It catches no exception. */
-export class ComponentHost {
-  readonly #components: readonly Component[];
-  /** The components that take part in each phase of a turn. */
-  readonly #withBegin: readonly Component[];
-  readonly #withEnd: readonly Component[];
-  readonly #withTimers: readonly Component[];
-  readonly #handlers: ReadonlyMap<string, readonly Listener[]>;
-  readonly #inputs: ReadonlyMap<string, readonly Listener[]>;
-  readonly #events: ReadonlyMap<string, readonly Listener[]>;
-  /** The number of wake-ups, by the name of the component whose timer was due first. */
-  readonly wakeUpCounts = new Map<string, number>();
-  #firstDue: Component | undefined;
-
-  constructor(components: readonly Component[]) {
-    this.#components = components;
-    this.#withBegin = components.filter((component) => 'begin' in component);
-    this.#withEnd = components.filter((component) => 'end' in component);
-    this.#withTimers = components.filter((component) => 'nextWakeAt' in component);
-    this.#handlers = this.#indexListeners(({ handlers }) => handlers);
-    this.#inputs = this.#indexListeners(({ inputs }) => inputs);
-    this.#events = this.#indexListeners(({ on }) => on);
-  }
-
-  #indexListeners(
-    getTable: (component: Component) => object | undefined,
-  ): ReadonlyMap<string, readonly Listener[]> {
-    const all = new Map<string, Listener[]>();
-    for (const component of this.#components) {
-      const table = getTable(component) ?? {};
-      for (const [kind, handle] of Object.entries(table)) {
-        const listeners = getOrCreate(all, kind, () => []);
-        listeners.push(handle as Listener);
-      }
-    }
-    return all;
-  }
-
-  begin(turn: Turn): void {
-    for (const component of this.#withBegin) component.begin?.(turn);
-  }
-
-  end(turn: Turn): void {
-    for (const component of this.#withEnd) component.end?.(turn);
-  }
-
-  dispatchMessage(turn: Turn, link: Link, message: PeerMessage, size: number): void {
-    for (const handle of this.#handlers.get(message.type) ?? []) handle(turn, link, message, size);
-  }
-
-  dispatchInput(turn: Turn, input: ReplicaInput): void {
-    for (const handle of this.#inputs.get(input.kind) ?? []) handle(turn, input);
-  }
-
-  readonly emit = (turn: Turn, event: ReplicaEvent): void => {
-    for (const handle of this.#events.get(event.kind) ?? []) handle(turn, event);
-  };
-
-  wake(turn: Turn): void {
-    if (this.#firstDue) incrementCount(this.wakeUpCounts, this.#firstDue.name);
-    for (const component of this.#components) component.wake?.(turn);
-  }
-
-  /** Returns the time of the next wake-up, and records which component needs it. */
-  scheduleWake(now: number): number {
-    let next = Infinity;
-    for (const component of this.#withTimers) {
-      const dueAt = component.nextWakeAt?.(now) ?? Infinity;
-      if (dueAt >= next) continue;
-      next = dueAt;
-      this.#firstDue = component;
-    }
-    return next;
-  }
 }

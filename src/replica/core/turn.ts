@@ -1,5 +1,11 @@
 import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
-import type { BucketName, LinkId, WriterId, PeerId } from '../../model/base/ids.js';
+import {
+  type BucketName,
+  isSystemBucket,
+  type LinkId,
+  type WriterId,
+  type PeerId,
+} from '../../model/base/ids.js';
 import { type Cell, hasPermanent, findByDot, LARGE_CELL_ENTRIES, without } from '../../model/cell.js';
 import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';
 import { isPermanentChecksum } from '../../model/entry-checksum.js';
@@ -125,6 +131,11 @@ export class Turn {
   #flushMark: number | undefined;
   /** The source of the writes that are being applied. `undefined` for local writes. */
   source: ChangeSource | undefined;
+  /**
+   * Set it after a change of shared state that may give work to an idle component, if no event reports that
+   * change. Every component then takes part in the rest of the turn.
+   */
+  concernsAll = false;
 
   constructor(now: Now, view: StoreView, counters: ReplicaCounters, emit: Emit = () => undefined) {
     this.now = now.mono;
@@ -204,6 +215,7 @@ export class Turn {
     const update = new FrameUpdate(frame, start, this.source);
     const { name, policy } = bucket;
     const puts = this.#getPuts(bucket);
+    const oldCollectable = bucket.collectable;
     for (let i = start; i < frame.count; i++) {
       const key = update.keys[i] as string;
       if (isInternalRecordKey(key) || policy.isReserved?.(key)) break;
@@ -232,6 +244,7 @@ export class Turn {
       else puts.putFrameWrite(update, i);
     }
     if (update.changeCount > 0) this.changes.push(update);
+    if (oldCollectable === 0 && bucket.collectable > 0) this.concernsAll = true;
     return update;
   }
 
@@ -251,8 +264,11 @@ export class Turn {
   #replace(bucket: BucketState, entry: Entry, before: Cell, after: Cell): void {
     const removed = without(before, after);
     const added = without(after, before);
+    const oldCollectable = bucket.collectable;
     for (const old of removed) countEntry(bucket, -1, old);
     for (const fresh of added) countEntry(bucket, 1, fresh);
+    // The tombstone collector is idle while there is nothing to collect.
+    if (oldCollectable === 0 && bucket.collectable > 0) this.concernsAll = true;
     const becameOnlyEntry = added.length === 1 && after.length === 1;
     if (!becameOnlyEntry) this.#otherChanges++;
     else if (before.length === 0) this.#inserted++;
@@ -288,6 +304,8 @@ export class Turn {
   #getPuts({ name }: BucketState): UncommittedCells {
     const existing = this.#puts?.get(name);
     if (existing) return existing;
+    // These buckets hold the bucket definitions and the trust records.
+    if (isSystemBucket(name)) this.concernsAll = true;
     const puts = new UncommittedCells(name);
     this.#puts ??= new Map();
     this.#puts.set(name, puts);
@@ -500,6 +518,7 @@ export class Turn {
   close(link: Link, reason: string): void {
     if (link.closing) return;
     link.closing = true;
+    this.concernsAll = true;
     this.#closes.push({ link: link.id, reason });
   }
 

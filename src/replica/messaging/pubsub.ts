@@ -96,6 +96,10 @@ export class PubSub implements Component {
     this.#announce(turn, activeLinks(this.#core));
   }
 
+  get isBusy(): boolean {
+    return this.#hasDropped || this.#queue.isBusy;
+  }
+
   nextWakeAt(): number {
     return Math.min(this.#queue.nextWakeAt(), this.#gaps.nextWakeAt());
   }

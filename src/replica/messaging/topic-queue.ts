@@ -115,6 +115,11 @@ export class TopicQueue {
     return recovered;
   }
 
+  /** Whether a message waits, or a link has not drained. */
+  get isBusy(): boolean {
+    return this.#bytes > 0 || this.#stalls.size > 0 || this.#slowLinks.size > 0;
+  }
+
   nextWakeAt(): number {
     let first = Infinity;
     for (const { endsAt } of this.#stalls.values()) first = Math.min(first, endsAt);

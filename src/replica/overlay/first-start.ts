@@ -60,10 +60,11 @@ export class FirstStart implements Component {
   }
 
   end(turn: Turn): void {
-    if (this.#isUndecided) this.#report(turn, this.#countNewHops());
+    if (this.isBusy) this.#report(turn, this.#countNewHops());
   }
 
-  get #isUndecided(): boolean {
+  /** Whether this peer is new, and does not know yet whether the whole cluster is. */
+  get isBusy(): boolean {
     return this.#newHops !== undefined && !this.isClusterNew;
   }
 
@@ -101,7 +102,7 @@ export class FirstStart implements Component {
 
   /** An inbound link may come from a seed that advertises another address. Only a dial shows that. */
   #redialSeeds({ direction }: Link): void {
-    if (!this.#isUndecided || direction === 'out') return;
+    if (!this.isBusy || direction === 'out') return;
     for (const seed of listSeeds(this.#core)) {
       if (!this.#findSeedLink(seed)) seed.dueAt = 0;
     }

@@ -2,8 +2,8 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { LinkId } from '../../model/base/ids.js';
 import type { Link, PendingPing } from '../../protocol/link-state.js';
 import type { Hello, Ping, Pong } from '../../protocol/messages.js';
-import { getClockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
-import { activeLinks, findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
+import { getClockOffset } from '../core/clock-offset.js';
+import { findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 
 /**
@@ -46,27 +46,11 @@ export class Heartbeat {
   readonly #hooks: HeartbeatHooks;
   readonly #marks = new WeakMap<Link, PingMarks>();
   #lastPing = 0;
-  /** The wall clock minus the monotonic clock. */
-  #gap = 0;
   #clockWarnedAt = -Infinity;
 
   constructor(core: ReplicaCore, hooks: HeartbeatHooks) {
     this.#core = core;
     this.#hooks = hooks;
-  }
-
-  /**
-   * Returns whether the wall clock has jumped. If so, pings all neighbours to measure their clock offsets
-   * again.
-   */
-  detectClockJump(turn: Turn): boolean {
-    const gap = turn.wall - turn.now;
-    const hasJumped = Math.abs(gap - this.#gap) >= CLOCK_JUMP_MS;
-    this.#gap = gap;
-    if (hasJumped) {
-      for (const link of activeLinks(this.#core)) this.ping(turn, link);
-    }
-    return hasJumped;
   }
 
   /** Pings a link ahead of its schedule, unless a ping is pending or recent. */

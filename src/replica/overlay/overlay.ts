@@ -154,6 +154,8 @@ export class Overlay implements Component {
       malformed: (turn, { link, reason }) =>
         this.#refuse(turn, link, 'PROTOCOL_MISMATCH', `malformed message: ${reason}`),
       bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
+      // The pongs measure the clock offsets again.
+      clockJumped: (turn) => activeLinks(core).forEach((link) => heartbeat.ping(turn, link)),
       rttWanted: (turn, { link }) => heartbeat.ping(turn, link),
       memberDown: (turn, { peer }) => this.#onMemberDown(turn, peer),
       trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
@@ -442,7 +444,6 @@ export class Overlay implements Component {
 
   begin(turn: Turn): void {
     this.generations.recordStart(turn);
-    if (this.heartbeat.detectClockJump(turn)) this.#wakeAt = undefined;
   }
 
   wake(turn: Turn): void {

@@ -68,6 +68,11 @@ export class CopyLifecycle {
     for (const bucket of this.#unassigned) this.#handover.advance(turn, bucket);
   }
 
+  /** Whether a copy is moving, or a shard waits for a slot. */
+  get isBusy(): boolean {
+    return this.#joining.length + this.#unassigned.length > 0 || this.#freeSlots < 0;
+  }
+
   nextWakeAt(now: number): number {
     if (this.#core.placement.version !== this.#version) return now;
     const isMoving = this.#joining.length + this.#unassigned.length > 0;

@@ -142,6 +142,10 @@ export class Placement implements Component {
     this.#catalogVersion = state.catalog.version;
   }
 
+  get isBusy(): boolean {
+    return this.#lifecycle.isBusy;
+  }
+
   nextWakeAt(now: number): number {
     return Math.min(this.#lifecycle.nextWakeAt(now), this.#seeding.nextWakeAt, this.#upkeep.nextWakeAt);
   }

@@ -229,6 +229,10 @@ export class RepairInitiator {
     turn.emit({ kind: 'repairEnded', link, bucket, report });
   }
 
+  get isBusy(): boolean {
+    return this.#repairs.size > 0;
+  }
+
   nextWakeAt(now: number): number {
     let next = Infinity;
     for (const repair of this.#repairs.values()) {

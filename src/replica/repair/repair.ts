@@ -150,6 +150,10 @@ export class Repair implements Component {
     this.#responder.wake(turn);
   }
 
+  get isBusy(): boolean {
+    return this.#initiator.isBusy || this.#responder.isBusy;
+  }
+
   nextWakeAt(now: number): number {
     return Math.min(
       this.#verification.nextWakeAt(),

@@ -161,6 +161,10 @@ export class RepairResponder {
     return { message: { type: 'answer', request, n, drop, frames, answered }, cost };
   }
 
+  get isBusy(): boolean {
+    return this.#requests.size > 0;
+  }
+
   nextWakeAt(now: number): number {
     let next = Infinity;
     for (const link of this.#requests.keys()) next = Math.min(next, this.#readyAt(link, now));

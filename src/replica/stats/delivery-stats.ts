@@ -28,8 +28,8 @@ export class DeliveryStats implements Component {
     return this.#counts.get(peer);
   }
 
-  end(turn: Turn): void {
-    for (const change of turn.changes) {
+  count(changes: Turn['changes']): void {
+    for (const change of changes) {
       const { from } = change;
       // Skip local writes.
       if (!from) continue;

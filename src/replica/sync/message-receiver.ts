@@ -10,7 +10,7 @@ import type { PeerMessage } from '../../protocol/messages.js';
 import { VectorParts } from '../../protocol/vector-parts.js';
 import { expandResponse, isPatchable } from '../../protocol/vector-patches.js';
 import type { ReplicaCore } from '../core/replica-core.js';
-import type { ComponentHost } from '../core/component.js';
+import type { ComponentHost } from '../core/component-host.js';
 import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
 import type { BucketSharing } from './bucket-sharing.js';

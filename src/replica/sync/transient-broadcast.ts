@@ -150,7 +150,10 @@ export class TransientBroadcast implements Component {
     sender.last = Math.max(sender.last, n);
     sender.at = turn.now;
     // A partial view forwards on all links, so a comparison would change nothing.
-    if (!this.#core.isPartialView) this.#compareAt = Math.min(this.#compareAt, turn.now + COMPARE_MS);
+    if (this.#core.isPartialView || this.#compareAt < Infinity) return true;
+    this.#compareAt = turn.now + COMPARE_MS;
+    // Another component has handled the message, so this one is idle.
+    turn.concernsAll = true;
     return true;
   }
 

@@ -205,6 +205,11 @@ export class TrustReplication implements Component {
     return isOutdated && this.#mayWrite ? this.#writeAt : Infinity;
   }
 
+  /** Whether the trust store may have records that the bucket lacks. */
+  get isBusy(): boolean {
+    return this.#storedVersion !== this.#trustStore.version;
+  }
+
   nextWakeAt(): number {
     return Math.min(this.#sweepAt, this.#nextWriteAt);
   }

@@ -108,6 +108,10 @@ export class ReplicationWaits implements Component {
     this.responder.end(turn);
   }
 
+  get isBusy(): boolean {
+    return true;
+  }
+
   nextWakeAt(now: number): number {
     return Math.min(
       this.#fetcher.nextAt,

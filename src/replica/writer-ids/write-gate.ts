@@ -50,6 +50,10 @@ export class WriteGate {
     return activeLinks(this.#core).some(({ shared }) => shared.has(incomplete.name));
   }
 
+  get isBusy(): boolean {
+    return this.#delayed.length > 0;
+  }
+
   nextWakeAt(now: number): number {
     const oldest = this.#delayed[0];
     if (!oldest) return Infinity;

@@ -88,6 +88,11 @@ export class WriterPool {
     return all;
   }
 
+  /** Whether an id waits for its writes. */
+  get isBusy(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   recheck(turn: Turn): void {
     if (this.#waiting.length === 0 || turn.now < this.#recheckAt) return;
     this.#recheckAt = turn.now + this.#recheckMs;

@@ -157,6 +157,10 @@ export class WriterReuse implements Component {
     this.#lenders.request(turn, this.pool.readyCount + BALANCING_GAP);
   }
 
+  get isBusy(): boolean {
+    return this.#core.awaitsWriterId || this.pool.isBusy || this.gate.isBusy;
+  }
+
   nextWakeAt(now: number): number {
     return Math.min(this.#borrower.nextWakeAt(now), this.gate.nextWakeAt(now));
   }

@@ -63,6 +63,10 @@ export class SalvageReplay {
     turn.reply(request, { kind: 'salvaged', count });
   }
 
+  get isBusy(): boolean {
+    return this.#batch !== undefined;
+  }
+
   nextWakeAt(now: number): number {
     return this.#batch ? this.#readyAt(now) : Infinity;
   }

@@ -61,8 +61,9 @@ export class WritePath implements Component {
         writer.liveHosts = hosts;
       },
       salvage: (turn, input) => salvage.enqueue(turn, input),
-      salvaged: () => {
+      salvaged: (turn) => {
         core.isRecovered = true;
+        turn.concernsAll = true;
       },
     };
     this.on = {
@@ -110,6 +111,10 @@ export class WritePath implements Component {
   wake(turn: Turn): void {
     this.#salvage.wake(turn);
     this.#records.deleteExpired(turn);
+  }
+
+  get isBusy(): boolean {
+    return this.#core.writerRetiredReason !== undefined || this.#salvage.isBusy;
   }
 
   nextWakeAt(now: number): number {

@@ -5,7 +5,7 @@ import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import type { Link } from '../../../../src/protocol/link-state.js';
 import { addBucket, removeBucket } from '../../../../src/replica/core/bucket-lifecycle.js';
 import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.js';
-import { ComponentHost } from '../../../../src/replica/core/component.js';
+import { ComponentHost } from '../../../../src/replica/core/component-host.js';
 import type { Effects, ReplicaInput } from '../../../../src/replica/core/inputs-and-effects.js';
 import type { Turn } from '../../../../src/replica/core/turn.js';
 import { Replica, type ReplicaSettings } from '../../../../src/replica/replica.js';

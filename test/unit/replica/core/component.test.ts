@@ -9,7 +9,7 @@ import { MembershipSync } from '../../../../src/replica/membership/membership-sy
 import { Broadcast } from '../../../../src/replica/broadcast/broadcast.js';
 import { EagerPush } from '../../../../src/replica/broadcast/eager-push.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { ComponentHost } from '../../../../src/replica/core/component.js';
+import { ComponentHost } from '../../../../src/replica/core/component-host.js';
 import { Turn } from '../../../../src/replica/core/turn.js';
 import { RepairResponder } from '../../../../src/replica/repair/responder.js';
 import { Repair } from '../../../../src/replica/repair/repair.js';

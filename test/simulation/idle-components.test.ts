@@ -1,0 +1,42 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { ComponentHost } from '../../src/replica/core/component-host.js';
+import type { Turn } from '../../src/replica/core/turn.js';
+import { runLeaderSeed } from './leader/run-seed.js';
+import { runPlacementSeed } from './placement/run-seed.js';
+import { drawPlan } from './plan/draw.js';
+import { runPlan } from './run-plan.js';
+import { runFaults } from './writers/run-faults.js';
+
+const SEEDS = [1, 2];
+
+const scheduleWake = Reflect.get(ComponentHost.prototype, 'scheduleWake');
+
+afterEach(() => {
+  ComponentHost.prototype.scheduleWake = scheduleWake;
+});
+
+/** Asks every component after each turn, and counts the turns in which a skipped one needed an earlier wake-up. */
+function countLateTurns(): { late: number; partial: number } {
+  const turns = { late: 0, partial: 0 };
+  ComponentHost.prototype.scheduleWake = function (this: ComponentHost, turn: Turn): number {
+    if (!turn.concernsAll) turns.partial++;
+    const scheduledAt = scheduleWake.call(this, turn);
+    turn.concernsAll = true;
+    const neededAt = scheduleWake.call(this, turn);
+    if (scheduledAt > Math.max(neededAt, turn.now)) turns.late++;
+    return scheduledAt;
+  };
+  return turns;
+}
+
+test.each<[string, (seed: number) => unknown]>([
+  ['gossip', (seed) => runPlan(drawPlan(seed))],
+  ['leader buckets', runLeaderSeed],
+  ['placement', runPlacementSeed],
+  ['writer ids', runFaults],
+])('skipping the idle components delays no wake-up: %s', (_protocol, run) => {
+  const turns = countLateTurns();
+  for (const seed of SEEDS) run(seed);
+  expect(turns.partial).toBeGreaterThan(0);
+  expect(turns.late).toBe(0);
+});
