@@ -63,6 +63,8 @@ export class LogWriter {
   readonly #onFailed: OnWriteFailed;
   /** The live segments with their lengths, oldest first. The last is the active segment. */
   readonly segments: Map<number, number>;
+  /** The active segment. */
+  current: number;
   quarantined: LogContents['quarantined'];
   /** The lengths of the segments that are no longer live, but whose files still exist. */
   readonly #retired = new Map<number, number>();
@@ -105,6 +107,7 @@ export class LogWriter {
     this.#fs = fs;
     this.#index = index;
     this.segments = new Map(segments);
+    this.current = segments.at(-1)?.[0] ?? 0;
     this.#writtenBytes = this.segments.get(this.current) ?? 0;
     this.quarantined = quarantined;
     this.#corruptionHandler = corruptionHandler;
@@ -209,11 +212,6 @@ export class LogWriter {
     return done;
   }
 
-  /** The active segment. */
-  get current(): number {
-    return [...this.segments.keys()].at(-1) ?? 0;
-  }
-
   #write(): void {
     const nextCheckpoint = this.#queue.findIndex(({ kind }) => kind === 'checkpoint');
     const count = nextCheckpoint < 0 ? this.#queue.length : nextCheckpoint;
@@ -238,6 +236,7 @@ export class LogWriter {
       }
     }
     const upTo = this.#writtenUpTo + items.length;
+    // Each write has its own source, because a source reads ahead and would keep the zeros after its frames.
     const source = new SegmentFrameSource(this.#fs, this.current, this.#corruptionHandler);
     const isSynchronous = this.#canWriteSynchronously();
     const append = (done: IoCallback): void => {
@@ -340,6 +339,7 @@ export class LogWriter {
         this.#flushedBytes = 0;
         this.#isDirectoryFlushed = false;
         this.segments.set(segment, header.length);
+        this.current = segment;
       },
     );
   }
