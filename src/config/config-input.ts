@@ -369,7 +369,7 @@ export interface ConfigInput {
         readonly pendingWrites?: number | undefined;
         /** The JavaScript heap usage, in percent, at which the peer starts to reject new keys with MEMORY_FULL. Usage includes all live memory of the process. The peer logs a warning at 15 percentage points below this limit. Default: `65`. */
         readonly heapPercent?: number | undefined;
-        /** Maximum memory for recently read values and their index, in bytes. An embedded peer keeps up to half of it in the JavaScript heap, as parsed values. 0 disables the cache. Default: `16777216`. */
+        /** Maximum memory for recent values and their index, in bytes. An embedded peer keeps up to half of it in the JavaScript heap, as parsed values. 0 disables the cache. Default: `16777216`. */
         readonly valueCacheBytes?: number | undefined;
         /** Maximum number of concurrent values per key in a siblings bucket. A write that would exceed it fails with LIMIT_REACHED. Default: `64`. */
         readonly siblings?: number | undefined;

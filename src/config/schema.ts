@@ -244,7 +244,7 @@ const limits = section(
     valueCacheBytes: integerField(
       0,
       2 ** 30,
-      'Maximum memory for recently read values and their index, in bytes. An embedded peer keeps up to half of it in the JavaScript heap, as parsed values. 0 disables the cache.',
+      'Maximum memory for recent values and their index, in bytes. An embedded peer keeps up to half of it in the JavaScript heap, as parsed values. 0 disables the cache.',
     ).default(16_777_216),
     siblings: integerField(
       1,

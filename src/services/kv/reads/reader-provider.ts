@@ -51,7 +51,10 @@ export class ReaderProvider {
 
   /** Must be called after each commit. */
   recordChanges(list: ChangeList): void {
-    this.#reader?.recordChanges(list);
+    if (!this.#reader) return;
+    this.#reader.recordChanges(list);
+    // The reader of a reopened store is created by the next read.
+    if (this.#state === this.#engine.state) this.#reader.cacheChanges(this.#engine.bucket(list.bucket), list);
   }
 
   /**

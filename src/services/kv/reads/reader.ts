@@ -39,7 +39,7 @@ import { SnapshotView } from '../snapshots/snapshot-view.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { RenewalCheck } from './partial-batches.js';
-import { ValueCache } from './value-cache.js';
+import { MAX_CACHED_VALUE_BYTES, ValueCache } from './value-cache.js';
 import type { Mutable } from '../../../contract/shared-arguments.js';
 
 /** When `readMany` reads sets, it yields to the event loop each time it has read this many bytes. */
@@ -47,6 +47,10 @@ const MAX_SET_BYTES_PER_TURN = 16 * 1024;
 
 /** By this clock, no value has expired. */
 const BEFORE_ALL_EXPIRIES: ReadClock = () => -Infinity;
+
+/** An ephemeral value disappears with its host, without a new write. */
+const isCacheable = (entry: Entry): boolean =>
+  entry instanceof FrameEntry && entry.valueBytes <= MAX_CACHED_VALUE_BYTES && !getOwner(entry);
 
 type FindError = (bucket?: BucketName) => RumeurError | undefined;
 
@@ -266,6 +270,21 @@ export class Reader {
       if (bucket === list.bucket) {
         for (const change of list.changes) view.recordChange(change);
       }
+    }
+  }
+
+  /** Caches the values of a commit while they are still in memory. A web session is usually read next. */
+  cacheChanges({ name, policy }: BucketState, list: ChangeList): void {
+    if (!this.#cache.acceptsWrites || policy.aggregate || policy.storesSetMembers) return;
+    for (const change of list.changes) {
+      const { key } = change.entry;
+      // A later change of the same commit may have replaced the entry, so the store supplies the current one.
+      const cell = this.#view.get(name, key);
+      const position = this.#view.findPosition?.(name, key);
+      if (position === undefined || !cell.every(isCacheable)) continue;
+      const visible = readVisibleValue(policy, cell, BEFORE_ALL_EXPIRIES);
+      if (visible) this.#cache.addWritten(position, visible.value, visible.expiresAt);
+      if (!this.#cache.acceptsWrites) return;
     }
   }
 

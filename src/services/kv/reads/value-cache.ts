@@ -18,7 +18,7 @@ const BYTES_PER_ROW = 128;
 const INITIAL_BYTES = 2 ** 18;
 const GROWTH_FACTOR = 4;
 /** A larger value would evict many others, and decoding it costs much more than its system call. */
-const MAX_CACHED_VALUE_BYTES = 2 ** 16;
+export const MAX_CACHED_VALUE_BYTES = 2 ** 16;
 /** Parsed values may use this share of the cache, and this share of the heap. */
 const PARSED_CACHE_SHARE = 0.5;
 const PARSED_HEAP_SHARE = 0.01;
@@ -29,6 +29,9 @@ type Hit = ParsedValue | { readonly text: string; readonly expiresAt: number; re
 /** A cache accepts this many values without any hit, and then one value in `MISSES_PER_ADMISSION`. */
 const ADMISSION_BURST = 1024;
 const MISSES_PER_ADMISSION = 16;
+
+/** Each hit pays for this many values of new writes, because a peer also receives those that others will read. */
+const WRITES_PER_HIT = 4;
 
 /** Limits insertions while they rarely lead to hits. Each hit pays for one insertion. */
 class AdmissionPolicy {
@@ -48,7 +51,7 @@ class AdmissionPolicy {
 }
 
 /**
- * Recently read values, by the position of their write in one open store. A position never names another
+ * Recently read or written values, by the position of their write in one open store. A position never names another
  * write, so the cache needs no invalidation.
  *
  * The values are in a ring buffer, where new ones overwrite the oldest. The index has one possible row for each
@@ -70,6 +73,8 @@ export class ValueCache {
   #lastHit: Hit | undefined;
   readonly #ringAdmission = new AdmissionPolicy();
   readonly #parsedAdmission = new AdmissionPolicy();
+  /** How many more values `addWritten` may insert. It is separate, so that writes cannot use up that of reads. */
+  #writeCredit = ADMISSION_BURST;
 
   /** @param maxBytes the limit on the values and their index together. 0 disables the cache. */
   constructor(maxBytes: number) {
@@ -94,6 +99,7 @@ export class ValueCache {
     }
     this.hits++;
     this.#ringAdmission.recordHit();
+    this.#writeCredit = Math.min(ADMISSION_BURST, this.#writeCredit + WRITES_PER_HIT);
     this.#lastHit = hit;
     return hit.text;
   }
@@ -140,12 +146,29 @@ export class ValueCache {
     return { text: this.#ring.toString('utf8', offset, offset + length), expiresAt, position };
   }
 
-  /** @param expiresAt milliseconds since 1970, or `Infinity` */
+  /**
+   * Offers the value of a miss.
+   * @param expiresAt milliseconds since 1970, or `Infinity`
+   */
   set(position: number, value: string, expiresAt: number): void {
-    if (this.#maxBytes < BYTES_PER_ROW) return;
     // The number of characters is a lower bound, which saves measuring a large value.
     if (value.length > MAX_CACHED_VALUE_BYTES) return;
-    if (!this.#ringAdmission.admit()) return;
+    if (this.#ringAdmission.admit()) this.#insert(position, value, expiresAt);
+  }
+
+  /** Whether recent hits justify `addWritten`. A peer that only writes soon stops paying for the cache. */
+  get acceptsWrites(): boolean {
+    return this.#writeCredit > 0;
+  }
+
+  /** Adds the value of a new write, so that its first read needs no disk. */
+  addWritten(position: number, value: string, expiresAt: number): void {
+    this.#writeCredit--;
+    this.#insert(position, value, expiresAt);
+  }
+
+  #insert(position: number, value: string, expiresAt: number): void {
+    if (this.#maxBytes < BYTES_PER_ROW) return;
     const length = Buffer.byteLength(value);
     if (length > MAX_CACHED_VALUE_BYTES) return;
     const isFull = this.#end + length > this.#ring.length;
