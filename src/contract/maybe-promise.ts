@@ -2,5 +2,7 @@
 export type MaybePromise<T> = T | Promise<T>;
 
 /** Applies `then` to a result, synchronously if possible, so that pipelined requests get replies in order. */
-export const andThen = <T, R>(result: MaybePromise<T>, then: (value: T) => R): MaybePromise<R> =>
-  result instanceof Promise ? result.then(then) : then(result);
+export const andThen = <T, R>(
+  result: MaybePromise<T>,
+  then: (value: T) => MaybePromise<R>,
+): MaybePromise<R> => (result instanceof Promise ? result.then(then) : then(result));

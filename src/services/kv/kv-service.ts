@@ -1,5 +1,5 @@
 import { resolveExpiry, withIdempotencyKey } from '../../contract/shared-arguments.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
+import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import type { InvalidateFilter } from '../../contract/wildcard-pattern.js';
 import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.js';
 import type {
@@ -227,7 +227,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   /**
-   * Runs `read` once all earlier writes to the bucket are visible to reads.
+   * Runs `read` once all earlier writes to the bucket are visible to reads, and at once if none is pending.
    * @param keys the keys of the read, if they are known. It then sees no later write of them.
    */
   whenReadable<T>(
@@ -235,7 +235,11 @@ export class KvService implements Reads, EngineListener {
     read: () => MaybePromise<T>,
     keys?: readonly string[],
   ): MaybePromise<T> {
-    return this.#getBucketEngine(bucket).whenReadable(read, keys);
+    const { name, policy } = bucket;
+    if (policy.usesConsensus) return this.#consensus.bucket(name).whenReadable(read);
+    const sets = policy.storesSetMembers ? this.#getBucketEngine(bucket) : undefined;
+    if (sets instanceof SetEngine) return sets.whenReadable(read);
+    return andThen(this.#engine.whenApplied(keys), read);
   }
 
   readBarrier(bucket: string, keys?: readonly string[]): Promise<unknown> {
@@ -473,15 +477,15 @@ function createBucketEngine(bucket: BucketState, dependencies: KvDependencies): 
   const { name, policy } = bucket;
   const { engine, latency, consensus } = dependencies;
   if (policy.usesConsensus) return new ConsensusEngine(consensus.bucket(name), engine, latency);
+  if (policy.storesSetMembers) return new SetEngine(bucket, dependencies);
   const gossip = new GossipEngine(name, engine, latency);
-  if (policy.storesSetMembers) return new SetEngine(bucket, gossip, dependencies);
   if (policy.keepsSiblings) return new SiblingsEngine(bucket, gossip, dependencies);
   return gossip;
 }
 
 /**
- * The default bucket engine: it applies a write at this peer, and the replica broadcasts it. `SetEngine` and
- * `SiblingsEngine` wrap it.
+ * The default bucket engine: it applies a write at this peer, and the replica broadcasts it.
+ * `SiblingsEngine` wraps it.
  */
 class GossipEngine implements BucketEngine {
   readonly #bucket: BucketName;
@@ -492,11 +496,6 @@ class GossipEngine implements BucketEngine {
     this.#bucket = bucket;
     this.#engine = engine;
     this.#latency = latency;
-  }
-
-  whenReadable<T>(read: () => MaybePromise<T>, keys?: readonly string[]): MaybePromise<T> {
-    const applied = this.#engine.whenApplied(keys);
-    return applied ? applied.then(read) : read();
   }
 
   write(ops: readonly RawWriteOp[]): Promise<WriteResult[]> {

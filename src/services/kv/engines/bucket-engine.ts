@@ -1,5 +1,4 @@
 import type { Config } from '../../../config/config.js';
-import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import { RumeurError } from '../../../model/base/errors.js';
@@ -20,16 +19,11 @@ import { explainNewBucket } from '../../../model/placement/bucket-hints.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 
 /**
- * The strategy that a bucket uses for reads and writes: gossip or consensus. `KvService` chooses the engine
+ * The strategy that a bucket uses for writes: gossip or consensus. `KvService` chooses the engine
  * once for each bucket. Before it calls the engine, `KvService` checks that the bucket's policy supports the
  * operation, and converts TTLs to expiry times.
  */
 export interface BucketEngine {
-  /**
-   * Runs `read` once all earlier writes are visible to reads. If no write is pending, `read` runs
-   * synchronously.
-   */
-  whenReadable<T>(read: () => MaybePromise<T>, keys?: readonly string[]): MaybePromise<T>;
   /** Writes the ops as one atomic commit, and returns one result for each op. */
   write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]>;
   /** Required for the feature `counters`. */

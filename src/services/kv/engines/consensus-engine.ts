@@ -1,5 +1,4 @@
 import { withIdempotencyKey } from '../../../contract/shared-arguments.js';
-import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import type {
@@ -15,7 +14,7 @@ import type { ConsensusBucket } from '../../consensus/consensus-bucket.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';
 import { type BucketEngine, requireFeature } from './bucket-engine.js';
 
-/** The engine of a leader bucket. Every write is a proposal, and reads wait for a consistent state. */
+/** The engine of a leader bucket. Every write is a proposal. */
 export class ConsensusEngine implements BucketEngine {
   readonly #bucket: ConsensusBucket;
   readonly #engine: Engine;
@@ -25,10 +24,6 @@ export class ConsensusEngine implements BucketEngine {
     this.#bucket = bucket;
     this.#engine = engine;
     this.#latency = latency;
-  }
-
-  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
-    return this.#bucket.whenReadable(read);
   }
 
   write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]> {

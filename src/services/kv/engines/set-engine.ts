@@ -1,5 +1,5 @@
 import { withIdempotencyKey } from '../../../contract/shared-arguments.js';
-import type { MaybePromise } from '../../../contract/maybe-promise.js';
+import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
 import type { WriteResult, SetMemberRange, Page } from '../../../contract/types/rows.js';
 import { checkKeyPart } from '../../../contract/key-value-validation.js';
 import type { SetMembersOp } from '../../../model/consensus/leader-command-types.js';
@@ -22,25 +22,20 @@ import { ConditionVariable } from '../../../contract/condition-variable.js';
  */
 export class SetEngine implements BucketEngine {
   readonly #bucket: BucketState;
-  readonly #gossip: BucketEngine;
   readonly #dependencies: KvDependencies;
   /** Resolves when the latest delete has ended; `undefined` if no delete is running. */
   #lastDelete: Promise<void> | undefined;
 
-  constructor(bucket: BucketState, gossip: BucketEngine, dependencies: KvDependencies) {
+  constructor(bucket: BucketState, dependencies: KvDependencies) {
     this.#bucket = bucket;
-    this.#gossip = gossip;
     this.#dependencies = dependencies;
   }
 
-  /** Also waits for the key order, because every read of a set is a range read. */
+  /** A read waits for the running deletes, the earlier writes and the key order, because it is a range read. */
   whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
-    const { reads } = this.#dependencies;
-    const readWhenOrdered = (): MaybePromise<T> => {
-      const ordered = reads.whenOrdered(this.#bucket.name);
-      return ordered ? ordered.then(read) : read();
-    };
-    return this.#afterDeletes(() => this.#gossip.whenReadable(readWhenOrdered));
+    const { engine, reads } = this.#dependencies;
+    const readWhenOrdered = (): MaybePromise<T> => andThen(reads.whenOrdered(this.#bucket.name), read);
+    return this.#afterDeletes(() => andThen(engine.whenApplied(), readWhenOrdered));
   }
 
   write(ops: readonly WriteOp[]): Promise<WriteResult[]> {

@@ -1,4 +1,3 @@
-import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import type { Cell } from '../../../model/cell.js';
 import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.js';
@@ -30,10 +29,6 @@ export class SiblingsEngine implements BucketEngine {
     this.#engine = engine;
     this.#readCell = (key) => reads.reader.cell(bucket, key);
     this.#limit = new SiblingLimiter(limits.siblings, (_bucket, key) => this.#readCell(key));
-  }
-
-  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
-    return this.#gossip.whenReadable(read);
   }
 
   write(ops: readonly WriteOp[]): Promise<WriteResult[]> {
