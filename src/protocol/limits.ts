@@ -1,8 +1,8 @@
 import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.js';
 
 /** The lowest and highest protocol version that this build supports. */
-export const PROTOCOL_MIN = 17;
-export const PROTOCOL_MAX = 17;
+export const PROTOCOL_MIN = 18;
+export const PROTOCOL_MAX = 18;
 
 /**
  * The limits in this file apply to data received from other peers. The `limits` section of the config

@@ -168,7 +168,10 @@ const memberRecord = (idField: Field<WriterId>): Field<MemberRecord> =>
     { copies: byBucket(copyState), labels: listOf(text, MAX_LABELS), isVacating: flag, borrowedUpTo: stamp },
   );
 
-/** The header of a transient message: the sending peer, its session, a sequence number and a hop count. */
+/**
+ * The header of a transient message: the sending peer, its session, a sequence number and a hop count. `Flood`
+ * forwards each message with a field `sender`, and routes each message with a field `to` back to that session.
+ */
 const transientHeader = { peer, sender: session, n: seq, hops: uint };
 /** It has no `peer`, because `host` includes that id. The heartbeats of 100 hosts must fit a slow link. */
 const hostHeartbeat = record({ sender: session, n: seq, hops: uint, host: text });
@@ -181,6 +184,7 @@ const requestedWrites = uniqueList(
   (row) => `${row.bucket} ${row.writerId}`,
 );
 
+const peers = listOf(peer, MAX_MEMBERS);
 const namedPeer = record({ peer, name: text });
 
 /** The versions requested by a graft. Their number is limited, because the receiver reads them from disk. */
@@ -335,7 +339,7 @@ export const MESSAGE_TABLE = {
     30,
     withOptional(record({ ...transientHeader, level: ackLevel, writes: requestedWrites, timeoutMs: uint }), {
       zone: text,
-      skipped: listOf(peer, MAX_MEMBERS),
+      skipped: peers,
     }),
   ],
   ackResponse: [
@@ -373,10 +377,10 @@ export const MESSAGE_TABLE = {
   forwardResult: [40, record({ bucket, request: uint, upTo: uint, response: commandResponse })],
   statusRequest: [
     41,
-    withOptional(
-      record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
-      { checkupFor: peer, maxClients: uint },
-    ),
+    withOptional(record({ ...transientHeader, round: uint, traced: listOf(traced, MAX_TRACED_WRITES) }), {
+      checkupFor: peer,
+      maxClients: uint,
+    }),
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
   pastWriters: [43, record({ bucket, hash: orNull(hash), except: eachWriterId(writerId, MAX_WRITER_IDS) })],
@@ -387,17 +391,19 @@ export const MESSAGE_TABLE = {
   copyReport: [48, record({ bucket, round: uint, isServing: flag, vector })],
   relay: [49, record({ payload: bytes })],
   trust: [50, record({ records: listOf(content, MAX_SENT_TRUST_RECORDS) })],
-  bootstrapQuery: [
-    51,
-    record({ request: uint, bucket, candidate: peer, session, round: uint, viaSeeds: flag }),
-  ],
+  bootstrapQuery: [51, record({ ...transientHeader, bucket, holders: peers })],
   bootstrapReply: [
     52,
     record({
-      request: uint,
+      to: session,
+      query: seq,
+      peer,
+      bucket,
       objection: orNull(reason),
-      answered: listOf(peer, MAX_MEMBERS),
-      holders: listOf(peer, MAX_MEMBERS),
+      neighbours: peers,
+      seeds: peers,
+      unmetSeed: orNull(reason),
+      holders: peers,
     }),
   ],
   writerOffer: [53, record({ count: orNull(uint) })],
@@ -411,10 +417,7 @@ export const MESSAGE_TABLE = {
   ],
   topicSeqs: [64, record({ senders: listOf(record({ sender: session, seq, ageMs: uint }), MAX_SENDERS) })],
   joinView: [65, record({})],
-  vectorQuery: [
-    66,
-    record({ ...transientHeader, hashes: byBucket(hash), except: listOf(peer, MAX_MEMBERS) }),
-  ],
+  vectorQuery: [66, record({ ...transientHeader, hashes: byBucket(hash), except: peers })],
   vectorReport: [
     67,
     record({
@@ -497,7 +500,6 @@ export type NamedPeer = FieldValue<typeof namedPeer>;
 export type VoterHello = MessageOfType<'voterHello'>;
 export type BootstrapQuery = MessageOfType<'bootstrapQuery'>;
 export type BootstrapReply = MessageOfType<'bootstrapReply'>;
-export type BootstrapPollResult = Omit<BootstrapReply, 'type' | 'request'>;
 export type RequestVote = MessageOfType<'requestVote'>;
 export type Vote = MessageOfType<'vote'>;
 export type Append = MessageOfType<'append'>;

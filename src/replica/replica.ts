@@ -45,10 +45,10 @@ import { DeliveryStats } from './stats/delivery-stats.js';
 import { Turn } from './core/turn.js';
 import { ReplicationWaits } from './waits/replication-waits.js';
 import { Relay } from './messaging/relay.js';
-import { ScatterGather } from './messaging/scatter-gather.js';
+import { StatusMessages } from './messaging/status-messages.js';
 import { HostHeartbeats } from './messaging/host-heartbeats.js';
 import { PubSub } from './messaging/pubsub.js';
-import { TransientBroadcast } from './sync/transient-broadcast.js';
+import { Flood } from './sync/flood.js';
 import { WriterHistory } from './state/writer-history.js';
 import { WriterReuse } from './writer-ids/writer-reuse.js';
 import { WritePath } from './writes/write-path.js';
@@ -119,10 +119,11 @@ export class Replica {
     const placementComponents = catalog ? [new Placement(core, placement, catalog, stored)] : [];
     const createStrategy = settings.broadcast ?? plumtree;
     const broadcast = createStrategy(() => isFullMesh(core));
-    const transient = new TransientBroadcast(core);
+    const flood = new Flood(core);
     const isSuspect = (peer: PeerId): boolean => this.liveness.isSuspect(peer);
-    this.waits = new ReplicationWaits(core, transient, isSuspect);
+    this.waits = new ReplicationWaits(core, flood, isSuspect);
     const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
+      flood,
       isSuspect,
       areMembersKnown: (now) => this.#membership.isSettled(now),
     });
@@ -151,17 +152,17 @@ export class Replica {
       this.#membership,
       new WritePath(core),
       ...reuseComponents,
-      transient,
-      new PubSub(core, transient),
-      new HostHeartbeats(core, transient),
+      flood,
+      new PubSub(core, flood),
+      new HostHeartbeats(core, flood),
       this.waits,
-      new ScatterGather(core),
+      new StatusMessages(flood),
       this.relay,
       new MemoryPressure(core),
       this.deliveryStats,
       ...createTrustReplication(core),
     ]);
-    this.#receiver = new MessageReceiver(core, this.#components, sharing);
+    this.#receiver = new MessageReceiver(core, this.#components, sharing, flood);
   }
 
   #listVoters(): PeerId[] {

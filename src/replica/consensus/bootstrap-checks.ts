@@ -7,7 +7,7 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
-import type { BootstrapPollResult } from '../../protocol/messages.js';
+import type { BootstrapReply } from '../../protocol/messages.js';
 import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
@@ -85,10 +85,11 @@ export function checkHoldersMet(context: GroupContext): string | undefined {
 /** Waits for the holders that a poll has not reached. They may have failed too recently to count as down. */
 export function checkHoldersAnswered(
   context: GroupContext,
-  { holders, answered }: BootstrapPollResult,
+  replies: ReadonlyMap<PeerId, BootstrapReply>,
 ): string | undefined {
+  const holders = [...replies.values()].flatMap((reply) => reply.holders);
   for (const peer of holders) {
-    if (answered.includes(peer)) continue;
+    if (replies.has(peer)) continue;
     // The holder has connected since the poll began, and may be a candidate too.
     if (findLink(context.core, peer)) return STILL_CONNECTING;
     const record = context.core.members.get(peer);

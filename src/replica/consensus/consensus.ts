@@ -6,7 +6,7 @@ import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
 import type { BootstrapQuery, GroupHeartbeat, HeartbeatAcks, Heartbeats } from '../../protocol/messages.js';
-import { BootstrapEcho } from './bootstrap-echo.js';
+import { buildPollReply } from './bootstrap-poll.js';
 import { HeartbeatOutbox } from './heartbeat-outbox.js';
 import { RaftGroup } from './raft-group.js';
 import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-context.js';
@@ -24,7 +24,8 @@ import { toUserName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { StoredRaftLog } from '../core/raft-hard-state.js';
 
-type MembershipQueries = Pick<GroupContext, 'isSuspect' | 'areMembersKnown'>;
+/** What the groups use from other components. */
+type Dependencies = Pick<GroupContext, 'flood' | 'isSuspect' | 'areMembersKnown'>;
 
 /**
  * The replica component for leader buckets. It routes peer messages and local requests to the `RaftGroup` of
@@ -35,8 +36,7 @@ export class Consensus implements Component {
   readonly groups = new Map<BucketName, RaftGroup>();
   readonly #core: ReplicaCore;
   readonly #getOptions: (bucket: BucketName) => ConsensusOptions;
-  readonly #queries: MembershipQueries;
-  readonly #echo: BootstrapEcho;
+  readonly #dependencies: Dependencies;
   readonly #outbox = new HeartbeatOutbox();
   /** The stored Raft state of the buckets that have not been opened yet. */
   readonly #storedLogs = new Map<BucketName, StoredRaftLog>();
@@ -45,8 +45,9 @@ export class Consensus implements Component {
   readonly handlers: MessageHandlers = {
     voterHello: (turn, link, hello) =>
       this.#findSharedGroup(link, hello)?.bootstrapper.onHello(turn, link, hello),
-    bootstrapQuery: (turn, link, query) => this.#echo.onQuery(turn, link, query),
-    bootstrapReply: (turn, link, reply) => this.#echo.onReply(turn, link, reply),
+    bootstrapQuery: (turn, _link, query) => this.#answerPoll(turn, query),
+    bootstrapReply: (turn, _link, reply) =>
+      this.#markDirty(reply.bucket)?.bootstrapper.poll.onReply(turn, reply),
     requestVote: (turn, link, request) =>
       this.#findBootstrappedGroup(link, request)?.onVoteRequest(turn, link, request),
     vote: (turn, link, vote) => this.#findBootstrappedGroup(link, vote)?.onVote(turn, link, vote),
@@ -84,10 +85,11 @@ export class Consensus implements Component {
     valuesRemoved: (turn, { bucket, remote }) =>
       this.#markDirty(bucket.name)?.context.log.onPurged(turn, remote),
     linked: (turn, { link }) => this.#forEachGroup(({ bootstrapper }) => bootstrapper.sendHello(turn, link)),
-    unlinked: (turn, { link }) => {
-      this.#echo.onLinkDown(turn, link);
-      this.#forEachGroup((group) => group.onLinkDown(turn, link));
-    },
+    unlinked: (turn, { link }) =>
+      this.#forEachGroup((group) => {
+        group.bootstrapper.poll.onLinkDown(turn, link);
+        group.onLinkDown(turn, link);
+      }),
     // An earlier component may emit `shared` before this one has received `bucketOpened`.
     shared: (turn, { link, bucket }) => this.#open(bucket)?.bootstrapper.sendHello(turn, link),
     unshared: (turn, { link, bucket }) => this.#markDirty(bucket.name)?.onLinkDown(turn, link),
@@ -108,12 +110,11 @@ export class Consensus implements Component {
     core: ReplicaCore,
     stored: StoredState,
     getOptions: (bucket: BucketName) => ConsensusOptions,
-    queries: MembershipQueries,
+    dependencies: Dependencies,
   ) {
     this.#core = core;
     this.#getOptions = getOptions;
-    this.#queries = queries;
-    this.#echo = new BootstrapEcho(core, (turn, query) => this.#answerPoll(turn, query));
+    this.#dependencies = dependencies;
     for (const [name, { raftLog }] of stored.buckets) {
       if (raftLog) this.#storedLogs.set(name, raftLog);
     }
@@ -130,13 +131,8 @@ export class Consensus implements Component {
     this.#storedLogs.delete(name);
     const peers = new GroupPeers(core, log);
     const options = this.#getOptions(name);
-    const startPoll: GroupContext['startPoll'] = (turn, onResult) =>
-      this.#echo.start(turn, name, (_later, result) => {
-        onResult(result);
-        this.#markDirty(name);
-      });
     const outbox = this.#outbox;
-    this.groups.set(name, new RaftGroup({ core, log, options, peers, outbox, startPoll, ...this.#queries }));
+    this.groups.set(name, new RaftGroup({ core, log, options, peers, outbox, ...this.#dependencies }));
     if (!this.#hasTables) this.#registerTables(core);
     return this.groups.get(name);
   }
@@ -162,8 +158,10 @@ export class Consensus implements Component {
     }
   }
 
-  #answerPoll(turn: Turn, { bucket, candidate }: BootstrapQuery): string | undefined {
-    return this.#markDirty(bucket)?.bootstrapper.poll.answer(turn, candidate);
+  /** A peer without the bucket replies too, because the candidate must learn of its neighbours. */
+  #answerPoll(turn: Turn, query: BootstrapQuery): void {
+    const objection = this.#markDirty(query.bucket)?.bootstrapper.poll.answer(turn, query.peer);
+    this.#dependencies.flood.respond(turn, buildPollReply(this.#core, query, objection));
   }
 
   #registerTables({ tables }: ReplicaCore): void {

@@ -3,12 +3,12 @@ import QuickLRU from 'quick-lru';
 import type { PeerId } from '../../model/base/ids.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import type { Flood } from '../sync/flood.js';
 import type { HeartbeatOutbox } from './heartbeat-outbox.js';
 import { listVoters, type RaftLog } from './raft-log.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { BootstrapPollResult, VoterHello } from '../../protocol/messages.js';
+import type { VoterHello } from '../../protocol/messages.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 
 /** The settings of a leader bucket. See docs/reference/config.md. */
@@ -55,8 +55,7 @@ export interface GroupContext {
   readonly peers: GroupPeers;
   /** All groups of this peer share it. */
   readonly outbox: HeartbeatOutbox;
-  /** Starts a bootstrap poll. The group advances in the turn in which `onResult` runs. */
-  readonly startPoll: (turn: Turn, onResult: (result: BootstrapPollResult) => void) => void;
+  readonly flood: Flood;
   /** Returns whether a peer has stopped responding. It never affects elections or commits. */
   readonly isSuspect: (peer: PeerId) => boolean;
   /** Returns whether every neighbour has sent its member records. */

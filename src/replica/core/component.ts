@@ -33,7 +33,7 @@ export type EventListeners = {
 /**
  * One mechanism of the replica, such as broadcast or repair. Components communicate through the shared
  * `ReplicaCore` and through events (`turn.emit`), and never call each other directly. The only exception is
- * `TransientBroadcast`, which is passed to the constructors of the components that use it.
+ * `Flood`, which is passed to the constructors of the components that use it.
  *
  * The handling of one `ReplicaInput` is called a *turn*. In each turn, the replica calls `begin`, then the
  * matching `handlers`, `inputs` or `wake`, then `end`, and finally `nextWakeAt`. Each phase calls the

@@ -8,7 +8,7 @@ import type { HostHeartbeat } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 
 /**
  * With a partial view, a peer relays heartbeats in batches, at most this often. Otherwise it would handle about
@@ -28,7 +28,7 @@ interface PendingHeartbeat {
 export class HostHeartbeats implements Component {
   readonly name = 'hosts';
   readonly #core: ReplicaCore;
-  readonly #transient: TransientBroadcast;
+  readonly #flood: Flood;
   /** The next batch. It has the latest heartbeat of each sender. */
   readonly #pending = new Map<PeerSessionId, PendingHeartbeat>();
   #nextBatchAt = 0;
@@ -44,29 +44,29 @@ export class HostHeartbeats implements Component {
     hostAlive: (turn, { host }) => this.#sendOwn(turn, host),
   };
 
-  constructor(core: ReplicaCore, transient: TransientBroadcast) {
+  constructor(core: ReplicaCore, flood: Flood) {
     this.#core = core;
-    this.#transient = transient;
+    this.#flood = flood;
   }
 
   /** The heartbeats of this host are too few to need a limit, even on a full link. */
   #sendOwn(turn: Turn, host: string): void {
-    const heartbeat = { ...this.#transient.nextHeader(), host };
+    const heartbeat = { ...this.#flood.nextHeader(), host };
     const bytes = encodeMessage({ type: 'hostAlive', heartbeats: [heartbeat] });
-    for (const link of this.#transient.listTargets(turn, heartbeat, undefined)) turn.sendBytes(link, bytes);
+    for (const link of this.#flood.listTargets(turn, heartbeat, undefined)) turn.sendBytes(link, bytes);
   }
 
   #receive(turn: Turn, link: Link, heartbeat: HostHeartbeat): void {
     const { sender, n, hops, host } = heartbeat;
     const header = { peer: getHostPeer(host), sender, n, hops };
-    if (!this.#transient.accept(turn, link, header)) {
+    if (!this.#flood.accept(turn, link, header)) {
       const pending = this.#pending.get(sender);
       if (pending?.heartbeat.n === n) pending.targets.delete(link);
       return;
     }
     turn.deliver({ host, link: link.id });
     if (hops >= MAX_HOPS) return;
-    const targets = new Set(this.#transient.listTargets(turn, header, link));
+    const targets = new Set(this.#flood.listTargets(turn, header, link));
     this.#pending.set(sender, { heartbeat: { ...heartbeat, hops: hops + 1 }, targets });
     if (this.#pending.size >= MAX_SENDERS) this.#sendBatch(turn);
   }

@@ -7,7 +7,7 @@ import type { MessageHandlers, InputHandlers, Component, EventListeners } from '
 import type { Turn } from '../core/turn.js';
 import { TopicGaps } from './topic-gaps.js';
 import { TopicQueue } from './topic-queue.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 
 /**
  * Delivers topic messages to the current subscribers on all peers, at most once and without storing them. The
@@ -16,7 +16,7 @@ import type { TransientBroadcast } from '../sync/transient-broadcast.js';
 export class PubSub implements Component {
   readonly name = 'pubsub';
   readonly #core: ReplicaCore;
-  readonly #transient: TransientBroadcast;
+  readonly #flood: Flood;
   readonly #queue: TopicQueue;
   readonly #gaps: TopicGaps;
   #lastSeq = 0;
@@ -41,11 +41,11 @@ export class PubSub implements Component {
     resumed: (turn, { link }) => this.#announce(turn, [link]),
   };
 
-  constructor(core: ReplicaCore, transient: TransientBroadcast) {
+  constructor(core: ReplicaCore, flood: Flood) {
     this.#core = core;
-    this.#transient = transient;
+    this.#flood = flood;
     this.#gaps = new TopicGaps(core);
-    this.#queue = new TopicQueue(core, transient);
+    this.#queue = new TopicQueue(core, flood);
   }
 
   #publish(turn: Turn, request: number, topic: string, text: string): void {
@@ -64,7 +64,7 @@ export class PubSub implements Component {
   }
 
   #receive(turn: Turn, link: Link, message: Topic): void {
-    if (!this.#transient.accept(turn, link, message)) return;
+    if (!this.#flood.accept(turn, link, message)) return;
     if (!isJson(message.message)) throw new MalformedMessage('topic message is not valid JSON');
     this.#gaps.deliver(turn, message);
     if (this.#queue.refusal) this.#hasDropped = true;

@@ -5,7 +5,7 @@ import { canPush, type Link } from '../../protocol/link-state.js';
 import type { Topic } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 
 const MAX_QUEUED_MESSAGE_BYTES = 64 * 2 ** 20;
 /** The memory of a queued message, besides its topic and its payload. */
@@ -36,15 +36,15 @@ export const measureMessage = ({ topic, message }: Topic): number =>
  */
 export class TopicQueue {
   readonly #core: ReplicaCore;
-  readonly #transient: TransientBroadcast;
+  readonly #flood: Flood;
   readonly #queue = new Fifo<QueuedMessage>();
   readonly #stalls = new Map<Link, Stall>();
   readonly #slowLinks = new Set<Link>();
   #bytes = 0;
 
-  constructor(core: ReplicaCore, transient: TransientBroadcast) {
+  constructor(core: ReplicaCore, flood: Flood) {
     this.#core = core;
-    this.#transient = transient;
+    this.#flood = flood;
   }
 
   /** The reason why `add` must not be called now. */
@@ -65,14 +65,14 @@ export class TopicQueue {
     for (let next = this.#queue.peek(); next; next = this.#queue.peek()) {
       const { message, source } = next;
       const from = typeof source === 'number' ? undefined : source;
-      const targets = this.#transient.listTargets(turn, message, from);
+      const targets = this.#flood.listTargets(turn, message, from);
       for (const link of targets) this.#updateStall(turn, link);
       if (targets.some((link) => this.#stalls.has(link))) return;
       this.#queue.shift();
       this.#bytes -= measureMessage(message);
       // Other transient messages overtake the queue, and a receiver ignores numbers that come far too late.
-      const numbered = from ? message : { ...message, ...this.#transient.nextHeader() };
-      this.#transient.send(turn, numbered, from, targets);
+      const numbered = from ? message : { ...message, ...this.#flood.nextHeader() };
+      this.#flood.send(turn, numbered, from, targets);
       if (typeof source === 'number') turn.reply(source, { kind: 'done' });
     }
   }

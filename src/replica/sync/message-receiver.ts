@@ -14,6 +14,7 @@ import type { ComponentHost } from '../core/component-host.js';
 import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
 import type { BucketSharing } from './bucket-sharing.js';
+import type { Flood } from './flood.js';
 
 /** A smaller message takes too little time to be worth decoding ahead of its turn. */
 const LARGE_MESSAGE_BYTES = 32 * 2 ** 10;
@@ -62,15 +63,17 @@ export class MessageReceiver {
   readonly #components: ComponentHost;
   readonly #sharing: BucketSharing;
   readonly #inbound = new WeakMap<Link, Inbound>();
+  readonly #flood: Flood;
   readonly #decoded = new WeakMap<
     Uint8Array,
     { readonly message: PeerMessage } | { readonly error: unknown }
   >();
 
-  constructor(core: ReplicaCore, components: ComponentHost, sharing: BucketSharing) {
+  constructor(core: ReplicaCore, components: ComponentHost, sharing: BucketSharing, flood: Flood) {
     this.#core = core;
     this.#components = components;
     this.#sharing = sharing;
+    this.#flood = flood;
   }
 
   receive(turn: Turn, { link: id, bytes }: ReceivedMessage): void {
@@ -160,6 +163,7 @@ export class MessageReceiver {
       applyAck(link, message.bytes);
       link.busyAt = turn.now;
     }
+    if (!this.#flood.relay(turn, link, message)) return;
     const via = DELIVERY_PATHS[type];
     if (via && link.hello) turn.source = { peer: link.hello.peer, via };
     this.#components.dispatchMessage(turn, link, message, size);

@@ -6,7 +6,7 @@ import { MAX_BUCKETS } from '../../protocol/limits.js';
 import type { AckLevel, AckRequest } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 
 /** The request is renewed at this interval while writes keep coming. Their acks then overlap the local flush. */
 const RENEWAL_MS = 1_000;
@@ -42,7 +42,7 @@ export class AckTracker<T extends AckTarget> {
   /** The number of waiting targets. */
   size = 0;
   readonly #core: ReplicaCore;
-  readonly #transient: TransientBroadcast;
+  readonly #flood: Flood;
   readonly #level: AckLevel;
   readonly #retryMs: number;
   readonly #buckets = new Map<BucketName, ActiveBucket<T>>();
@@ -52,9 +52,9 @@ export class AckTracker<T extends AckTarget> {
   #firstRow = 0;
 
   /** @param retryMs the request is repeated at this interval while a target waits */
-  constructor(core: ReplicaCore, transient: TransientBroadcast, level: AckLevel, retryMs: number) {
+  constructor(core: ReplicaCore, flood: Flood, level: AckLevel, retryMs: number) {
     this.#core = core;
-    this.#transient = transient;
+    this.#flood = flood;
     this.#level = level;
     this.#retryMs = retryMs;
   }
@@ -149,13 +149,13 @@ export class AckTracker<T extends AckTarget> {
     for (const [name, bucket] of this.#buckets) this.#rebuildRequest(name, bucket, probes);
     const request: AckRequest = {
       type: 'ackRequest',
-      ...this.#transient.nextHeader(),
+      ...this.#flood.nextHeader(),
       level: this.#level,
       writes: this.#takeRows(),
       timeoutMs: REQUEST_TTL_MS,
       ...fields,
     };
-    this.#transient.forward(turn, request);
+    this.#flood.request(turn, request);
     return request;
   }
 

@@ -8,7 +8,7 @@ import type { AckResponse } from '../../protocol/messages.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 import type { AckResponder } from './ack-responder.js';
 import { type AckTarget, AckTracker } from './ack-tracker.js';
 
@@ -36,9 +36,9 @@ export class Quorum {
   #nextDeadline = Infinity;
 
   /** @param responder acknowledges the flushes of this peer, which counts towards a quorum too */
-  constructor(core: ReplicaCore, transient: TransientBroadcast, responder: AckResponder) {
+  constructor(core: ReplicaCore, flood: Flood, responder: AckResponder) {
     this.#core = core;
-    this.#acks = new AckTracker(core, transient, 'flushed', RETRY_MS);
+    this.#acks = new AckTracker(core, flood, 'flushed', RETRY_MS);
     this.#responder = responder;
     core.tables.register('quorum_waits', MAX_WAITS, () => this.#acks.size);
   }

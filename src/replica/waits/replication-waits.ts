@@ -9,13 +9,11 @@
  * and members at each ack. All other policies are services, which send the inputs `fetchVectors` and `awaitCovered`.
  */
 import type { PeerId } from '../../model/base/ids.js';
-import { canPush } from '../../protocol/link-state.js';
 import type { AckResponse } from '../../protocol/messages.js';
 import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import { trySpend } from '../core/rate-limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 import { AckResponder } from './ack-responder.js';
 import { LocalWaits } from './local-waits.js';
 import { Quorum } from './quorum.js';
@@ -26,21 +24,15 @@ export class ReplicationWaits implements Component {
   readonly name = 'waits';
   readonly visibility: Visibility;
   readonly responder: AckResponder;
-  readonly #core: ReplicaCore;
-  readonly #transient: TransientBroadcast;
   readonly #fetcher: VectorFetcher;
   readonly #localWaits: LocalWaits;
   readonly #quorum: Quorum;
 
   readonly handlers: MessageHandlers = {
-    vectorQuery: (turn, link, query) => this.#fetcher.onQuery(turn, link, query),
+    vectorQuery: (turn, _link, query) => this.#fetcher.onQuery(turn, query),
     vectorReport: (turn, _link, report) => this.#fetcher.onReport(turn, report),
-    ackRequest: (turn, link, request) => {
-      if (!this.#transient.accept(turn, link, request)) return;
-      this.responder.onRequest(turn, request, link);
-      this.#transient.forward(turn, request, link);
-    },
-    ackResponse: (turn, _link, response) => this.#routeAck(turn, response),
+    ackRequest: (turn, link, request) => this.responder.onRequest(turn, request, link),
+    ackResponse: (turn, _link, response) => this.#onAck(turn, response),
   };
 
   readonly inputs: InputHandlers = {
@@ -69,14 +61,16 @@ export class ReplicationWaits implements Component {
     },
   };
 
-  constructor(core: ReplicaCore, transient: TransientBroadcast, isSuspect: (peer: PeerId) => boolean) {
-    this.#core = core;
-    this.#transient = transient;
-    this.#fetcher = new VectorFetcher(core, transient, isSuspect);
+  constructor(core: ReplicaCore, flood: Flood, isSuspect: (peer: PeerId) => boolean) {
+    this.#fetcher = new VectorFetcher(core, flood, isSuspect);
     this.#localWaits = new LocalWaits(core);
-    this.responder = new AckResponder(core, (turn, response) => this.#routeAck(turn, response));
-    this.#quorum = new Quorum(core, transient, this.responder);
-    this.visibility = new Visibility(core, transient);
+    this.responder = new AckResponder(core, (turn, response) => {
+      // The disk of this peer counts towards its own quorums.
+      if (response.to === core.self.session) this.#onAck(turn, response);
+      else flood.respond(turn, response);
+    });
+    this.#quorum = new Quorum(core, flood, this.responder);
+    this.visibility = new Visibility(core, flood);
   }
 
   #onLinksChanged(): void {
@@ -84,16 +78,10 @@ export class ReplicationWaits implements Component {
     this.visibility.onLinksChanged();
   }
 
-  /** Passes an ack to the policy that has requested it, or sends it towards the peer that has. */
-  #routeAck(turn: Turn, response: AckResponse): void {
-    if (response.to === this.#core.self.session) {
-      const policy = response.level === 'flushed' ? this.#quorum : this.visibility;
-      policy.onResponse(turn, response);
-      return;
-    }
-    const route = this.#transient.getRoute(response.to);
-    if (!route || route.closing) return;
-    if (canPush(route) || trySpend(route.quotas.relayed, turn.now, 1)) turn.send(route, response);
+  /** Passes an ack to the policy that has requested it. */
+  #onAck(turn: Turn, response: AckResponse): void {
+    const policy = response.level === 'flushed' ? this.#quorum : this.visibility;
+    policy.onResponse(turn, response);
   }
 
   wake(turn: Turn): void {

@@ -2,13 +2,13 @@ import { equalBytes } from '../../model/base/bytes.js';
 import { CATALOG_BUCKET, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import { countBucketIntervals } from '../../model/vector/version-vector.js';
 import { MAX_SENT_INTERVALS } from '../../protocol/limits.js';
-import { type Link, tryAdmitControl } from '../../protocol/link-state.js';
+import type { Link } from '../../protocol/link-state.js';
 import type { NamedPeer, VectorQuery, VectorReport } from '../../protocol/messages.js';
 import type { ReplicaInput, VectorScope } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { checkRemoteVector } from '../sync/remote-vectors.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 import { type AwaitedPeer, VectorRound } from './vector-round.js';
 import { CHECK_INTERVAL_MS, getDeadline } from './wait-limits.js';
 
@@ -19,8 +19,6 @@ type Request = Extract<ReplicaInput, { kind: 'fetchVectors' }>;
  * the number of members, because each one responds.
  */
 const MIN_INTERVAL_MS = 20;
-/** About the encoded size of a row of a vector, and of a list item in a report. */
-const ITEM_BYTES = 40;
 
 /** A temporary neighbour counts as gone if it is a suspect, or has not responded for this long. */
 const MAX_TEMPORARY_SILENCE_MS = 5_000;
@@ -46,7 +44,7 @@ export class VectorFetcher {
   /** When a round must start, or the limits must be checked. */
   nextAt = Infinity;
   readonly #core: ReplicaCore;
-  readonly #transient: TransientBroadcast;
+  readonly #flood: Flood;
   readonly #isSuspect: (peer: PeerId) => boolean;
   readonly #queues: Readonly<Record<VectorScope, Queue>> = {
     neighbours: { scope: 'neighbours', requests: [], readyAt: -Infinity },
@@ -54,9 +52,9 @@ export class VectorFetcher {
   };
   readonly #running = new Set<RunningRound>();
 
-  constructor(core: ReplicaCore, transient: TransientBroadcast, isSuspect: (peer: PeerId) => boolean) {
+  constructor(core: ReplicaCore, flood: Flood, isSuspect: (peer: PeerId) => boolean) {
     this.#core = core;
-    this.#transient = transient;
+    this.#flood = flood;
     this.#isSuspect = isSuspect;
   }
 
@@ -84,7 +82,7 @@ export class VectorFetcher {
     const intervals = scope === 'cluster' ? 1 + core.members.listActive().length : 1;
     queue.readyAt = turn.now + intervals * MIN_INTERVAL_MS;
     this.#running.add({
-      round: new VectorRound(turn, core, this.#transient, scope),
+      round: new VectorRound(turn, core, this.#flood, scope),
       startedAt: core.pauses.toAwakeTime(turn.now),
       requests: new Set(requests.splice(0)),
     });
@@ -142,11 +140,9 @@ export class VectorFetcher {
     });
   }
 
-  onQuery(turn: Turn, link: Link, query: VectorQuery): void {
-    if (!this.#transient.accept(turn, link, query)) return;
-    this.#transient.forward(turn, query, link);
+  onQuery(turn: Turn, query: VectorQuery): void {
     const report = this.#buildReport(query);
-    if (report) this.#sendReport(turn, report);
+    if (report) this.#flood.respond(turn, report);
   }
 
   /** Returns `undefined` if the vectors do not fit in a message. This peer then counts as silent. */
@@ -175,21 +171,7 @@ export class VectorFetcher {
   }
 
   onReport(turn: Turn, report: VectorReport): void {
-    if (report.to !== this.#core.self.session) {
-      this.#sendReport(turn, report);
-      return;
-    }
     for (const [, vector] of report.buckets) checkRemoteVector(vector);
     for (const { round } of this.#running) round.onReport(turn, report);
-  }
-
-  /** A full link may drop the report. The query is then repeated. */
-  #sendReport(turn: Turn, report: VectorReport): void {
-    const route = this.#transient.getRoute(report.to);
-    if (!route || route.closing) return;
-    const { neighbours, copies, buckets } = report;
-    const rows = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), 0);
-    const items = 1 + neighbours.length + (copies?.length ?? 0) + rows;
-    if (tryAdmitControl(route, items * ITEM_BYTES)) turn.send(route, report);
   }
 }

@@ -5,7 +5,7 @@ import type { NamedPeer, VectorQuery, VectorReport, Vectors } from '../../protoc
 import type { PeerCopy, PeerVectors, VectorScope } from '../core/inputs-and-effects.js';
 import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 
 /** A query is repeated after a pause that doubles, because a large report may still be in transit. */
 const QUERY_RETRY = { firstMs: 1_000, maxMs: 8_000 };
@@ -28,7 +28,7 @@ export class VectorRound {
   /** When the flood last made progress, in awake time. */
   reportedAt = -Infinity;
   readonly #core: ReplicaCore;
-  readonly #transient: TransientBroadcast;
+  readonly #flood: Flood;
   readonly #scope: VectorScope;
   readonly #ownVectors = new Map<BucketName, VersionVector>();
   readonly #unansweredLinks = new Set<Link>();
@@ -38,9 +38,9 @@ export class VectorRound {
   #queryAt: number;
   #retryMs = QUERY_RETRY.firstMs;
 
-  constructor(turn: Turn, core: ReplicaCore, transient: TransientBroadcast, scope: VectorScope) {
+  constructor(turn: Turn, core: ReplicaCore, flood: Flood, scope: VectorScope) {
     this.#core = core;
-    this.#transient = transient;
+    this.#flood = flood;
     this.#scope = scope;
     this.#queryAt = scope === 'cluster' ? turn.now : Infinity;
     for (const { name, vector } of core.buckets.values()) this.#ownVectors.set(name, vector.clone());
@@ -77,12 +77,12 @@ export class VectorRound {
     const asked = this.#listUnansweredNeighbours().map(({ peer }) => peer);
     const query: VectorQuery = {
       type: 'vectorQuery',
-      ...this.#transient.nextHeader(),
+      ...this.#flood.nextHeader(),
       hashes: Array.from(this.#ownVectors, ([bucket, vector]) => [bucket, vector.hash()]),
       except: [...new Set([...this.answers.keys(), ...asked])],
     };
     this.#queries.add(query.n);
-    this.#transient.forward(turn, query);
+    this.#flood.request(turn, query);
   }
 
   onReport(turn: Turn, { query, peer, name, neighbours, copies, buckets }: VectorReport): void {

@@ -11,7 +11,7 @@ import type { AckResponse } from '../../protocol/messages.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { TransientBroadcast } from '../sync/transient-broadcast.js';
+import type { Flood } from '../sync/flood.js';
 import { type AckTarget, AckTracker } from './ack-tracker.js';
 import { HolderLists } from './holder-lists.js';
 import { getOwnZone, listLinkedHolders } from './linked-holders.js';
@@ -47,9 +47,9 @@ export class Visibility {
   /** The names of the holders that are in sync again, each with the end of its report in monotonic time. */
   readonly #recovered = new Map<string, number>();
 
-  constructor(core: ReplicaCore, transient: TransientBroadcast) {
+  constructor(core: ReplicaCore, flood: Flood) {
     this.#core = core;
-    this.#acks = new AckTracker(core, transient, 'applied', RETRY_MS);
+    this.#acks = new AckTracker(core, flood, 'applied', RETRY_MS);
     core.tables.register('visible_waits', MAX_VISIBLE_WAITS, () => this.#acks.size);
   }
 

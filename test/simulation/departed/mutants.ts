@@ -94,7 +94,7 @@ export const MUTANTS: readonly DepartedMutant[] = [
   {
     name: 'keeps idle senders',
     foundBy: 'senderReturns',
-    patch: ['replica/sync/transient-broadcast', 'options.evictAfterMs', 'Infinity'],
+    patch: ['replica/sync/flood', 'options.evictAfterMs', 'Infinity'],
   },
   {
     name: 'shares the address of an evicted member',

@@ -3,6 +3,8 @@ import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { buildPeerUrl } from '../../../simulator/world.js';
 import type { CommandResult } from '../../../src/model/consensus/leader-command-types.js';
+import { decodeMessage } from '../../../src/protocol/codec.js';
+import { activeLinks } from '../../../src/replica/core/replica-core.js';
 import { getRaftGroup, LeaderCluster } from './cluster.js';
 
 // `cluster.add` takes the configured voters: either their number, or a list of peer indexes.
@@ -155,15 +157,58 @@ test('the first peer of a cascade bootstraps, although a holder is not its neigh
   expect(getGroupId(last)).toBeDefined();
 });
 
-describe('of two holders with disjoint voters, only one bootstraps', () => {
-  const WITHOUT_BUCKET = { buckets: { other: { policy: 'lww' } } } as const;
-  const addRelay = (...seeds: number[]): SimPeer =>
-    cluster.add(undefined, { ...withSeeds(...seeds), discovery: false, settings: WITHOUT_BUCKET });
-  const addSoleVoter = (...seeds: number[]): SimPeer => {
-    const ownIndex = cluster.world.peers.length;
-    return cluster.add([ownIndex], { ...withSeeds(...seeds), discovery: false });
-  };
+const WITHOUT_BUCKET = { buckets: { other: { policy: 'lww' } } } as const;
+const addRelay = (...seeds: number[]): SimPeer =>
+  cluster.add(undefined, { ...withSeeds(...seeds), discovery: false, settings: WITHOUT_BUCKET });
+const addSoleVoter = (...seeds: number[]): SimPeer => {
+  const ownIndex = cluster.world.peers.length;
+  return cluster.add([ownIndex], { ...withSeeds(...seeds), discovery: false });
+};
 
+describe('a poll', () => {
+  const isReply = (bytes: Uint8Array): boolean => decodeMessage(bytes).type === 'bootstrapReply';
+
+  test('completes although a link between two other peers is silent', () => {
+    const one = addRelay();
+    const two = addRelay(0);
+    cluster.within(SETTLE_MS);
+    cluster.world.network.partition(one, two, 'hold');
+    const candidate = addSoleVoter(0, 1);
+    cluster.within(SETTLE_MS, () => getGroupId(candidate) !== undefined);
+    expect(getGroupId(candidate)).toBeDefined();
+    // The poll has not waited for the silent link to close.
+    for (const { replica } of [one, two]) expect(activeLinks(replica.core)).toHaveLength(2);
+  });
+
+  test('is repeated until the reply of the most distant peer arrives', () => {
+    const distant = addRelay();
+    for (let i = 0; i < 3; i++) addRelay(i);
+    cluster.within(SETTLE_MS);
+    const { network } = cluster.world;
+    network.tamper = (from, _to, bytes) => (from === distant && isReply(bytes) ? undefined : bytes);
+    const candidate = addSoleVoter(3);
+    cluster.within(SETTLE_MS);
+    expect(getGroupId(candidate)).toBeUndefined();
+    network.tamper = undefined;
+    cluster.within(SETTLE_MS);
+    expect(getGroupId(candidate)).toBeDefined();
+  });
+
+  test('is not repeated while replies keep arriving', () => {
+    const relays = 20;
+    addRelay();
+    for (let i = 1; i < relays; i++) addRelay(i - 1);
+    cluster.within(SETTLE_MS);
+    const { network } = cluster.world;
+    network.getDistanceMs = () => 100;
+    const candidate = addSoleVoter(relays - 1);
+    cluster.within(2 * SETTLE_MS);
+    expect(getGroupId(candidate)).toBeDefined();
+    expect(network.sent.get('bootstrapQuery')).toBe(relays);
+  });
+});
+
+describe('of two holders with disjoint voters, only one bootstraps', () => {
   function expectOneLeader(holders: readonly SimPeer[]): void {
     cluster.within(SETTLE_MS);
     expect(holders.filter((holder) => getRaftGroup(holder).role === 'leader')).toHaveLength(1);

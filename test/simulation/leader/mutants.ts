@@ -36,7 +36,7 @@ const NO_POLL = [
 ] as const;
 
 /** These seeds detect the mutants that few seeds detect. Trying them first saves most of the search. */
-export const KNOWN_SEEDS = [51, 98, 105, 110, 112, 147, 210, 213, 256, 322, 491];
+export const KNOWN_SEEDS = [51, 98, 105, 110, 112, 147, 210, 213, 256, 322, 491, 994];
 
 export const MUTANTS: readonly LeaderMutant[] = [
   mutant('persist before reply: replies before the flush', SPLIT_BRAIN, [
@@ -241,8 +241,13 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('poll before bootstrap: ignores a silent holder', TWO_GROUPS, [
     'bootstrap-checks',
-    'answered.includes(peer)',
+    'replies.has(peer)',
     'true',
+  ]),
+  mutant('poll before bootstrap: awaits only its own neighbours', TWO_GROUPS, [
+    'bootstrap-poll',
+    'if (!replies.has(peer)) awaited.add(peer);',
+    'if (replies.size === 1) awaited.add(peer);',
   ]),
   mutant('replace only the dead: does not wait for the eviction', /live voter replaced/, [
     'voter-maintenance',

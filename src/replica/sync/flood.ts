@@ -1,10 +1,11 @@
 import type { PeerId, PeerSessionId } from '../../model/base/ids.js';
-import { add, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
+import { add, has, highest, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
 import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
 import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
-import { findLink, gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
+import { splitVectors } from '../../protocol/vector-parts.js';
+import { activeLinks, findLink, gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
@@ -34,13 +35,17 @@ const MAX_COMPARED = 256;
 /** The state kept for one sender. A sender is a peer process, from its start to its exit. */
 interface Sender {
   numbers: Intervals;
-  /** The highest message number received. `lastAtComparison` is its value when `seenSeqs` was last sent. */
-  last: number;
-  lastAtComparison: number;
   /** When the last new message arrived. */
   at: number;
-  /** The link that was the first to deliver message `last`. */
+  /** The link that was the first to deliver the highest of `numbers`. */
   route: Link | undefined;
+  /**
+   * The highest number among the messages that follow the subscriptions, and when it arrived.
+   * `lastAtComparison` is that number when `seenSeqs` was last sent.
+   */
+  last: number;
+  lastAt: number;
+  lastAtComparison: number;
   /** The links on which this peer has unsubscribed from the sender's messages. */
   readonly pruned: Set<Link>;
   /**
@@ -51,13 +56,24 @@ interface Sender {
 }
 
 type TransientMessage = Extract<PeerMessage, TransientHeader>;
+type Request = Exclude<TransientMessage, { type: 'topic' }>;
+type Response = Extract<PeerMessage, { to: PeerSessionId }>;
+
+/** The requests that ignore the subscriptions, and the links on which they travel. */
+const FIXED_TARGETS: Partial<Record<Request['type'], (core: ReplicaCore) => Link[]>> = {
+  // A status must include the peers behind a link that has only just failed.
+  statusRequest: gossipLinks,
+  // A poll waits for every neighbour of every peer, even if only an on-demand link leads there.
+  bootstrapQuery: activeLinks,
+};
 
 const createSender = (at: number): Sender => ({
   numbers: NO_INTERVALS,
-  last: 0,
-  lastAtComparison: 0,
   at,
   route: undefined,
+  last: 0,
+  lastAt: -Infinity,
+  lastAtComparison: 0,
   pruned: new Set(),
   wanted: new Map(),
 });
@@ -69,13 +85,18 @@ function closeOldestGap(numbers: Intervals): Intervals {
 }
 
 /**
- * Broadcasts messages that are not stored. They flood all links, so that no peer depends on a single relay,
- * which may restart or pause. Without a partial view, a neighbour of the sender unsubscribes from the relays.
+ * Carries transient messages to all peers, and the responses back to their sender (Chang, "Echo Algorithms",
+ * 1982). The messages flood all links, so that no peer depends on a single relay, which may restart or pause.
+ * Without a partial view, a neighbour of the sender unsubscribes from the relays.
+ *
+ * A component sends with `request` and `respond`. Its handlers receive each request once, and only the responses
+ * for this peer, because `MessageReceiver` calls `relay` first. Topics and heartbeats wait in queues before they
+ * travel on, so their components call `accept` and `listTargets` themselves.
  *
  * Lost messages are not resent. However, if a neighbour reports messages that this peer has missed, this peer
  * subscribes to that neighbour for future messages.
  */
-export class TransientBroadcast implements Component {
+export class Flood implements Component {
   readonly name = 'transient';
   readonly #core: ReplicaCore;
   readonly #senders = new Map<PeerSessionId, Sender>();
@@ -134,21 +155,70 @@ export class TransientBroadcast implements Component {
     return { peer, sender: session, n: ++this.#sent, hops: 1 };
   }
 
-  /** Records a received message, and returns whether it is new. */
-  accept(turn: Turn, link: Link, { peer, sender: id, n }: TransientHeader): boolean {
-    if (id === this.#core.self.session) return false;
-    const sender = this.#get(turn, id);
-    if (!sender) return false;
-    if (has(sender.numbers, n)) {
-      if (link !== sender.route && this.#isNeedlessRelay(link, peer)) this.#prune(turn, link, id, sender);
+  /**
+   * Sends a request to all peers. It must have the header from `nextHeader`.
+   * @param from the link that delivered the request, if it is not local
+   */
+  request(turn: Turn, request: Request, from?: Link): void {
+    const fixedTargets = FIXED_TARGETS[request.type]?.(this.#core).filter((link) => link !== from);
+    const targets = fixedTargets ?? this.listTargets(turn, request, from);
+    // A local request has passed the limits of its component.
+    const affordable = from ? targets.filter(({ quotas }) => trySpend(quotas.relayed, turn.now, 1)) : targets;
+    this.send(turn, request, from, affordable);
+  }
+
+  /**
+   * Sends a response one link closer to the requester. Each peer on that path has received a later message of
+   * the requester, or the same message earlier, so the path has no cycle. A full or closed link may drop it.
+   */
+  respond(turn: Turn, response: Response): void {
+    const route = this.#senders.get(response.to)?.route;
+    if (!route || route.closing) return;
+    const parts = splitVectors(response).map((part) => encodeMessage(part));
+    const size = parts.reduce((sum, { length }) => sum + length, 0);
+    if (!tryAdmitControl(route, size)) return;
+    for (const bytes of parts) turn.sendBytes(route, bytes);
+  }
+
+  /** Passes on a received request or response. Returns whether this peer must handle the message. */
+  relay(turn: Turn, link: Link, message: PeerMessage): boolean {
+    if ('to' in message) {
+      if (message.to === this.#core.self.session) return true;
+      this.respond(turn, message);
       return false;
     }
-    if (n > sender.last) sender.route = link;
+    if (!('sender' in message) || message.type === 'topic') return true;
+    const hasFixedTargets = message.type in FIXED_TARGETS;
+    const isNew = hasFixedTargets ? this.#record(turn, link, message) : this.accept(turn, link, message);
+    if (isNew) this.request(turn, message, link);
+    return isNew;
+  }
+
+  /** Records a received message, and returns whether it is new. */
+  #record(turn: Turn, link: Link, { sender: id, n }: TransientHeader): boolean {
+    if (id === this.#core.self.session) return false;
+    const sender = this.#get(turn, id);
+    if (!sender || has(sender.numbers, n)) return false;
+    if (n > highest(sender.numbers)) sender.route = link;
     sender.numbers = add(sender.numbers, n, n);
     const intervalCount = sender.numbers.length / 2;
     if (intervalCount > MAX_GAPS) sender.numbers = closeOldestGap(sender.numbers);
-    sender.last = Math.max(sender.last, n);
     sender.at = turn.now;
+    return true;
+  }
+
+  /** Records a received message that follows the subscriptions, and adjusts them. Returns whether it is new. */
+  accept(turn: Turn, link: Link, header: TransientHeader): boolean {
+    const { peer, sender: id, n } = header;
+    const isNew = this.#record(turn, link, header);
+    const sender = this.#senders.get(id);
+    if (!sender || id === this.#core.self.session) return false;
+    if (!isNew) {
+      if (link !== sender.route && this.#isNeedlessRelay(link, peer)) this.#prune(turn, link, id, sender);
+      return false;
+    }
+    sender.last = Math.max(sender.last, n);
+    sender.lastAt = turn.now;
     // A partial view forwards on all links, so a comparison would change nothing.
     if (this.#core.isPartialView || this.#compareAt < Infinity) return true;
     this.#compareAt = turn.now + COMPARE_MS;
@@ -193,14 +263,6 @@ export class TransientBroadcast implements Component {
     }
   }
 
-  /**
-   * Forwards a received message, or sends a local one.
-   * @param from the link that delivered the message
-   */
-  forward(turn: Turn, message: TransientMessage, from?: Link): void {
-    this.send(turn, message, from, this.listTargets(turn, message, from));
-  }
-
   /** Lists the links on which a message must travel next. */
   listTargets(turn: Turn, message: TransientHeader, from: Link | undefined): Link[] {
     const wanted = this.#get(turn, message.sender)?.wanted;
@@ -217,23 +279,13 @@ export class TransientBroadcast implements Component {
   send(turn: Turn, message: TransientMessage, from: Link | undefined, targets: readonly Link[]): void {
     const hops = from ? message.hops + 1 : message.hops;
     if (hops > MAX_HOPS) return;
-    const isRequest = message.type === 'ackRequest' || message.type === 'vectorQuery';
     let bytes: Uint8Array | undefined;
     for (const link of targets) {
-      if (!isRequest && !canPush(link)) continue;
-      if (isRequest && from && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
+      if (message.type === 'topic' && !canPush(link)) continue;
       bytes ??= encodeMessage({ ...message, hops });
       if (!tryAdmitControl(link, bytes.length)) continue;
       turn.sendBytes(link, bytes);
     }
-  }
-
-  /**
-   * Returns the link for a response to a sender. Each peer on that path has received a later message, or the
-   * same message earlier, so the path has no cycle.
-   */
-  getRoute(sender: PeerSessionId): Link | undefined {
-    return this.#senders.get(sender)?.route;
   }
 
   /**
@@ -249,7 +301,7 @@ export class TransientBroadcast implements Component {
     const senders: [PeerSessionId, number][] = [];
     let isActive = false;
     for (const [id, sender] of this.#senders) {
-      if (turn.now - sender.at > QUIET_MS || sender.last === 0) continue;
+      if (turn.now - sender.lastAt > QUIET_MS) continue;
       isActive = true;
       if (sender.lastAtComparison > 0 && senders.length < MAX_COMPARED) {
         senders.push([id, sender.lastAtComparison]);

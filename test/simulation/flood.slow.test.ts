@@ -365,3 +365,14 @@ test.each([
     }
   },
 );
+
+test('a status query, which floods a full mesh, causes no comparison and changes no subscription', () => {
+  const [requester] = startCluster(3, 4) as [SimPeer];
+  for (let round = 1; round <= 3; round++) {
+    requester.take({ kind: 'statusRequest', round, traced: [] });
+    world.run(world.now + 1_000);
+  }
+  expect(world.network.sent.get('statusRequest')).toBe(3 * 9);
+  expect(world.network.sent.get('seenSeqs')).toBeUndefined();
+  expect(world.network.sent.get('subscribeSender')).toBeUndefined();
+});
