@@ -43,7 +43,11 @@ import { WriterTableNegotiation } from './past-writers/writer-table-negotiation.
 import type { ReplicaInput, Now, Effects } from './core/inputs-and-effects.js';
 import { DeliveryStats } from './stats/delivery-stats.js';
 import { Turn } from './core/turn.js';
-import { ReplicationWaits } from './waits/replication-waits.js';
+import { AckResponder } from './waits/ack-responder.js';
+import { LocalWaits } from './waits/local-waits.js';
+import { Quorum } from './waits/quorum.js';
+import { VectorFetcher } from './waits/vector-fetcher.js';
+import { Visibility } from './waits/visibility.js';
 import { Relay } from './messaging/relay.js';
 import { StatusMessages } from './messaging/status-messages.js';
 import { HostHeartbeats } from './messaging/host-heartbeats.js';
@@ -90,7 +94,8 @@ export class Replica {
   readonly deliveryStats = new DeliveryStats();
   /** The Raft group of each leader bucket. */
   readonly raftGroups: ReadonlyMap<BucketName, RaftGroup>;
-  readonly waits: ReplicationWaits;
+  readonly visibility: Visibility;
+  readonly ackResponder: AckResponder;
   readonly overlay: Overlay;
   readonly relay: Relay;
   readonly #membership: Membership;
@@ -121,7 +126,8 @@ export class Replica {
     const broadcast = createStrategy(() => isFullMesh(core));
     const flood = new Flood(core);
     const isSuspect = (peer: PeerId): boolean => this.liveness.isSuspect(peer);
-    this.waits = new ReplicationWaits(core, flood, isSuspect);
+    this.visibility = new Visibility(core, flood);
+    this.ackResponder = new AckResponder(core, flood);
     const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
       flood,
       isSuspect,
@@ -155,7 +161,11 @@ export class Replica {
       flood,
       new PubSub(core, flood),
       new HostHeartbeats(core, flood),
-      this.waits,
+      new Quorum(core, flood),
+      this.visibility,
+      new VectorFetcher(core, flood, isSuspect),
+      new LocalWaits(core),
+      this.ackResponder,
       new StatusMessages(flood),
       this.relay,
       new MemoryPressure(core),

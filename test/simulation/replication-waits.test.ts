@@ -193,7 +193,7 @@ describe('waiting until a target is covered here', () => {
 
 test('a holder knows for how long visible writes skip it', () => {
   const [writer, holder] = addPeers(2);
-  const isSkipped = (): boolean => holder.replica.waits.responder.isSkipped(world.now);
+  const isSkipped = (): boolean => holder.replica.ackResponder.isSkipped(world.now);
   const write = (): void => {
     writer.set('cart', String(world.now));
     const dots = VersionVector.fromDots([

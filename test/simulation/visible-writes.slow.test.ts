@@ -48,7 +48,7 @@ function write(writer: SimPeer): { ms: number; stale: string[] } {
   return { ms: Math.floor(world.now - startedAt), stale: stale.map(({ url }) => url) };
 }
 
-const listLate = ({ replica }: SimPeer): string[] => replica.waits.visibility.listLateHolders(world.now);
+const listLate = ({ replica }: SimPeer): string[] => replica.visibility.listLateHolders(world.now);
 const countAckMessages = (): number =>
   (world.network.sent.get('ackRequest') ?? 0) + (world.network.sent.get('ackResponse') ?? 0);
 

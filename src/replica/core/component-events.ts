@@ -3,7 +3,14 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { Hello, IdleWriter, RepairStart, Vectors } from '../../protocol/messages.js';
+import type {
+  AckRequest,
+  AckResponse,
+  Hello,
+  IdleWriter,
+  RepairStart,
+  Vectors,
+} from '../../protocol/messages.js';
 import type { BucketState } from './bucket-state.js';
 import type { RepairReport } from './repair-result.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
@@ -89,6 +96,9 @@ export type ReplicaEvent =
   | { readonly kind: 'caughtUp' }
   /** A link has had no room for a write or an announcement, so the remote peer misses it. */
   | { readonly kind: 'congested'; readonly link: Link }
+  /** The disk of this peer counts towards its own quorums, so it requests an ack from itself too. */
+  | { readonly kind: 'ownAckWanted'; readonly request: AckRequest }
+  | { readonly kind: 'ownAck'; readonly response: AckResponse }
   /** The wall clock has jumped since the last turn. */
   | { readonly kind: 'clockJumped' }
   /** A component needs a ping on the link, for a current round-trip time or to report `newHops`. */

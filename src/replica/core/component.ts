@@ -51,7 +51,7 @@ export type EventListeners = {
  * builds a new replica from the store.
  */
 export interface Component {
-  /** Identifies the component in the counts of wake-ups. */
+  /** The label under which the component's wake-ups are counted. */
   readonly name: string;
   readonly handlers?: MessageHandlers;
   readonly inputs?: InputHandlers;

@@ -4,9 +4,11 @@ import { atLeast, has, type Intervals, NO_INTERVALS } from '../../model/base/int
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { getOwnZone, isSameZone, listLinkedHolders } from './linked-holders.js';
+import type { Flood } from '../sync/flood.js';
+import { getOwnZone, isSameZone, listLinkedHolders, onLinksChanged } from './linked-holders.js';
 
 /** The maximum number of rows of all requests together. Each request also counts as one row. */
 const MAX_REQUESTED_ROWS = 2 ** 16;
@@ -47,18 +49,32 @@ interface PendingFlush {
 const toKey = ({ level, sender }: Pick<AckRequest, 'level' | 'sender'>): string => `${level} ${sender}`;
 
 /** Acknowledges the requested writes to each requester, as soon as this peer has applied or flushed them. */
-export class AckResponder {
+export class AckResponder implements Component {
+  readonly name = 'waits';
   /** When a throttled response is due. */
-  nextAt = Infinity;
+  #nextAt = Infinity;
   readonly #core: ReplicaCore;
-  readonly #send: (turn: Turn, response: AckResponse) => void;
+  readonly #flood: Flood;
   readonly #requesters = new Map<string, Requester>();
   #rowCount = 0;
   #flush: PendingFlush | undefined;
 
-  constructor(core: ReplicaCore, send: (turn: Turn, response: AckResponse) => void) {
+  readonly handlers: MessageHandlers = {
+    ackRequest: (turn, link, request) => this.#onRequest(turn, request, link),
+  };
+  readonly inputs: InputHandlers = { flushed: (turn, { mark }) => this.#onFlushed(turn, mark) };
+  readonly on: EventListeners = {
+    ...onLinksChanged(() => this.#listHoldersAgain()),
+    ownAckWanted: (turn, { request }) => this.#onRequest(turn, request),
+    bucketClosed: (_turn, { bucket }) => this.#stopFlushedAcks(bucket.name),
+    copyChanged: (_turn, { bucket }) => {
+      if (bucket.copy === 'leaving') this.#stopFlushedAcks(bucket.name);
+    },
+  };
+
+  constructor(core: ReplicaCore, flood: Flood) {
     this.#core = core;
-    this.#send = send;
+    this.#flood = flood;
     core.tables.register('ack_requests', MAX_REQUESTED_ROWS, () => this.#rowCount);
   }
 
@@ -73,7 +89,7 @@ export class AckResponder {
    * A request replaces the previous one of its sender and level.
    * @param link absent for a request of this peer
    */
-  onRequest(turn: Turn, request: AckRequest, link?: Link): void {
+  #onRequest(turn: Turn, request: AckRequest, link?: Link): void {
     const { sender, level, zone, writes, timeoutMs, skipped = [] } = request;
     if (!this.#mayRespond(request)) return;
     const previous = this.#requesters.get(toKey(request));
@@ -115,7 +131,7 @@ export class AckResponder {
   }
 
   /** A leaving or wiped copy promises no durability, even if its flush has already started. */
-  stopFlushedAcks(bucket: BucketName): void {
+  #stopFlushedAcks(bucket: BucketName): void {
     for (const requester of this.#requesters.values()) {
       if (requester.level !== 'flushed') continue;
       const rows = requester.rows.filter(({ requested }) => requested.bucket !== bucket);
@@ -130,16 +146,23 @@ export class AckResponder {
     this.#flush.responses = responses.filter(({ buckets }) => buckets.length > 0);
   }
 
-  onLinksChanged(): void {
+  #listHoldersAgain(): void {
     for (const requester of this.#requesters.values()) {
       requester.mustListHolders = requester.level === 'applied';
     }
   }
 
+  get isBusy(): boolean {
+    return this.#requesters.size > 0;
+  }
+
+  nextWakeAt(): number {
+    return this.#nextAt;
+  }
+
   /** Responds to each requester for which this peer has news, at once or after a flush. */
   end(turn: Turn): void {
-    this.nextAt = Infinity;
-    if (this.#requesters.size === 0) return;
+    this.#nextAt = Infinity;
     const afterFlush: AckResponse[] = [];
     for (const requester of this.#requesters.values()) {
       const needsFlush = requester.level === 'flushed';
@@ -150,13 +173,19 @@ export class AckResponder {
       // One flush runs at a time, and the next one covers all that arrives meanwhile.
       if (needsFlush && this.#flush) continue;
       if (!requester.rows.some((row) => this.#hasNews(requester, row))) continue;
-      if (turn.now < requester.throttledUntil) this.nextAt = Math.min(this.nextAt, requester.throttledUntil);
+      if (turn.now < requester.throttledUntil)
+        this.#nextAt = Math.min(this.#nextAt, requester.throttledUntil);
       else if (needsFlush) afterFlush.push(this.#takeResponse(turn, requester));
       else this.#send(turn, this.#takeResponse(turn, requester));
     }
     if (afterFlush.length === 0) return;
     const { vectorRollbacks } = this.#core.counters;
     this.#flush = { mark: turn.requestFlush(this.#core), vectorRollbacks, responses: afterFlush };
+  }
+
+  #send(turn: Turn, response: AckResponse): void {
+    if (response.to === this.#core.self.session) turn.emit({ kind: 'ownAck', response });
+    else this.#flood.respond(turn, response);
   }
 
   /** A new row always has news, because a requester whose write changed nothing waits for any response. */
@@ -199,7 +228,7 @@ export class AckResponder {
     return { ...response, holders };
   }
 
-  onFlushed(turn: Turn, mark: number): void {
+  #onFlushed(turn: Turn, mark: number): void {
     const flush = this.#flush;
     if (flush?.mark !== mark) return;
     this.#flush = undefined;

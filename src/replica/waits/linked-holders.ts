@@ -1,5 +1,6 @@
 import type { BucketName } from '../../model/base/ids.js';
 import type { NamedPeer } from '../../protocol/messages.js';
+import type { EventListeners } from '../core/component.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 
 export const getOwnZone = ({ placement, self }: ReplicaCore): string | undefined =>
@@ -23,3 +24,12 @@ export function listLinkedHolders(
   }
   return holders;
 }
+
+/** Returns listeners for the events after which `listLinkedHolders` may have another result. */
+export const onLinksChanged = (listener: () => void): EventListeners => ({
+  linked: listener,
+  unlinked: listener,
+  resumed: listener,
+  shared: listener,
+  unshared: listener,
+});

@@ -1,6 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { count, type Intervals, subtract, within } from '../../model/base/intervals.js';
+import type { Component, InputHandlers } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
@@ -28,18 +29,21 @@ interface Wait {
 }
 
 /** Waits until the vectors of this peer cover a target. Broadcast and anti-entropy deliver the writes. */
-export class LocalWaits {
+export class LocalWaits implements Component {
+  readonly name = 'waits';
   /** When to check the limits. */
-  nextAt = Infinity;
+  #nextAt = Infinity;
   readonly #core: ReplicaCore;
   readonly #waits = new Set<Wait>();
+
+  readonly inputs: InputHandlers = { awaitCovered: (turn, request) => this.#add(turn, request) };
 
   constructor(core: ReplicaCore) {
     this.#core = core;
     core.tables.register('local_waits', MAX_LOCAL_WAITS, () => this.#waits.size);
   }
 
-  add(turn: Turn, request: Request): void {
+  #add(turn: Turn, request: Request): void {
     if (this.#waits.size >= MAX_LOCAL_WAITS) {
       turn.reply(request.request, createOverloadedError());
       return;
@@ -55,17 +59,24 @@ export class LocalWaits {
       progressAt: startedAt,
       missingCount: this.#countMissing(rows),
     });
-    this.nextAt = Math.min(this.nextAt, turn.now + CHECK_INTERVAL_MS);
+    this.#nextAt = Math.min(this.#nextAt, turn.now + CHECK_INTERVAL_MS);
+  }
+
+  get isBusy(): boolean {
+    return this.#waits.size > 0;
+  }
+
+  nextWakeAt(): number {
+    return this.#nextAt;
   }
 
   end(turn: Turn): void {
-    if (this.#waits.size === 0) return;
     for (const wait of this.#waits) {
       this.#dropCoveredRows(wait);
       if (wait.rows.length === 0) this.#complete(turn, wait, true);
     }
-    if (turn.now >= this.nextAt) this.#checkLimits(turn);
-    if (this.#waits.size === 0) this.nextAt = Infinity;
+    if (turn.now >= this.#nextAt) this.#checkLimits(turn);
+    if (this.#waits.size === 0) this.#nextAt = Infinity;
   }
 
   /** Stops at the first missing row, so that a turn costs the same for a target of any size. */
@@ -86,7 +97,7 @@ export class LocalWaits {
   #checkLimits(turn: Turn): void {
     const { pauses, links } = this.#core;
     const awake = pauses.toAwakeTime(turn.now);
-    const previousCheckAt = this.nextAt - CHECK_INTERVAL_MS;
+    const previousCheckAt = this.#nextAt - CHECK_INTERVAL_MS;
     // A missing write may be a large value that is still arriving.
     const isReceiving = [...links.values()].some(({ receivingAt }) => receivingAt >= previousCheckAt);
     for (const wait of this.#waits) {
@@ -96,7 +107,7 @@ export class LocalWaits {
       const deadline = getDeadline(wait.request, wait.startedAt, wait.progressAt);
       if (awake >= deadline) this.#complete(turn, wait, false);
     }
-    this.nextAt = turn.now + CHECK_INTERVAL_MS;
+    this.#nextAt = turn.now + CHECK_INTERVAL_MS;
   }
 
   #complete(turn: Turn, wait: Wait, isCovered: boolean): void {

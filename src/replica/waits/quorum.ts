@@ -5,11 +5,11 @@ import { toUserName } from '../../model/placement/stored-names.js';
 import { getZoneCount } from '../../model/quorum.js';
 import { isEvicted } from '../../protocol/member-records.js';
 import type { AckResponse } from '../../protocol/messages.js';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { Flood } from '../sync/flood.js';
-import type { AckResponder } from './ack-responder.js';
 import { type AckTarget, AckTracker } from './ack-tracker.js';
 
 type Request = Extract<ReplicaInput, { kind: 'confirm' }>;
@@ -28,22 +28,32 @@ interface Waiter extends AckTarget {
 }
 
 /** Implements `acks` with a number, `majority`, `all` or zones: a write waits until enough members have flushed it. */
-export class Quorum {
+export class Quorum implements Component {
+  readonly name = 'waits';
   readonly #core: ReplicaCore;
   readonly #acks: AckTracker<Waiter>;
-  readonly #responder: AckResponder;
   /** When the first waiter times out. */
   #nextDeadline = Infinity;
 
-  /** @param responder acknowledges the flushes of this peer, which counts towards a quorum too */
-  constructor(core: ReplicaCore, flood: Flood, responder: AckResponder) {
+  readonly handlers: MessageHandlers = {
+    ackResponse: (turn, _link, response) => {
+      if (response.level === 'flushed') this.#onResponse(turn, response);
+    },
+  };
+  readonly inputs: InputHandlers = { confirm: (turn, request) => this.#add(turn, request) };
+  readonly on: EventListeners = {
+    ownAck: (turn, { response }) => this.#onResponse(turn, response),
+    shared: () => this.#onShared(),
+    bucketClosed: (turn, { bucket }) => this.#onBucketClosed(turn, bucket.name),
+  };
+
+  constructor(core: ReplicaCore, flood: Flood) {
     this.#core = core;
     this.#acks = new AckTracker(core, flood, 'flushed', RETRY_MS);
-    this.#responder = responder;
     core.tables.register('quorum_waits', MAX_WAITS, () => this.#acks.size);
   }
 
-  add(turn: Turn, request: Request): void {
+  #add(turn: Turn, request: Request): void {
     const { bucket, dots, withinMs } = request;
     const target = { bucket, dots, startedAt: this.#core.pauses.toAwakeTime(turn.now) };
     // Acks for earlier waiters may already cover these writes. A waiter without writes needs new responses.
@@ -56,7 +66,7 @@ export class Quorum {
     else if (this.#acks.size > MAX_WAITS) this.#complete(turn, waiter, base, 'unconfirmed');
   }
 
-  onResponse(turn: Turn, { peer, buckets }: AckResponse): void {
+  #onResponse(turn: Turn, { peer, buckets }: AckResponse): void {
     // Only members count towards a quorum.
     if (!isMember(this.#core, peer)) return;
     for (const [bucket, dots] of buckets) {
@@ -79,11 +89,11 @@ export class Quorum {
   }
 
   /** A neighbour has ignored the earlier requests for a bucket that it now shares. */
-  onShared(): void {
+  #onShared(): void {
     if (this.#acks.size > 0) this.#acks.repeatRequest();
   }
 
-  onBucketClosed(turn: Turn, bucket: BucketName): void {
+  #onBucketClosed(turn: Turn, bucket: BucketName): void {
     // The new holders of a moved bucket still send their acks.
     if (this.#core.placement.catalog.findOwner(bucket)) return;
     for (const waiter of this.#acks.listWaiting(bucket)) {
@@ -97,7 +107,7 @@ export class Quorum {
     if (turn.now >= this.#nextDeadline) this.#expireWaiters(turn);
     if (turn.now < this.#acks.getRequestAt(turn.now)) return;
     const request = this.#acks.sendRequest(turn);
-    this.#responder.onRequest(turn, request);
+    turn.emit({ kind: 'ownAckWanted', request });
   }
 
   #expireWaiters(turn: Turn): void {

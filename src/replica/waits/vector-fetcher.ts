@@ -4,6 +4,7 @@ import { countBucketIntervals } from '../../model/vector/version-vector.js';
 import { MAX_SENT_INTERVALS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { NamedPeer, VectorQuery, VectorReport } from '../../protocol/messages.js';
+import type { Component, InputHandlers, MessageHandlers } from '../core/component.js';
 import type { ReplicaInput, VectorScope } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
@@ -40,9 +41,10 @@ interface RunningRound {
 const toNamedPeer = ({ peer, name }: NamedPeer): NamedPeer => ({ peer, name });
 
 /** Fetches the version vectors of other peers, and answers their queries. No answer is older than its request. */
-export class VectorFetcher {
+export class VectorFetcher implements Component {
+  readonly name = 'waits';
   /** When a round must start, or the limits must be checked. */
-  nextAt = Infinity;
+  #nextAt = Infinity;
   readonly #core: ReplicaCore;
   readonly #flood: Flood;
   readonly #isSuspect: (peer: PeerId) => boolean;
@@ -52,30 +54,44 @@ export class VectorFetcher {
   };
   readonly #running = new Set<RunningRound>();
 
+  readonly handlers: MessageHandlers = {
+    vectorQuery: (turn, _link, query) => this.#onQuery(turn, query),
+    vectorReport: (turn, _link, report) => this.#onReport(turn, report),
+  };
+  readonly inputs: InputHandlers = { fetchVectors: (turn, request) => this.#add(turn, request) };
+
   constructor(core: ReplicaCore, flood: Flood, isSuspect: (peer: PeerId) => boolean) {
     this.#core = core;
     this.#flood = flood;
     this.#isSuspect = isSuspect;
   }
 
-  add(turn: Turn, request: Request): void {
+  #add(turn: Turn, request: Request): void {
     this.#queues[request.scope].requests.push(request);
-    this.nextAt = turn.now;
+    this.#nextAt = turn.now;
+  }
+
+  get isBusy(): boolean {
+    return this.#nextAt < Infinity;
+  }
+
+  nextWakeAt(): number {
+    return this.#nextAt;
   }
 
   end(turn: Turn): void {
-    if (this.nextAt === Infinity) return;
-    this.nextAt = Infinity;
+    if (this.#nextAt === Infinity) return;
+    this.#nextAt = Infinity;
     for (const queue of Object.values(this.#queues)) this.#startRound(turn, queue);
     for (const running of this.#running) this.#advance(turn, running);
-    if (this.#running.size > 0) this.nextAt = Math.min(this.nextAt, turn.now + CHECK_INTERVAL_MS);
+    if (this.#running.size > 0) this.#nextAt = Math.min(this.#nextAt, turn.now + CHECK_INTERVAL_MS);
   }
 
   #startRound(turn: Turn, queue: Queue): void {
     const { scope, requests, readyAt } = queue;
     if (requests.length === 0) return;
     if (turn.now < readyAt) {
-      this.nextAt = Math.min(this.nextAt, readyAt);
+      this.#nextAt = Math.min(this.#nextAt, readyAt);
       return;
     }
     const core = this.#core;
@@ -140,7 +156,7 @@ export class VectorFetcher {
     });
   }
 
-  onQuery(turn: Turn, query: VectorQuery): void {
+  #onQuery(turn: Turn, query: VectorQuery): void {
     const report = this.#buildReport(query);
     if (report) this.#flood.respond(turn, report);
   }
@@ -170,7 +186,7 @@ export class VectorFetcher {
     };
   }
 
-  onReport(turn: Turn, report: VectorReport): void {
+  #onReport(turn: Turn, report: VectorReport): void {
     for (const [, vector] of report.buckets) checkRemoteVector(vector);
     for (const { round } of this.#running) round.onReport(turn, report);
   }

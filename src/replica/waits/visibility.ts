@@ -8,13 +8,14 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { AckResponse } from '../../protocol/messages.js';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { Flood } from '../sync/flood.js';
 import { type AckTarget, AckTracker } from './ack-tracker.js';
 import { HolderLists } from './holder-lists.js';
-import { getOwnZone, listLinkedHolders } from './linked-holders.js';
+import { getOwnZone, listLinkedHolders, onLinksChanged } from './linked-holders.js';
 
 type Request = Extract<ReplicaInput, { kind: 'awaitVisible' }>;
 
@@ -38,7 +39,8 @@ interface OutOfSyncHolder {
   probe: Write;
 }
 
-export class Visibility {
+export class Visibility implements Component {
+  readonly name = 'waits';
   readonly #core: ReplicaCore;
   readonly #acks: AckTracker<Write>;
   /** Has an entry for each active bucket of `#acks`. */
@@ -46,6 +48,14 @@ export class Visibility {
   readonly #outOfSync = new Map<PeerId, OutOfSyncHolder>();
   /** The names of the holders that are in sync again, each with the end of its report in monotonic time. */
   readonly #recovered = new Map<string, number>();
+
+  readonly handlers: MessageHandlers = {
+    ackResponse: (turn, _link, response) => {
+      if (response.level === 'applied') this.#onResponse(turn, response);
+    },
+  };
+  readonly inputs: InputHandlers = { awaitVisible: (turn, request) => this.#add(turn, request) };
+  readonly on: EventListeners = onLinksChanged(() => this.#onLinksChanged());
 
   constructor(core: ReplicaCore, flood: Flood) {
     this.#core = core;
@@ -62,7 +72,7 @@ export class Visibility {
     return [...names].sort();
   }
 
-  add(turn: Turn, { request, bucket, dots }: Request): void {
+  #add(turn: Turn, { request, bucket, dots }: Request): void {
     if (this.#acks.size >= MAX_VISIBLE_WAITS) {
       this.#core.counters.visibleTimeouts++;
       turn.reply(request, { kind: 'done' });
@@ -78,13 +88,13 @@ export class Visibility {
     if (this.#isVisible(write)) this.#complete(turn, write);
   }
 
-  onLinksChanged(): void {
+  #onLinksChanged(): void {
     this.#forgetHolders();
     // A new neighbour has not seen the request, and responses may have used a link that is now closed.
     this.#acks.repeatRequest();
   }
 
-  onResponse(turn: Turn, { peer, buckets, holders = [] }: AckResponse): void {
+  #onResponse(turn: Turn, { peer, buckets, holders = [] }: AckResponse): void {
     for (const [bucket, neighbours] of holders) {
       const haveLinksChanged = this.#lists.get(bucket)?.set(peer, neighbours);
       if (haveLinksChanged) this.#acks.repeatRequest();

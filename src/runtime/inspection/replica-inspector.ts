@@ -151,12 +151,12 @@ export class ReplicaInspector {
 
   /** See `Visibility.listLateHolders`. */
   listLateHolders(): string[] {
-    return this.#replica.waits.visibility.listLateHolders(performance.now());
+    return this.#replica.visibility.listLateHolders(performance.now());
   }
 
   /** Whether the visible writes of another peer currently do not wait for this peer. */
   get isSkippedByWriters(): boolean {
-    return this.#replica.waits.responder.isSkipped(performance.now());
+    return this.#replica.ackResponder.isSkipped(performance.now());
   }
 
   get flushMs(): number | undefined {
