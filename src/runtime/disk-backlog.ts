@@ -47,11 +47,15 @@ export class DiskBacklog {
     return true;
   }
 
-  /** @throws the store's error, in which case none of the batch was committed */
-  commit(batch: StoreBatch): void {
-    this.#store.commit(batch);
+  /**
+   * @returns the stored size of the batch, in bytes
+   * @throws the store's error, in which case none of the batch was committed
+   */
+  commit(batch: StoreBatch): number {
+    const bytes = this.#store.commit(batch);
     this.#timer ??= this.#scheduleCheck(SLOW_MS);
     if (this.isFull) this.#awaitDrain();
+    return bytes;
   }
 
   #awaitDrain(): void {

@@ -27,6 +27,8 @@ const THRESHOLDS: Readonly<Record<MemoryState, number>> = {
 const OPEN_THRESHOLD = 20;
 /** To leave a memory state, heap usage must fall this many percentage points below that state's threshold. */
 const HYSTERESIS = 2;
+/** Commits of this size add far less than one point of even a small heap to the index. */
+const MAX_UNCHECKED_BYTES = 8 * 2 ** 10;
 /**
  * An upper bound on a key's total memory use, as a multiple of the size of its index entry. A key can use
  * more memory than its index entry, because TTLs and tags are stored outside the index.
@@ -79,6 +81,7 @@ export class MemoryMonitor {
   /** The live heap and the size of the index at the last measurement. */
   #measuredBytes = 0;
   #measuredIndexBytes = 0;
+  #uncheckedBytes = 0;
   #collectionMs = 0;
   #timer: NodeJS.Timeout | undefined;
   #isCollecting = false;
@@ -118,6 +121,15 @@ export class MemoryMonitor {
     this.#scheduleMeasurement();
   }
 
+  /** @param bytes the stored size of the commit */
+  onCommit(bytes: number): void {
+    this.#uncheckedBytes += bytes;
+    // Under pressure, even a small delete may change the state.
+    if (this.state === 'ok' && this.#uncheckedBytes < MAX_UNCHECKED_BYTES) return;
+    this.#uncheckedBytes = 0;
+    this.update();
+  }
+
   /** Recomputes the memory state from the size of the store's index. This method makes no system call. */
   update(): void {
     const used = this.#usedBytes;
@@ -143,8 +155,6 @@ export class MemoryMonitor {
   }
 
   #findState(usedBytes: number): MemoryState {
-    // This is the usual case, and it runs after every commit.
-    if (usedBytes < this.#toBytes(THRESHOLDS.warning - HYSTERESIS)) return 'ok';
     const currentRank = MEMORY_STATES.indexOf(this.state);
     const reached = MEMORY_STATES.findLast((state, rank) => {
       const wasReached = rank <= currentRank;

@@ -241,8 +241,10 @@ export class PendingRequests {
   }
 
   #take(group: WriteGroup): boolean {
-    if (!this.#groups.includes(group)) return false;
-    this.#groups = this.#groups.filter((pending) => pending !== group);
+    const index = this.#groups.indexOf(group);
+    if (index < 0) return false;
+    // `rejectAll` may be iterating over the old list.
+    this.#groups = this.#groups.toSpliced(index, 1);
     this.#writes -= group.writes;
     this.#bytes -= group.bytes;
     return true;

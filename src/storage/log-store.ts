@@ -59,14 +59,15 @@ export class LogStore implements Store {
     return this.#log.index;
   }
 
-  commit(batch: StoreBatch): void {
+  commit(batch: StoreBatch): number {
     assert(this.#closing === undefined, 'cannot commit to a closed store');
     if (this.#failure !== undefined) throw this.#failure;
-    this.#log.commit(batch);
+    const bytes = this.#log.commit(batch);
     this.#flushTimer ??= setTimeout(() => {
       this.#flushTimer = undefined;
       this.#log.when('flushed', () => undefined);
     }, BACKGROUND_FLUSH_MS).unref();
+    return bytes;
   }
 
   get backlog(): number {

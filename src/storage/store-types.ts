@@ -74,7 +74,8 @@ export interface Store {
    * that are now in use.
    */
   readonly initial: StoredState;
-  commit(batch: StoreBatch): void;
+  /** @returns the stored size of the batch, in bytes */
+  commit(batch: StoreBatch): number;
   /** Bytes that are committed but not yet written to the operating system. */
   readonly backlog: number;
   /** Estimated heap bytes of the index. */

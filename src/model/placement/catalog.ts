@@ -100,6 +100,7 @@ export class Catalog {
 
   /** Returns the definition to which a stored bucket belongs. A plain config bucket has none. */
   findOwner(stored: BucketName): BucketDefinition | undefined {
+    if (this.#definitions.size === 0) return undefined;
     return this.get(parseStoredName(stored));
   }
 

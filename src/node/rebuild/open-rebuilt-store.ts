@@ -138,7 +138,9 @@ class Rebuild {
       if (!(await this.#isSourceOf(generation))) continue;
       const message = `not restoring: joining the running cluster that was rebuilt from backup ${generation.id}`;
       onLog({ level: 'warn', event: 'restore-skipped', message });
-      return (store) => store.commit({ ...EMPTY_BATCH, generation });
+      return (store) => {
+        store.commit({ ...EMPTY_BATCH, generation });
+      };
     }
     const unverifiedHeader = await readHeader(this.#read('reading'));
     checkCompatible(unverifiedHeader, this.#context);

@@ -42,7 +42,7 @@ export class Compactor {
   }
 
   /**
-   * Updates the compaction budget after a write of `bytes`.
+   * Updates the compaction budget after writes of `bytes` in total.
    * @param segments the number of segments
    * @param used the total size of all segments, in bytes
    */

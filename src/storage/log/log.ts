@@ -27,6 +27,8 @@ export const DEFAULT_LOG_LIMITS: LogLimits = {
   slackBytes: 8 * 2 ** 20,
   maxSegments: 24,
 };
+/** The compactor reviews the log each time it has grown by this share of `slackBytes`. */
+const REVIEW_SHARE = 1 / 1024;
 const SEGMENT_SHARE = 1 / 8;
 /** A row takes about 35 bytes of a checkpoint, so the rows fill at most a seventh of a full segment. */
 const SEGMENT_BYTES_PER_ROW = 256;
@@ -63,6 +65,9 @@ export class Log {
   #unmergedFrames: number;
   /** The bytes committed since the last `reclaimSpace`. */
   #recentBytes = 0;
+  /** The bytes committed since the compactor has last reviewed the log. */
+  #unreviewedBytes = 0;
+  readonly #reviewBytes: number;
   #isCompacting = false;
   #isClosing = false;
   /** The segments that are not compacted yet, oldest first. The last is `#segment`. */
@@ -90,6 +95,7 @@ export class Log {
     state.writerId = ids.writerId;
     this.#callbacks = callbacks;
     this.#segmentBytes = limits.segmentBytes;
+    this.#reviewBytes = REVIEW_SHARE * limits.slackBytes;
     this.#compactor = new Compactor(index, limits);
     this.#writer = new LogWriter(fs, replayed, limits.waitingBytes, (error, isUnreliable) =>
       this.#fail(error, { isUnreliable }),
@@ -139,32 +145,36 @@ export class Log {
 
   /**
    * Applies a batch and queues its record. Reads see the batch at once.
+   * @returns the size of the record in bytes
    * @throws the error that made the log fail
    */
-  commit(batch: StoreBatch): void {
+  commit(batch: StoreBatch): number {
     if (this.#failure !== undefined) throw this.#failure;
     const { frames, metadata } = commitBatch(this.index, this.state, this.#segment, batch);
     this.#unmergedFrames += frames.length;
-    this.#write(frames, metadata);
+    const bytes = this.#append(frames, metadata);
+    this.#recentBytes += bytes;
+    this.#unreviewedBytes += bytes;
+    const hasWipe = batch.copies?.some(wipesBucket) ?? false;
+    if (hasWipe || this.#unreviewedBytes >= this.#reviewBytes) this.#reviewSize();
     // Start a new segment after a wipe, so that compaction can process the wiped frames. Its checkpoint records
     // the wipe a second time, which salvage needs if the change record becomes unreadable.
-    const hasWipe = batch.copies?.some(wipesBucket) ?? false;
     if (hasWipe && this.index.wipedBytes > 0) this.#roll();
+    return bytes;
   }
 
   /** Deletes the segments that were set aside as corrupt. Call it after committing the recovered writes. */
   releaseQuarantine(): void {
-    this.#write([], { restored: true });
+    this.#append([], { restored: true });
     // Start a new segment, which causes the quarantined files to be deleted. If those files were kept and the
     // `restored` record were later lost, recovery would run again. It would then bring back keys that had
     // been deleted since the first recovery.
     this.#roll();
   }
 
-  #write(frames: readonly Frame[], metadata: ChangeMetadata): void {
-    const bytes = this.#append(frames, metadata);
-    this.#recentBytes += bytes;
-    this.#compactor.recordWrite(bytes, this.#segments.length, this.#measureUsage());
+  #reviewSize(): void {
+    this.#compactor.recordWrite(this.#unreviewedBytes, this.#segments.length, this.#measureUsage());
+    this.#unreviewedBytes = 0;
     if (this.#compactor.isDue) this.#compactSoon();
   }
 

@@ -52,7 +52,7 @@ export function storeCompliance(
     let store: Store;
     let model: StoreModel;
 
-    const commit = (...ops: ModelOp[]): void => store.commit(model.batch(ops));
+    const commit = (...ops: ModelOp[]): number => store.commit(model.batch(ops));
 
     beforeEach(async () => {
       fixture = await engine();
