@@ -60,7 +60,10 @@ export class RumeurStore extends Store {
     const saved = this.#save(id, session);
     // The caller of `set` gets the error.
     this.#saves.set(Object(session) as object, Promise.allSettled([saved]));
-    return respond(holdResponse(session, saved), callback);
+    const result = respond(saved, callback);
+    // The callback runs first. It usually ends the response, which then takes one system call instead of two.
+    holdResponse(session, saved);
+    return result;
   }
 
   /** Renews the TTL of a session without changing its data, unless that would gain less than `touchAfterMs`. */
@@ -181,17 +184,18 @@ export class RumeurStore extends Store {
  * express-session sends the headers before the save has ended, and a browser follows a redirect as soon as it has
  * them (expressjs/session#360). Corking the socket holds them back.
  */
-function holdResponse(session: SessionData, saved: Promise<void>): Promise<void> {
+function holdResponse(session: SessionData, saved: Promise<void>): void {
   const { req: request } = Object(session) as { req?: IncomingMessage & { res?: ServerResponse } };
   const response = request?.res;
   // In HTTP/2, other responses share the socket.
-  if (!response?.socket || response.writableEnded || request?.httpVersionMajor !== 1) return saved;
+  if (!response?.socket || response.writableEnded || request?.httpVersionMajor !== 1) return;
   const { socket } = response;
   socket.cork();
-  return saved.finally(() => {
+  const release = (): void => {
     // `end` has uncorked the socket, which may already carry the next response.
     if (!response.writableEnded) socket.uncork();
-  });
+  };
+  saved.then(release, release);
 }
 
 function respond<T>(work: Promise<T>, callback: StoreCallback<T> | undefined): Promise<T> | undefined {
