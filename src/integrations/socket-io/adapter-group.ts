@@ -101,6 +101,8 @@ export class AdapterGroup {
   /** Whether this server has written its key, or is writing it. */
   #isAnnounced = false;
   #isClosing = false;
+  /** While this server closes, the frames before this `seq` lead up to its `goodbye`. */
+  #backlogEndSeq = 0;
   #isStopped = false;
 
   /** @param open passes the database to its argument as soon as it is open, or rejects */
@@ -198,7 +200,7 @@ export class AdapterGroup {
     if (!this.#isStopped) this.#writer.write(`${ALL_SERVERS} ${encoded}`);
     return new Promise((resolve) => {
       const timer = setTimeout(() => request.timeOut(this.#outage), timeoutMs);
-      const request = new GroupRequest(onResponse, (error) => {
+      const request = new GroupRequest(timer, onResponse, (error) => {
         clearTimeout(timer);
         this.#requests.delete(requestId);
         resolve(error);
@@ -213,8 +215,10 @@ export class AdapterGroup {
     if (this.#isStopped) return;
     this.#listener.onLeave();
     this.#isClosing = true;
-    const error = await this.request(GOODBYE);
-    this.report(error);
+    const outcome = this.request(GOODBYE);
+    this.#writer.flush();
+    this.#backlogEndSeq = this.#writer.nextSeq;
+    this.report(await outcome);
     this.#stop();
     await waitAtMost(this.#deleteKey(), MAX_DELETE_WAIT_MS);
   }
@@ -301,6 +305,10 @@ export class AdapterGroup {
       await db.publish(this.#options.name, { from: this.id, ...frame });
       this.#outage = undefined;
       this.#silentTicks = undefined;
+      // No server can respond to the `goodbye` before it has the earlier frames, and a slow transfer is no failure.
+      if (frame.seq < this.#backlogEndSeq) {
+        for (const request of this.#requests.values()) request.restartTimer();
+      }
     } catch (thrown) {
       this.#outage = toRumeurError(thrown);
       this.#mustAnnounceLoss = true;

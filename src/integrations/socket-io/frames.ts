@@ -23,6 +23,11 @@ export class FrameWriter {
     this.#publish = publish;
   }
 
+  /** The `seq` of the next frame. */
+  get nextSeq(): number {
+    return this.#next;
+  }
+
   /** Lines of one event loop iteration share a frame. No line waits for a timer. */
   write(line: string): void {
     if (this.#pending === '') setImmediate(this.flush);

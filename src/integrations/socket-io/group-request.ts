@@ -6,6 +6,7 @@ export type OnResponse = (response: AdapterMessage, from: string) => boolean;
 
 /** Collects the responses to one request. It cannot complete before the owner has called `expect`. */
 export class GroupRequest {
+  readonly #timer: NodeJS.Timeout;
   readonly #onResponse: OnResponse;
   readonly #onEnd: (error: RumeurError | undefined) => void;
   /** The responses that arrived before `expect`. */
@@ -14,7 +15,13 @@ export class GroupRequest {
   #expected = 0;
   #failure: RumeurError | undefined;
 
-  constructor(onResponse: OnResponse, onEnd: (error: RumeurError | undefined) => void) {
+  /** @param timer calls `timeOut` */
+  constructor(
+    timer: NodeJS.Timeout,
+    onResponse: OnResponse,
+    onEnd: (error: RumeurError | undefined) => void,
+  ) {
+    this.#timer = timer;
     this.#onResponse = onResponse;
     this.#onEnd = onEnd;
   }
@@ -41,6 +48,10 @@ export class GroupRequest {
     const isLastFromServer = this.#onResponse(response, from);
     if (isLastFromServer) this.#missing.delete(from);
     if (this.#missing.size === 0) this.#onEnd(this.#failure);
+  }
+
+  restartTimer(): void {
+    this.#timer.refresh();
   }
 
   /** @param outage why this server cannot use its database, if that is so */

@@ -8,6 +8,7 @@ import { createAdapter } from '../../../../src/integrations/socket-io/create-ada
 import { eventually } from '../../../tools/eventually.js';
 import { ROOT } from '../../../tools/markdown.js';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
+import { Proxy } from '../../../tools/proxy.js';
 import { NODE } from '../../../tools/test-peer.js';
 import { AdapterFixture, readNames, readUntilEnd } from './fixture.js';
 
@@ -81,6 +82,29 @@ describe.each([
     },
     120_000,
   );
+});
+
+test('a job closes without an error although its last events take longer to send than timeoutMs', async () => {
+  const timeoutMs = 4000;
+  const bytesPerSecond = 200_000;
+  const text = 'x'.repeat((1.5 * timeoutMs * bytesPerSecond) / 1000);
+  const peer = await fixture.openPeer();
+  const [server] = await fixture.startServers([peer]);
+  const client = await fixture.addClient(server);
+  const proxy = peers.track(await Proxy.to(peer.port));
+  const db = await fixture.connect(`127.0.0.1:${proxy.port}`, { timeoutMs: 30_000 });
+  const errors: RumeurError[] = [];
+  const io = new Server({
+    adapter: createAdapter(db, { timeoutMs, onError: (error) => errors.push(error) }),
+  });
+  await eventually('the job knows the server', async () => (await io.of('/').adapter.serverCount()) === 2);
+
+  proxy.bytesPerSecond = bytesPerSecond;
+  io.emit('text', text);
+  io.emit('end');
+  await io.close();
+  expect(errors).toEqual([]);
+  expect(await readNames(client)).toEqual(['text']);
 });
 
 test('a job whose session closes leaves the group, and reports only a later event', async () => {
