@@ -14,7 +14,7 @@ import {
 } from '../contract/operation.js';
 import { getBucket, type Options } from '../contract/shared-options.js';
 import type { Argument, InferOptions, OptionSet } from '../contract/parameter-builders.js';
-import { executeCall, type Implementation, retryWhileStarting, routeCall } from './call-stages.js';
+import { executeCall, type Implementation, startCall } from './call-stages.js';
 import type { ServiceName } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { OptionalFields } from '../contract/shared-arguments.js';
@@ -29,12 +29,6 @@ import type {
 import type { Caller, CallRouter, FullCaller, Operation } from './caller.js';
 
 export type * from './caller.js';
-
-/**
- * One operation may run another that uses other services. That is safe, because every caller derives from
- * `Dispatcher.defaultCaller`, and only its type is narrowed.
- */
-const widen = (caller: Caller): FullCaller => caller as FullCaller;
 
 /** The type that an argument has after parsing. */
 type Parsed<A> = A extends Argument<infer T> ? T : never;
@@ -210,16 +204,22 @@ export function buildOperation<
   const bind = (handle: Handler<A, O, R, S>): Operation<R> => {
     // The parsed arguments have the types that the definition declares.
     const handleParsed = handle as unknown as Operation<R>['run'];
-    const implementation: Implementation<R> = { spec, needsLeader, usesKeys, route, handler: handleParsed };
-    const execute: Operation<R>['run'] = (caller, args, options) =>
-      executeCall(implementation, widen(caller), args, options);
-    const run: Operation<R>['run'] = (caller, args, options) =>
-      routeCall(implementation, operation, widen(caller), args, options);
+    const implementation: Implementation<R> = {
+      spec,
+      isRouted,
+      needsLeader,
+      usesKeys,
+      route,
+      handler: handleParsed,
+    };
+    // One operation may run another that uses other services. That is safe, because every caller derives from
+    // `Dispatcher.defaultCaller`, and only its type is narrowed.
     const operation: Operation<R> = {
       ...spec,
       isRouted,
-      execute,
-      run: retryWhileStarting(isRouted ? run : execute),
+      execute: (caller, args, options) => executeCall(implementation, caller as FullCaller, args, options),
+      run: (caller, args, options) =>
+        startCall(implementation, operation, caller as FullCaller, args, options),
     };
     return operation;
   };
@@ -241,7 +241,7 @@ const MAX_STREAM_PAGE_BYTES = 2 ** 16;
  * fails before the response starts.
  */
 async function readAllPages(scan: Scan, caller: Caller, requested: Options): Promise<Reply & RowsReply> {
-  const { placement } = widen(caller).services;
+  const { placement } = (caller as FullCaller).services;
   const name = getBucket(requested);
   // The qualified name keeps the scan from continuing in a new bucket of the same name.
   const bucket = placement.isPlain(name) ? name : toQualifiedName(placement.resolve(name));

@@ -16,6 +16,7 @@ import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types
 import type { RowChange } from '../../src/contract/types/watch-and-topic-events.js';
 import { ClientTable } from '../../src/services/diagnostics/client-table.js';
 import type { Services } from '../../src/services/services.js';
+import { WaitingCalls } from '../../src/services/waiting-calls.js';
 import type { Policy } from '../../src/model/policies/policy.js';
 import { lww } from '../../src/model/policies/lww.js';
 
@@ -60,8 +61,9 @@ export class FakeService {
     return {
       ...services,
       placement,
-      catchUp: { calls: { isActive: false }, addSeed: (add: () => unknown) => add() },
+      catchUp: { isPending: false, addSeed: (add: () => unknown) => add() },
       lagGuard: { isActive: false },
+      waitingCalls: new WaitingCalls(),
       readConnectors: () => [],
       tokens: () => this.tokens(),
     } as unknown as Services;

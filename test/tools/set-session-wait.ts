@@ -9,8 +9,8 @@ export function setSessionWait(waitMs: number): void {
   const { prototype } = SessionWaiters;
   const run = Reflect.get(prototype, 'run');
   beforeEach(() => {
-    prototype.run = function (this: SessionWaiters, request, action) {
-      return run.bind(this)({ ...request, waitMs }, action);
+    prototype.run = function (this: SessionWaiters, call, request, action) {
+      return run.bind(this)(call, { ...request, waitMs }, action);
     };
   });
   afterEach(() => {

@@ -14,7 +14,7 @@ import type { Config } from '../../config/config.js';
 import { sleep } from '../../contract/abort.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Action } from '../../contract/operation.js';
-import { getBucket, type Options } from '../../contract/shared-options.js';
+import { getBucket } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
@@ -31,6 +31,7 @@ import { dotToText } from '../../model/vector/dot.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
+import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
 import { measureEntries } from '../kv/reads/rows.js';
 import { findTraits } from '../../contract/operations/operation-table.js';
 import {
@@ -52,14 +53,11 @@ const RECOUNT_AFTER_MS = 5000;
 const MAX_ROOM_WAIT_MS = 3000;
 
 /** A call of a subject, with its parsed arguments. */
-interface SubjectCall {
-  readonly auth: {
-    readonly callerId?: string | undefined;
-    readonly subjectGrants?: readonly Grant[] | undefined;
+interface SubjectCall extends WaitingCall {
+  readonly caller: WaitingCall['caller'] & {
+    readonly auth: { readonly subjectGrants?: readonly Grant[] | undefined };
   };
   readonly operation: Action;
-  readonly args: readonly unknown[];
-  readonly options: Options;
 }
 
 /** One try to admit a call. Times are from `performance.now`. */
@@ -78,14 +76,16 @@ export class SubjectStorage {
   readonly #cap: Usage;
   /** The map keeps up to twice its `maxSize`. */
   readonly #areas = new QuickLRU<string, StorageArea>({ maxSize: MAX_AREAS / 2 });
-  /** By caller id. Each entry belongs to a pending request. */
-  readonly #waiting = new Map<string, Promise<unknown>>();
+  readonly #calls: WaitingCalls;
+  /** The running wait of each subject, by caller id. Each entry belongs to a pending request. */
+  readonly #waiting = new Map<string | undefined, Promise<unknown>>();
 
   /** @param maxWriteBytes the limit on the pending writes of all callers */
   constructor(
     engine: Engine,
     reads: ReaderProvider,
     clock: ReadClock,
+    calls: WaitingCalls,
     { limits }: Config,
     maxWriteBytes: number,
   ) {
@@ -93,6 +93,7 @@ export class SubjectStorage {
     this.#engine = engine;
     this.#reads = reads;
     this.#clock = clock;
+    this.#calls = calls;
     const { storedKeys, storedBytes } = limits.subject;
     this.#cap = { keys: storedKeys, bytes: storedBytes, indexed: storedKeys + MAX_DELETED_KEYS };
   }
@@ -102,38 +103,43 @@ export class SubjectStorage {
    * @throws `LIMIT_REACHED`, `MEMORY_FULL` or `OVERLOADED` for a write
    */
   run<R>(call: SubjectCall, start: () => MaybePromise<R>): MaybePromise<R> {
-    return this.#run(call, start, { arrivedAt: performance.now() });
+    if (call.operation.access === 'read') return start();
+    return this.#run(call, start, { arrivedAt: call.heldAt ?? performance.now() });
   }
 
   #run<R>(call: SubjectCall, start: () => MaybePromise<R>, attempt: Attempt): MaybePromise<R> {
-    const { callerId = '' } = call.auth;
-    // Later calls must not overtake a write that waits.
-    const waiting = this.#waiting.get(callerId);
-    if (waiting) return waiting.then(() => this.#run(call, start, attempt));
-    if (call.operation.access === 'read') return start();
-    const bucket = this.#engine.bucket(getBucket(call.options));
-    // A count needs the keys in order. The peer sorts a bucket only once, in short steps.
-    const sorting = this.#reads.whenOrdered(bucket.name);
-    if (sorting) {
+    // The writes of a subject share one wait, because each wait may cost a read barrier and a count.
+    const waiting = this.#waiting.get(call.caller.auth.callerId);
+    if (waiting)
       return this.#runAfter(
-        sorting.then(() => attempt),
+        waiting.then(() => attempt),
         call,
         start,
       );
-    }
+    const bucket = this.#engine.bucket(getBucket(call.options));
+    // A count needs the keys in order. The peer sorts a bucket only once, in short steps.
+    const sorting = this.#reads.whenOrdered(bucket.name);
+    if (sorting)
+      return this.#runAfter(
+        this.#share(call, sorting).then(() => attempt),
+        call,
+        start,
+      );
     return this.#admit(call, bucket, start, attempt);
   }
 
-  /** Holds back the caller's later calls until `wait` has ended. Its error fails only this call. */
   #runAfter<R>(wait: Promise<Attempt>, call: SubjectCall, start: () => MaybePromise<R>): Promise<R> {
-    const { callerId = '' } = call.auth;
+    return this.#calls.holdUntil(call, wait, (attempt) => this.#run(call, start, attempt), {
+      holdsKeys: true,
+    });
+  }
+
+  /** Makes the subject's later writes wait until `wait` has ended. Its error fails only this call. */
+  #share<T>({ caller }: SubjectCall, wait: Promise<T>): Promise<T> {
+    const { callerId } = caller.auth;
     const ended = wait.finally(() => this.#waiting.delete(callerId));
-    const result = ended.then((attempt) => this.#run(call, start, attempt));
-    this.#waiting.set(
-      callerId,
-      ended.catch(() => undefined),
-    );
-    return result;
+    this.#waiting.set(callerId, Promise.allSettled([ended]));
+    return ended;
   }
 
   #admit<R>(
@@ -144,7 +150,7 @@ export class SubjectStorage {
   ): Promise<R> {
     const ops = listOps(write, bucket.policy);
     const bytes = ops.reduce((total, op) => total + estimateOpSize(op), 0);
-    const { callerId } = write.auth;
+    const { callerId } = write.caller.auth;
     // Asking for twice the size keeps half of the space free even after one large write.
     if (!this.pendingBytes.hasRoom(callerId, 2 * bytes)) {
       throw new RumeurError('OVERLOADED', 'too many writes of clients with a JWT are waiting for the disk', {
@@ -161,7 +167,7 @@ export class SubjectStorage {
       if (isCopyCurrent) this.#checkPreconditions(write, bucket, ops);
       const exceeded = counted && findExceeded(counted, growth, this.#cap);
       if (exceeded) throw createCapError(exceeded, this.#cap[exceeded]);
-      return this.#runAfter(this.#settle(area, bucket, attempt), write, start);
+      return this.#runAfter(this.#share(write, this.#settle(area, bucket, attempt)), write, start);
     }
     return this.#start(growths, callerId, bytes, start);
   }
@@ -206,7 +212,7 @@ export class SubjectStorage {
     bucket: BucketState,
     ops: readonly RawPutOp[],
   ): Map<StorageArea, Growth> {
-    const { subjectGrants = [] } = write.auth;
+    const { subjectGrants = [] } = write.caller.auth;
     const { usesConsensus, storesSetMembers } = bucket.policy;
     const name = toUserName(bucket.name);
     const changesByArea = new Map<StorageArea, Map<string, KeyChange>>();

@@ -7,39 +7,38 @@
  * every write that was confirmed before the read. The wait is bounded, and never fails a read.
  */
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { findTraits, listKeys, namesKeys } from '../../contract/operations/operation-table.js';
-import { getBucket, type Options } from '../../contract/shared-options.js';
-import { getOrCreate } from '../../model/base/collections.js';
+import { findTraits, namesKeys } from '../../contract/operations/operation-table.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { getLagWaitMs, LAG_WAIT_SHARE, MAX_LAG_WAIT_MS, type WaitingCaller } from '../call-waits.js';
+import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
 import { catchUpAfterLag } from './catch-up-after-lag.js';
-import { type LaggedCall, LaggedCalls, NO_CATCH_UP, TICK_MS } from './lagged-calls.js';
 
-/** Beyond this number of waiting calls, those of the newest caller run without their catch-up. */
+/** Beyond this number of waiting calls, further calls run without their catch-up. */
 const MAX_LAGGED_CALLS = 50_000;
 /** A lag matters for this long. By then, the peer has had time to reconnect, and to catch up by itself. */
 const MAX_LAG_AGE_MS = MAX_LAG_WAIT_MS;
 
 /** A visible write waits this long for new links, which fits the default deadline of every client. */
 const MAX_RELINK_WAIT_MS = 3_000;
-const RELINK_QUEUE = 'relink';
+/** The round of a call that only follows a waiting read. */
+const NO_CATCH_UP = 0;
 
-/** A connection, which its disconnect signal identifies. The calls of the embedded peer have none. */
-type QueueId = AbortSignal | undefined | typeof RELINK_QUEUE;
+type GuardedCall = WaitingCall & { readonly caller: WaitingCaller };
 
-interface GuardedCall {
-  readonly name: string;
-  readonly caller: WaitingCaller & { disconnectSignal?(): AbortSignal };
-  /** Not parsed. */
-  readonly args: readonly unknown[];
-  readonly options: Options;
-}
+/** Describes a wait of the peer itself, which names no keys. */
+const createOwnCall = (name: string, connection?: AbortSignal): WaitingCall => ({
+  operation: { name },
+  caller: { auth: {}, ...(connection && { disconnectSignal: () => connection }) },
+  args: [],
+  options: {},
+});
 
 export interface LagGuardDependencies {
   readonly engine: Engine;
   readonly catchUp: { readonly isPending: boolean };
+  readonly waitingCalls: WaitingCalls;
   readonly tables: TableRegistry;
 }
 
@@ -48,13 +47,13 @@ export class LagGuard implements EngineListener {
   laggedReads = 0;
   readonly #engine: Engine;
   readonly #startup: LagGuardDependencies['catchUp'];
-  readonly #held = new Map<QueueId, LaggedCalls>();
+  readonly #calls: WaitingCalls;
   readonly #caughtUpListeners = new Set<() => void>();
   readonly #linkWaitListeners: (() => void)[] = [];
   #heldCount = 0;
-  #timer: NodeJS.Timeout | undefined;
-  /** The catch-up that started last, and the last one that a call needs. */
+  /** The catch-up that started last, the one that ended last, and the last one that a call needs. */
   #round = 0;
+  #endedRound = 0;
   #neededRound = 0;
   #isRunning = false;
   /** The start of the last catch-up during which no writer skipped this peer. It ends each earlier lag. */
@@ -63,15 +62,16 @@ export class LagGuard implements EngineListener {
   #lastCatchUpAt = -Infinity;
   #stalledReadAt = -Infinity;
 
-  constructor({ engine, catchUp, tables }: LagGuardDependencies) {
+  constructor({ engine, catchUp, waitingCalls, tables }: LagGuardDependencies) {
     this.#engine = engine;
     this.#startup = catchUp;
+    this.#calls = waitingCalls;
     tables.register('lagged_calls', MAX_LAGGED_CALLS, () => this.#heldCount);
   }
 
   /** Whether calls must pass through `run`. It is cheap enough for the path of a request. */
   get isActive(): boolean {
-    return this.#held.size > 0 || this.#needsCatchUpFor(this.#engine.lag.laggedAt);
+    return this.#heldCount > 0 || this.#needsCatchUpFor(this.#engine.lag.laggedAt);
   }
 
   /** Whether this peer has stalled, and has not caught up yet. */
@@ -105,41 +105,43 @@ export class LagGuard implements EngineListener {
     return !this.#startup.isPending || inspector.measureCatchUp().hasClusterData;
   }
 
-  /** Runs `action` once the call may start, synchronously if possible. */
-  run<T>({ name, caller, args, options }: GuardedCall, action: () => MaybePromise<T>): MaybePromise<T> {
-    const traits = findTraits(name);
-    if (!traits) return action();
+  /** Runs `next` once the call may start, synchronously if possible. */
+  run<C extends GuardedCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
+    const { operation, caller, options } = call;
+    const traits = findTraits(operation.name);
+    if (!traits) return next(call);
     const { subject, isWrite } = traits;
-    if (!namesKeys(traits) && subject !== 'range' && subject !== 'prefix') return action();
     // A stale read gives up the guarantee, and a linearizable read has its own barrier.
     const isPlainRead = !isWrite && options.consistency === undefined;
     // `clear` deletes the keys that it finds in the local copy.
-    const readsCopy = isPlainRead || subject === 'prefix';
-    const needsCatchUp = readsCopy && this.#needsCatchUpFor(this.#engine.lag.laggedAt);
-    const keys = namesKeys(traits) ? listKeys(args).map((key) => `${getBucket(options)} ${key}`) : undefined;
-    const connection = caller.disconnectSignal?.();
-    if (!needsCatchUp && !this.#held.get(connection)?.blocks(keys)) return action();
+    const readsCopy = subject === 'prefix' || (isPlainRead && (namesKeys(traits) || subject === 'range'));
+    const hasRoom = this.#heldCount < MAX_LAGGED_CALLS;
+    const needsCatchUp = readsCopy && hasRoom && this.#needsCatchUpFor(this.#engine.lag.laggedAt);
+    if (!needsCatchUp && !this.#calls.blocks(call)) return next(call);
     if (needsCatchUp) this.#countLaggedRead();
     const round = needsCatchUp ? this.#requestRound() : NO_CATCH_UP;
     const maxWaitMs = getLagWaitMs(caller, options);
-    const start = isWrite && connection ? refuseIfAbandoned(connection, maxWaitMs, action) : action;
-    return this.#hold(connection, { keys, isWrite, round, maxWaitMs }, start);
+    const connection = caller.disconnectSignal?.();
+    const start = isWrite && connection ? refuseIfAbandoned(connection, maxWaitMs, () => next(call)) : next;
+    // An overdue call ends the waits of the reads before it.
+    if (!hasRoom) this.#calls.notify();
+    return this.#hold(call, round, hasRoom ? maxWaitMs : 0, start);
   }
 
   /** Waits as a plain read of the embedded peer does. */
   whenCaughtUp(): MaybePromise<void> {
     if (!this.#needsCatchUpFor(this.#engine.lag.laggedAt)) return;
     this.#countLaggedRead();
-    const read = { keys: undefined, isWrite: false, round: this.#requestRound(), maxWaitMs: MAX_LAG_WAIT_MS };
-    return this.#hold(undefined, read, () => undefined);
+    return this.#hold(createOwnCall('snapshot'), this.#requestRound(), MAX_LAG_WAIT_MS, () => undefined);
   }
 
   /** After a stall that may have closed the links, resolves when there are new ones. Otherwise returns `undefined`. */
   whenRelinked(): Promise<void> | undefined {
     const { timedOutAt } = this.#engine.lag;
     if (timedOutAt <= this.#lastCatchUpAt || !this.#needsCatchUpFor(timedOutAt)) return undefined;
-    const wait = { keys: [], isWrite: false, round: this.#requestRound(), maxWaitMs: MAX_RELINK_WAIT_MS };
-    return this.#hold(RELINK_QUEUE, wait, () => undefined);
+    // On the connection of the embedded peer, this short wait would end the waits of its reads.
+    const call = createOwnCall('relink', new AbortController().signal);
+    return this.#hold(call, this.#requestRound(), MAX_RELINK_WAIT_MS, () => undefined);
   }
 
   #countLaggedRead(): void {
@@ -148,26 +150,22 @@ export class LagGuard implements EngineListener {
     if (now - this.#engine.lag.stalledAt < MAX_LAG_AGE_MS) this.#stalledReadAt = now;
   }
 
-  #hold<T>(queue: QueueId, call: LaggedCall, action: () => MaybePromise<T>): Promise<T> {
-    const held = getOrCreate(this.#held, queue, () => new LaggedCalls());
+  #hold<C extends WaitingCall, T>(
+    call: C,
+    round: number,
+    maxWaitMs: number,
+    next: (call: C) => MaybePromise<T>,
+  ): Promise<T> {
     this.#heldCount++;
-    const result = held.hold(call, () => {
+    const start = (): MaybePromise<T> => {
       this.#heldCount--;
-      return action();
+      return next(call);
+    };
+    return this.#calls.hold(call, start, {
+      isOver: () => round <= this.#endedRound,
+      maxWaitMs,
+      holdsKeys: true,
     });
-    this.#timer ??= setInterval(() => this.#updateHeld((calls) => calls.tick()), TICK_MS);
-    if (this.#heldCount > MAX_LAGGED_CALLS) held.release(Infinity);
-    return result;
-  }
-
-  #updateHeld(update: (calls: LaggedCalls) => void): void {
-    for (const [queue, calls] of this.#held) {
-      update(calls);
-      if (calls.size === 0) this.#held.delete(queue);
-    }
-    if (this.#held.size > 0) return;
-    clearInterval(this.#timer);
-    this.#timer = undefined;
   }
 
   /** The feeds of this peer wait for the catch-up too, and they make no calls. */
@@ -189,7 +187,8 @@ export class LagGuard implements EngineListener {
     while (this.#round < this.#neededRound) {
       this.#round++;
       await this.#catchUp();
-      this.#updateHeld((calls) => calls.release(this.#round));
+      this.#endedRound = this.#round;
+      this.#calls.notify();
       for (const listener of this.#caughtUpListeners) listener();
     }
     this.#isRunning = false;

@@ -43,6 +43,7 @@ import {
   type SessionRequest,
 } from './session-request.js';
 import { getSessionWaitMs, MAX_SESSION_WAIT_MS, type WaitingCaller } from '../call-waits.js';
+import type { WaitingCalls } from '../waiting-calls.js';
 import { SessionWaiters } from './session-waiters.js';
 import { TokenScope } from './token-scope.js';
 import { WriteCauses } from './write-causes.js';
@@ -71,6 +72,7 @@ export interface SessionDependencies {
   readonly engine: Engine;
   readonly reads: ReaderProvider;
   readonly catchUp: CatchUpState;
+  readonly waitingCalls: WaitingCalls;
   readonly tables: TableRegistry;
   readonly clusterName: string;
   /** Logs that a token had no room for a write. */
@@ -101,13 +103,13 @@ export class SessionService implements EngineListener {
   readonly #durable = new Map<BucketName, Dot>();
   #lastDropLoggedAt = -Infinity;
 
-  constructor({ engine, reads, catchUp, tables, clusterName, onDrop }: SessionDependencies) {
+  constructor({ engine, reads, catchUp, waitingCalls, tables, clusterName, onDrop }: SessionDependencies) {
     this.#engine = engine;
     this.#reads = reads;
     this.#catchUp = catchUp;
     this.#scope = new TokenScope(engine, catchUp, clusterName);
     this.#onDrop = onDrop;
-    this.#waiters = new SessionWaiters(tables);
+    this.#waiters = new SessionWaiters(waitingCalls, tables);
     this.#missingCauses = new MissingCauses(engine);
     this.#writeCauses = new WriteCauses(engine);
   }
@@ -171,8 +173,7 @@ export class SessionService implements EngineListener {
     const { caller, request } = call;
     const wait = {
       bucket: call.bucket.name,
-      callerId: caller.auth.callerId,
-      weight: Math.ceil(request.text.length / MAX_TOKEN_LENGTH),
+      weight: Math.max(1, Math.ceil(request.text.length / MAX_TOKEN_LENGTH)),
       waitMs: getSessionWaitMs(caller, call.options),
       isReady: this.#createReadyCheck(call),
       onTimeout: () => {
@@ -180,7 +181,7 @@ export class SessionService implements EngineListener {
       },
       getSignal: () => caller.signal ?? caller.disconnectSignal?.(),
     };
-    return this.#waiters.run(wait, () => this.#execute(call));
+    return this.#waiters.run(call, wait, () => this.#execute(call));
   }
 
   /** The check remembers one missing row, so that repeating it costs the same for a token of any length. */

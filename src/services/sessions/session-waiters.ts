@@ -1,17 +1,14 @@
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import { toUserName } from '../../model/placement/stored-names.js';
+import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
 
 export const MAX_SESSION_WAITS = 2_048;
-/** How often a timer checks the waits. It detects timeouts, and received writes that changed no key. */
-const CHECK_INTERVAL_MS = 50;
 
 export interface WaitRequest {
   readonly bucket: string;
-  /** The caller's id, for its share of the limit. */
-  readonly callerId: string | undefined;
   /** How many waits the call counts as. A long token uses more memory. */
   readonly weight: number;
   readonly waitMs: number;
@@ -23,28 +20,19 @@ export interface WaitRequest {
   readonly getSignal: () => AbortSignal | undefined;
 }
 
-interface Waiter extends WaitRequest {
-  readonly signal: AbortSignal | undefined;
-  readonly deadline: number;
-  readonly start: () => void;
-  readonly reject: (error: RumeurError) => void;
-}
-
 /**
- * Delays calls until this peer has the writes of their sessions.
+ * Makes calls wait until this peer has the writes of their sessions.
  *
- * Calls start in the order of their arrival among those that are ready. A later call of a session needs every
- * write that an earlier call needs, so the calls of one session in one bucket keep their order. A session
- * that waits does not delay other sessions on the same connection.
+ * A later call of a session needs every write that an earlier call needs, so the calls of one session in one bucket
+ * keep their order without holding their keys. A session that waits therefore delays no other session.
  */
 export class SessionWaiters {
-  /** Oldest first. */
-  readonly #waiters = new Set<Waiter>();
+  readonly #calls: WaitingCalls;
   readonly #share = new FairShare(MAX_SESSION_WAITS);
-  #timer: NodeJS.Timeout | undefined;
-  #isCheckQueued = false;
+  #closedError: RumeurError | undefined;
 
-  constructor(tables: TableRegistry) {
+  constructor(calls: WaitingCalls, tables: TableRegistry) {
+    this.#calls = calls;
     tables.register(
       'session_waits',
       MAX_SESSION_WAITS,
@@ -54,69 +42,41 @@ export class SessionWaiters {
   }
 
   get isEmpty(): boolean {
-    return this.#waiters.size === 0;
+    return this.#share.total === 0;
   }
 
   /** Runs `action` once the request is ready, synchronously if possible. @throws `SESSION_BEHIND` */
-  run<T>(request: WaitRequest, action: () => MaybePromise<T>): MaybePromise<T> {
+  run<T>(call: WaitingCall, request: WaitRequest, action: () => MaybePromise<T>): MaybePromise<T> {
+    const { callerId } = call.caller.auth;
     if (request.isReady()) {
-      // Start the caller's earlier calls first. Checking all calls would let one caller slow down the others.
-      if (!this.isEmpty) this.#check(({ callerId }) => callerId === request.callerId);
-      return action();
+      // The caller's earlier calls may be ready too, and must start first.
+      if (!this.isEmpty) this.#calls.checkCaller(callerId);
+      return this.#calls.run(call, action);
     }
-    if (!this.#share.hasRoom(request.callerId, request.weight)) throw createBehindError(request);
-    this.#share.charge(request.callerId, request.weight);
-    this.#timer ??= setInterval(() => this.#check(), CHECK_INTERVAL_MS);
-    return new Promise((resolve, reject) => {
-      const deadline = performance.now() + request.waitMs;
-      const start = (): void => resolve(action());
-      this.#waiters.add({ ...request, signal: request.getSignal(), deadline, start, reject });
-    });
+    if (!this.#share.hasRoom(callerId, request.weight)) throw createBehindError(request);
+    this.#share.charge(callerId, request.weight);
+    const deadline = performance.now() + request.waitMs;
+    const signal = request.getSignal();
+    const isOver = (): boolean => {
+      if (this.#closedError) throw this.#closedError;
+      // Check the deadline first. If this peer was frozen, the client may have written a newer value since.
+      const hasTimedOut = performance.now() >= deadline;
+      if (hasTimedOut) request.onTimeout?.();
+      if (hasTimedOut || signal?.aborted) throw createBehindError(request);
+      return request.isReady();
+    };
+    const onEnd = (): void => this.#share.charge(callerId, -request.weight);
+    return this.#calls.hold(call, action, { isOver, onEnd, holdsKeys: false });
   }
 
-  /** Checks the waiting calls after the current commit. A call must not start inside the replica loop. */
+  /** Call it after each commit. The timer of the queue detects received writes that changed no key. */
   notify(): void {
-    if (this.isEmpty || this.#isCheckQueued) return;
-    this.#isCheckQueued = true;
-    queueMicrotask(() => {
-      this.#isCheckQueued = false;
-      this.#check();
-    });
+    if (!this.isEmpty) this.#calls.notify();
   }
 
   rejectAll(error: RumeurError): void {
-    for (const waiter of this.#waiters) {
-      this.#remove(waiter);
-      waiter.reject(error);
-    }
-  }
-
-  #check(isSelected?: (waiter: Waiter) => boolean): void {
-    const now = performance.now();
-    for (const waiter of this.#waiters) {
-      if (isSelected && !isSelected(waiter)) continue;
-      try {
-        // Check the deadline first. If this peer was frozen, the client may have written a newer value since.
-        const hasTimedOut = now >= waiter.deadline;
-        if (hasTimedOut) waiter.onTimeout?.();
-        if (hasTimedOut || waiter.signal?.aborted) throw createBehindError(waiter);
-        if (!waiter.isReady()) continue;
-        this.#remove(waiter);
-        waiter.start();
-      } catch (thrown) {
-        this.#remove(waiter);
-        waiter.reject(toRumeurError(thrown));
-      }
-    }
-  }
-
-  #remove(waiter: Waiter): void {
-    const wasWaiting = this.#waiters.delete(waiter);
-    if (wasWaiting) this.#share.charge(waiter.callerId, -waiter.weight);
-    if (this.isEmpty) {
-      clearInterval(this.#timer);
-      this.#timer = undefined;
-    }
+    this.#closedError = error;
+    this.notify();
   }
 }
 

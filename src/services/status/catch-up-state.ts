@@ -12,7 +12,6 @@ import type { DnsStatus, NotReady } from '../../contract/schemas/status.js';
 import { describeWait } from '../../contract/wait-errors.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { STARTING, StartingCalls } from './starting-calls.js';
 
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
 export const MAX_UNREACHABLE_WAIT_MS = 10_000;
@@ -20,6 +19,8 @@ export const CATCHING_UP_TEXT = 'the peer is still catching up';
 const ONLY_NEW_PEERS_TEXT =
   'only new peers. Start all of their seeds and its own, or remove the absent ones with removePeer';
 const POLL_MS = 20;
+/** The details of an error that the catch-up of a starting peer may cure. The call has changed nothing. */
+export const STARTING = { reason: 'starting' } as const;
 
 /** This file exists until the first catch-up of a peer that has seeds, and started empty or from a backup. */
 export const getNewPeerMarkerPath = (dataDir: string): string => join(dataDir, 'new-peer');
@@ -40,7 +41,6 @@ interface CatchUpDependencies {
 export class CatchUpState implements EngineListener {
   /** The start of the peer, or the last time at which it was known to lack writes, in milliseconds since 1970. */
   lastBehindAt: number;
-  readonly calls = new StartingCalls(this);
   readonly #dependencies: CatchUpDependencies;
   readonly #markerPath: string | undefined;
   /** Whether this peer has never caught up. Its own writes, or half a transfer, do not make it a useful copy. */

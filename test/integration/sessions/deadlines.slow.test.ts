@@ -36,7 +36,7 @@ test.each(['default', 'forwarded'])(
     const run = jest.spyOn(SessionWaiters.prototype, 'run');
     const getWaitMs = async (call: Promise<unknown>): Promise<number | undefined> => {
       await call;
-      const waitMs = run.mock.lastCall?.[0].waitMs;
+      const waitMs = run.mock.lastCall?.[1].waitMs;
       run.mockClear();
       return waitMs;
     };

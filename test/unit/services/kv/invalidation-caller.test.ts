@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { type Caller, findOperation } from '../../../../src/services/dispatcher.js';
+import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
 
 /** Runs an invalidation as `callerId`, and returns the caller whose quota is charged for it. */
 async function findChargedCaller(callerId: string | undefined): Promise<unknown> {
@@ -11,7 +12,8 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
     },
   };
   const auth = { identity: { name: null }, callerId };
-  const context = { services: { kv: service, lagGuard: { isActive: false } }, auth } as unknown as Caller;
+  const services = { kv: service, lagGuard: { isActive: false }, waitingCalls: new WaitingCalls() };
+  const context = { services, auth } as unknown as Caller;
   await findOperation('invalidate').execute(context, [], {
     tag: 'user:7',
   });

@@ -3,6 +3,7 @@ import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 import type { Engine } from '../../../../src/runtime/engine.js';
 import { NO_LAG } from '../../../../src/runtime/lag-detector.js';
 import { LagGuard } from '../../../../src/services/lag/lag-guard.js';
+import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
 
 afterEach(() => void jest.restoreAllMocks());
 
@@ -17,11 +18,16 @@ function holdRead() {
     inspector: { canStore: true, measureCatchUp: () => ({}) },
     request: () => catchUp,
   } as unknown as Engine;
-  const guard = new LagGuard({ engine, catchUp: { isPending: false }, tables: new TableRegistry() });
+  const guard = new LagGuard({
+    engine,
+    catchUp: { isPending: false },
+    waitingCalls: new WaitingCalls(),
+    tables: new TableRegistry(),
+  });
   const connection = new AbortController();
-  const caller = { sessionWaitMs: 1_000, disconnectSignal: () => connection.signal };
+  const caller = { auth: {}, sessionWaitMs: 1_000, disconnectSignal: () => connection.signal };
   const call = (name: string, bucket = 'default') =>
-    guard.run({ name, caller, args: ['k'], options: { bucket } }, () => name);
+    guard.run({ operation: { name }, caller, args: ['k'], options: { bucket } }, () => name);
   return { call, read: call('get'), connection, endCatchUp };
 }
 

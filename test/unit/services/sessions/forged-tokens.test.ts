@@ -11,6 +11,7 @@ import {
   type SessionDependencies,
   SessionService,
 } from '../../../../src/services/sessions/session-service.js';
+import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
 
 const LOCAL_COMMIT = { bucket: DEFAULT_BUCKET, from: undefined, changes: [] };
 
@@ -42,6 +43,7 @@ test('a commit does not compare the whole token of each waiting call again', asy
   const dependencies = {
     engine,
     catchUp: { isPending: false },
+    waitingCalls: new WaitingCalls(),
     tables: new TableRegistry(),
     clusterName: 'c',
   };

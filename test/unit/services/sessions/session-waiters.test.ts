@@ -6,6 +6,7 @@ import {
   SessionWaiters,
   type WaitRequest,
 } from '../../../../src/services/sessions/session-waiters.js';
+import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
 
 const WAIT_MS = 1_000;
 
@@ -17,7 +18,7 @@ let started: string[];
 beforeEach(() => {
   jest.useFakeTimers({ doNotFake: ['queueMicrotask'] });
   tables = new TableRegistry();
-  waiters = new SessionWaiters(tables);
+  waiters = new SessionWaiters(new WaitingCalls(), tables);
   received = 0;
   started = [];
 });
@@ -28,11 +29,16 @@ afterEach(() => {
 });
 
 /** Starts a call that needs `needed` writes, and returns its outcome. */
-async function call(name: string, needed: number, more?: Partial<WaitRequest>): Promise<string> {
+async function call(
+  name: string,
+  needed: number,
+  { callerId, ...more }: Partial<WaitRequest> & { callerId?: string } = {},
+): Promise<string> {
   const isReady = (): boolean => received >= needed;
-  const request = { bucket: 'b', callerId: undefined, weight: 1, isReady, getSignal: () => undefined };
+  const request = { bucket: 'b', weight: 1, isReady, getSignal: () => undefined };
+  const get = { operation: { name: 'get' }, caller: { auth: { callerId } }, args: ['k'], options: {} };
   try {
-    await waiters.run({ ...request, waitMs: WAIT_MS, ...more }, () => started.push(name));
+    await waiters.run(get, { ...request, waitMs: WAIT_MS, ...more }, () => started.push(name));
     return 'done';
   } catch (error) {
     return (error as RumeurError).code;

@@ -1,0 +1,127 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { type Wait, type WaitingCall, WaitingCalls } from '../../../src/services/waiting-calls.js';
+
+let calls: WaitingCalls;
+let started: string[];
+/** The reasons to wait that have ended. */
+let ended: Set<string>;
+
+beforeEach(() => {
+  jest.useFakeTimers({ doNotFake: ['queueMicrotask'] });
+  calls = new WaitingCalls();
+  started = [];
+  ended = new Set();
+});
+afterEach(() => void jest.useRealTimers());
+
+const waitFor = (reason: string, more?: Partial<Wait>): Wait => ({
+  isOver: () => ended.has(reason),
+  holdsKeys: true,
+  ...more,
+});
+
+async function end(reason: string): Promise<void> {
+  ended.add(reason);
+  calls.notify();
+  await Promise.resolve();
+}
+
+/** @param text the operation and its keys, such as `getMany a b` */
+function describeCall(text: string, more?: Partial<WaitingCall>): WaitingCall {
+  const [name = '', ...keys] = text.split(' ');
+  return { operation: { name }, caller: { auth: {} }, args: [keys], options: {}, ...more };
+}
+
+function run(text: string, wait?: Wait, more?: Partial<WaitingCall>): void {
+  void calls.run(describeCall(text, more), () => started.push(text), wait);
+}
+
+test('a waiting call does not block a call of another key, bucket or connection', () => {
+  const { signal } = new AbortController();
+  run('get a', waitFor('lag'));
+  run('set a');
+  run('set b');
+  run('delete a', undefined, { options: { bucket: 'other' } });
+  run('incr a', undefined, { caller: { auth: {}, disconnectSignal: () => signal } });
+  expect(started).toEqual(['set b', 'delete a', 'incr a']);
+});
+
+test('a call whose wait is over passes an earlier one of another key', async () => {
+  run('get a', waitFor('lag'));
+  run('set b', waitFor('room'));
+  await end('room');
+  expect(started).toEqual(['set b']);
+});
+
+test('the calls of a key keep their order across two reasons to wait', async () => {
+  run('set a', waitFor('room'));
+  run('getMany a b', waitFor('lag'));
+  run('set b');
+  await end('lag');
+  expect(started).toEqual([]);
+  await end('room');
+  expect(started).toEqual(['set a', 'getMany a b', 'set b']);
+  expect(jest.getTimerCount()).toBe(0);
+});
+
+test('a call keeps its place if its next stage makes it wait again', async () => {
+  const awaitRoom = (): void => run('set a', waitFor('room'));
+  void calls.run(describeCall('set a'), awaitRoom, waitFor('session', { holdsKeys: false }));
+  run('get a', waitFor('lag'));
+  await end('session');
+  await end('lag');
+  expect(started).toEqual([]);
+  await end('room');
+  expect(started).toEqual(['set a', 'get a']);
+});
+
+test('a call whose wait runs out ends the limited waits before it, and no other', () => {
+  run('get a', waitFor('lag', { maxWaitMs: 10_000 }));
+  run('set b', waitFor('room'));
+  run('get c', waitFor('lag', { maxWaitMs: 200 }));
+  run('get d', waitFor('lag', { maxWaitMs: 10_000 }));
+  jest.advanceTimersByTime(199);
+  expect(started).toEqual([]);
+  jest.advanceTimersByTime(1);
+  expect(started).toEqual(['get a', 'get c']);
+});
+
+test('a pause of the process does not use up a wait', () => {
+  run('get a', waitFor('lag', { maxWaitMs: 1_000 }));
+  const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 30_000);
+  jest.advanceTimersToNextTimer();
+  clock.mockRestore();
+  expect(started).toEqual([]);
+});
+
+test('a scan follows every call of its bucket, but only a bulk delete blocks all keys', async () => {
+  run('get a', waitFor('lag'));
+  run('entries');
+  run('set b');
+  run('clear');
+  run('set c');
+  expect(started).toEqual(['set b']);
+  await end('lag');
+  expect(started).toEqual(['set b', 'get a', 'entries', 'clear', 'set c']);
+});
+
+test('a call that throws rejects, and the next one still starts', async () => {
+  const fail = (): never => {
+    throw new Error('moved');
+  };
+  const failed = calls.hold(describeCall('get a'), fail, waitFor('lag'));
+  run('set a');
+  await end('lag');
+  await expect(failed).rejects.toThrow('moved');
+  expect(started).toEqual(['set a']);
+});
+
+test('a failed event rejects only its own call', async () => {
+  const event = Promise.reject(new Error('no leader'));
+  const failed = calls.holdUntil(describeCall('set a'), event, () => started.push('set a'), {
+    holdsKeys: true,
+  });
+  run('get a');
+  await expect(failed).rejects.toThrow('no leader');
+  expect(started).toEqual(['get a']);
+});
