@@ -91,19 +91,17 @@ function traceMethod(operation: string, method: Method, bucket?: string): Method
   if (kind === 'untraced') return method;
   if (kind === 'factory') return (...args) => traceChild(method(...args) as Child);
   const { optionsAt, isScan } = findTraits(COMPOSED_METHODS[operation] ?? operation) ?? {};
-  return (...args) => {
-    if (!channel.hasSubscribers) return method(...args);
+  // The closures are outside the method, so that a call that is not traced allocates none.
+  const callTraced = (args: unknown[]): unknown => {
+    const run = (): unknown => method(...args);
     // A search for the options could mistake a stored value for them.
     const call = {
       operation,
       bucket: optionsAt === undefined ? undefined : findBucket(args[optionsAt], bucket),
     };
-    if (isScan) {
-      const scan = recordPeer(call, () => method(...args)) as AsyncStream<unknown>;
-      return traceScan(call, scan);
-    }
-    return tracePromise(call, () => method(...args));
+    return isScan ? traceScan(call, recordPeer(call, run) as AsyncStream<unknown>) : tracePromise(call, run);
   };
+  return (...args) => (channel.hasSubscribers ? callTraced(args) : method(...args));
 }
 
 /** Runs a step of a call, and sets `call.peer` at each of its requests. */

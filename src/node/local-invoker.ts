@@ -2,7 +2,8 @@
  * The `Invoker` of an embedded peer. It calls the dispatcher directly: nothing is serialised, and a read that
  * needs no I/O returns synchronously.
  */
-import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
+import type { CallContext, Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
+import type { ArgsOf, OperationName } from '../contract/operations/operation-map.js';
 import { formatChange, STORED_CODEC } from '../contract/value-codec.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
 import {
@@ -91,23 +92,27 @@ const addSession = (options: unknown, session: string | undefined): unknown =>
 export function observeCalls(invoker: Invoker, { engine, diagnostics }: Services, peerName: string): Invoker {
   const recorder = diagnostics.calls;
   // The closures are outside `call`, so that a call that is not timed allocates nothing.
-  const createTimedCall =
-    (weight: number): Invoker['call'] =>
-    (operation, args, options, context) =>
-      timed(
-        () => invoker.call(operation, args, options, context),
-        (outcome, durationMs) => {
-          const bucket = getTextOption(options, 'bucket');
-          recorder.record({ operation, bucket, caller: 'embedded', outcome, durationMs }, weight);
-        },
-      );
+  const callTimed = <N extends OperationName>(
+    weight: number,
+    operation: N,
+    args: ArgsOf<N>,
+    options: unknown,
+    context?: CallContext,
+  ) =>
+    timed(
+      () => invoker.call(operation, args, options, context),
+      (outcome, durationMs) => {
+        const bucket = getTextOption(options, 'bucket');
+        recorder.record({ operation, bucket, caller: 'embedded', outcome, durationMs }, weight);
+      },
+    );
   return {
     ...invoker,
     call(name, args, options, context) {
       findPeerListener()?.({ id: engine.peerId, name: peerName, url: undefined });
       const weight = recorder.nextWeight();
       if (weight === 0) return invoker.call(name, args, options, context);
-      return createTimedCall(weight)(name, args, options, context);
+      return callTimed(weight, name, args, options, context);
     },
   };
 }
@@ -133,7 +138,12 @@ export function scheduleCalls(
   const orderedBuckets = new Set(placement.listOrderedBuckets());
   const maxWaitingBytes = Math.min(MAX_WAITING_BYTES, WAITING_HEAP_SHARE * processHeap.maxBytes);
   const window = new CallWindow({ calls, bytes: WINDOW_SHARE * MAX_WRITE_BYTES }, maxWaitingBytes);
-  const scheduler = new CallScheduler(window, (bucket) => orderedBuckets.has(bucket));
+  const scheduler = new CallScheduler(window, orderedBuckets);
+  const schedule: Invoker['call'] = (name, args, options, context) => {
+    const deadline = performance.now() + MAX_QUEUE_WAIT_MS;
+    const call = { name, args, options, signal: context?.signal, deadline, bytes: measureArguments(args) };
+    return scheduler.run(call, () => invoker.call(name, args, options, context));
+  };
   return {
     ...invoker,
     call(name, args, options, context) {
@@ -141,15 +151,7 @@ export function scheduleCalls(
       // The scheduler would add a fifth to the cost of a local call, so it starts only under load.
       const hasRoom = !traits.isWrite || (namesKeys(traits) && engine.writeLoad < WINDOW_SHARE);
       if (hasRoom && scheduler.mayBypass(options)) return invoker.call(name, args, options, context);
-      const call = {
-        name,
-        args,
-        options,
-        signal: context?.signal,
-        deadline: performance.now() + MAX_QUEUE_WAIT_MS,
-        bytes: measureArguments(args),
-      };
-      return scheduler.run(call, () => invoker.call(name, args, options, context));
+      return schedule(name, args, options, context);
     },
     async close(pendingCalls) {
       if (pendingCalls) await pendingCalls;

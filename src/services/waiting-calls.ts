@@ -10,7 +10,8 @@
  * checks all waits.
  */
 import type { MaybePromise } from '../contract/maybe-promise.js';
-import { findTraits, listKeys, namesKeys } from '../contract/operations/operation-table.js';
+import type { OperationSpec } from '../contract/operation.js';
+import { listKeys, namesKeys } from '../contract/operations/operation-table.js';
 import { getBucket, type Options } from '../contract/shared-options.js';
 import { getOrCreate } from '../model/base/collections.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
@@ -20,7 +21,7 @@ const CHECK_INTERVAL_MS = 50;
 const MAX_COUNTED_INTERVAL_MS = 100;
 
 export interface WaitingCall {
-  readonly operation: { readonly name: string };
+  readonly operation: Pick<OperationSpec, 'traits'>;
   readonly caller: {
     readonly auth: { readonly callerId?: string | undefined };
     /** The signal identifies the connection. The calls of the embedded peer have none. */
@@ -222,7 +223,7 @@ const NO_CLAIMS: Claims = { held: [], needed: [] };
 function listClaims({ operation, args, options, unroutedBucket }: WaitingCall): Claims {
   if (unroutedBucket !== undefined)
     return { held: [`unrouted ${unroutedBucket}`], needed: [`unrouted ${unroutedBucket}`] };
-  const traits = findTraits(operation.name);
+  const { traits } = operation;
   if (!traits) return NO_CLAIMS;
   const bucket = getBucket(options);
   const someKey = `some ${bucket}`;

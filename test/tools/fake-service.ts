@@ -62,7 +62,7 @@ export class FakeService {
       ...services,
       placement,
       catchUp: { isPending: false, addSeed: (add: () => unknown) => add() },
-      lagGuard: { isActive: false },
+      lagGuard: { mayDelay: () => false },
       waitingCalls: new WaitingCalls(),
       readConnectors: () => [],
       tokens: () => this.tokens(),

@@ -21,21 +21,21 @@ function getAccess({ subject, isWrite }: OperationTraits): KeyAccess {
 export class CallScheduler {
   readonly #order = new CallOrder();
   readonly #window: CallWindow;
-  readonly #isOrderedByPeer: (bucket: string) => boolean;
+  readonly #orderedBuckets: ReadonlySet<string>;
 
   /**
-   * @param isOrderedByPeer whether the peer runs the reads and writes of a bucket in the order of their arrival.
+   * @param orderedBuckets the buckets whose reads and writes the peer runs in the order of their arrival.
    *   In any other bucket, it does so only for consecutive writes.
    */
-  constructor(window: CallWindow, isOrderedByPeer: (bucket: string) => boolean) {
+  constructor(window: CallWindow, orderedBuckets: ReadonlySet<string>) {
     this.#window = window;
-    this.#isOrderedByPeer = isOrderedByPeer;
+    this.#orderedBuckets = orderedBuckets;
   }
 
   /** Whether a call with these options would keep its order even if it started now, without this scheduler. */
   mayBypass(options: unknown): boolean {
     if (this.#order.size > 0 || this.#window.hasWaitingCalls) return false;
-    return this.#isOrderedByPeer(getBucketOption(options));
+    return this.#orderedBuckets.has(getBucketOption(options));
   }
 
   /** If the call need not wait, `start` runs at once, and its result or exception is passed on unchanged. */
@@ -68,7 +68,7 @@ export class CallScheduler {
     if (subject === 'range' && this.#window.hasWaitingCalls) return this.#order.listWaitingKeys(`${bucket} `);
     // The peer can start a later call between two steps.
     const hasSteps = subject === 'prefix' || subject === 'transaction';
-    const needsOrder = hasSteps || !this.#isOrderedByPeer(bucket);
+    const needsOrder = hasSteps || !this.#orderedBuckets.has(bucket);
     if (!needsOrder && this.#order.size === 0) return undefined;
     const keys = listCallKeys(name, args[0], options);
     return needsOrder || keys.some((key) => this.#order.has(key)) ? keys : undefined;

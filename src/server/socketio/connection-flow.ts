@@ -184,19 +184,19 @@ export class ConnectionFlow {
     return this.#load.requests > 0 || this.#isFull();
   }
 
-  onStart({ name, ignoresPendingLimit }: Operation): void {
+  onStart({ traits, ignoresPendingLimit }: Operation): void {
     this.#requests++;
     this.#load.requests++;
-    if (findTraits(name)?.isBlocking) this.#load.blockingRequests++;
-    if (isLockCall(name)) this.#lockRequests++;
+    if (traits?.isBlocking) this.#load.blockingRequests++;
+    if (traits?.subject === 'lock') this.#lockRequests++;
     if (ignoresPendingLimit) this.#holderRequests++;
   }
 
-  onEnd({ name, ignoresPendingLimit }: Operation): void {
+  onEnd({ traits, ignoresPendingLimit }: Operation): void {
     this.#requests--;
     this.#load.requests--;
-    if (findTraits(name)?.isBlocking) this.#load.blockingRequests--;
-    if (isLockCall(name)) this.#lockRequests--;
+    if (traits?.isBlocking) this.#load.blockingRequests--;
+    if (traits?.subject === 'lock') this.#lockRequests--;
     if (ignoresPendingLimit) this.#holderRequests--;
     wakeWaiting(this.#load);
   }

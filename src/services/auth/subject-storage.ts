@@ -13,7 +13,7 @@ import QuickLRU from 'quick-lru';
 import type { Config } from '../../config/config.js';
 import { sleep } from '../../contract/abort.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { Action } from '../../contract/operation.js';
+import type { OperationSpec } from '../../contract/operation.js';
 import { getBucket } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
@@ -33,7 +33,6 @@ import type { Engine } from '../../runtime/engine.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
 import { measureEntries } from '../kv/reads/rows.js';
-import { findTraits } from '../../contract/operations/operation-table.js';
 import {
   add,
   findExceeded,
@@ -57,7 +56,7 @@ interface SubjectCall extends WaitingCall {
   readonly caller: WaitingCall['caller'] & {
     readonly auth: { readonly subjectGrants?: readonly Grant[] | undefined };
   };
-  readonly operation: Action;
+  readonly operation: OperationSpec;
 }
 
 /** One try to admit a call. Times are from `performance.now`. */
@@ -102,9 +101,9 @@ export class SubjectStorage {
    * Runs a subject's call on the keys of a bucket that this peer serves.
    * @throws `LIMIT_REACHED`, `MEMORY_FULL` or `OVERLOADED` for a write
    */
-  run<R>(call: SubjectCall, start: () => MaybePromise<R>): MaybePromise<R> {
-    if (call.operation.access === 'read') return start();
-    return this.#run(call, start, { arrivedAt: call.heldAt ?? performance.now() });
+  run<C extends SubjectCall, R>(call: C, next: (call: C) => MaybePromise<R>): MaybePromise<R> {
+    if (call.operation.access === 'read') return next(call);
+    return this.#run(call, () => next(call), { arrivedAt: call.heldAt ?? performance.now() });
   }
 
   #run<R>(call: SubjectCall, start: () => MaybePromise<R>, attempt: Attempt): MaybePromise<R> {
@@ -374,18 +373,18 @@ function predictUsage(before: Usage, op: RawPutOp, keepsValue: boolean): Usage {
 
 /** A leader bucket stores a set as one array. */
 const isLeaderSetAdd = ({ operation }: SubjectCall, { usesConsensus }: Policy): boolean =>
-  usesConsensus && findTraits(operation.name)?.effect === 'addMembers';
+  usesConsensus && operation.traits?.effect === 'addMembers';
 
 /** Describes a write as puts and deletes. The value of a counter is too small to matter. */
 function listOps(
-  { operation: { name }, args, options: { ifVersion } }: SubjectCall,
+  { operation: { name, traits }, args, options: { ifVersion } }: SubjectCall,
   { storesSetMembers }: Policy,
 ): readonly RawPutOp[] {
   const key = args[0] as string;
   const condition = ifVersion === undefined ? {} : { ifVersion };
   const listMemberOps = (value: StoredValue | null): RawPutOp[] =>
     (args[1] as string[]).map((member) => ({ key: toSetMemberKey(key, member), value }));
-  switch (findTraits(name)?.effect) {
+  switch (traits?.effect) {
     case 'batch':
       return args[0] as RawPutOp[];
     case 'put':

@@ -7,7 +7,7 @@
  * every write that was confirmed before the read. The wait is bounded, and never fails a read.
  */
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { findTraits, namesKeys } from '../../contract/operations/operation-table.js';
+import { namesKeys } from '../../contract/operations/operation-table.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
@@ -28,8 +28,8 @@ const NO_CATCH_UP = 0;
 type GuardedCall = WaitingCall & { readonly caller: WaitingCaller };
 
 /** Describes a wait of the peer itself, which names no keys. */
-const createOwnCall = (name: string, connection?: AbortSignal): WaitingCall => ({
-  operation: { name },
+const createOwnCall = (connection?: AbortSignal): WaitingCall => ({
+  operation: {},
   caller: { auth: {}, ...(connection && { disconnectSignal: () => connection }) },
   args: [],
   options: {},
@@ -69,9 +69,19 @@ export class LagGuard implements EngineListener {
     tables.register('lagged_calls', MAX_LAGGED_CALLS, () => this.#heldCount);
   }
 
-  /** Whether calls must pass through `run`. It is cheap enough for the path of a request. */
-  get isActive(): boolean {
-    return this.#heldCount > 0 || this.#needsCatchUpFor(this.#engine.lag.laggedAt);
+  /** Whether the call must pass through `run`. It is cheap enough for the path of a request. */
+  mayDelay(call: WaitingCall): boolean {
+    return this.#heldCount > 0 || this.#needsCatchUp(call);
+  }
+
+  #needsCatchUp({ operation: { traits }, options }: WaitingCall): boolean {
+    if (!traits) return false;
+    const { subject, isWrite } = traits;
+    // A stale read gives up the guarantee, and a linearizable read has its own barrier.
+    const isPlainRead = !isWrite && options.consistency === undefined;
+    // `clear` deletes the keys that it finds in the local copy.
+    const readsCopy = subject === 'prefix' || (isPlainRead && (namesKeys(traits) || subject === 'range'));
+    return readsCopy && this.#needsCatchUpFor(this.#engine.lag.laggedAt);
   }
 
   /** Whether this peer has stalled, and has not caught up yet. */
@@ -108,20 +118,14 @@ export class LagGuard implements EngineListener {
   /** Runs `next` once the call may start, synchronously if possible. */
   run<C extends GuardedCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
     const { operation, caller, options } = call;
-    const traits = findTraits(operation.name);
-    if (!traits) return next(call);
-    const { subject, isWrite } = traits;
-    // A stale read gives up the guarantee, and a linearizable read has its own barrier.
-    const isPlainRead = !isWrite && options.consistency === undefined;
-    // `clear` deletes the keys that it finds in the local copy.
-    const readsCopy = subject === 'prefix' || (isPlainRead && (namesKeys(traits) || subject === 'range'));
     const hasRoom = this.#heldCount < MAX_LAGGED_CALLS;
-    const needsCatchUp = readsCopy && hasRoom && this.#needsCatchUpFor(this.#engine.lag.laggedAt);
+    const needsCatchUp = hasRoom && this.#needsCatchUp(call);
     if (!needsCatchUp && !this.#calls.blocks(call)) return next(call);
     if (needsCatchUp) this.#countLaggedRead();
     const round = needsCatchUp ? this.#requestRound() : NO_CATCH_UP;
     const maxWaitMs = getLagWaitMs(caller, options);
     const connection = caller.disconnectSignal?.();
+    const isWrite = operation.traits?.isWrite;
     const start = isWrite && connection ? refuseIfAbandoned(connection, maxWaitMs, () => next(call)) : next;
     // An overdue call ends the waits of the reads before it.
     if (!hasRoom) this.#calls.notify();
@@ -132,7 +136,7 @@ export class LagGuard implements EngineListener {
   whenCaughtUp(): MaybePromise<void> {
     if (!this.#needsCatchUpFor(this.#engine.lag.laggedAt)) return;
     this.#countLaggedRead();
-    return this.#hold(createOwnCall('snapshot'), this.#requestRound(), MAX_LAG_WAIT_MS, () => undefined);
+    return this.#hold(createOwnCall(), this.#requestRound(), MAX_LAG_WAIT_MS, () => undefined);
   }
 
   /** After a stall that may have closed the links, resolves when there are new ones. Otherwise returns `undefined`. */
@@ -140,7 +144,7 @@ export class LagGuard implements EngineListener {
     const { timedOutAt } = this.#engine.lag;
     if (timedOutAt <= this.#lastCatchUpAt || !this.#needsCatchUpFor(timedOutAt)) return undefined;
     // On the connection of the embedded peer, this short wait would end the waits of its reads.
-    const call = createOwnCall('relink', new AbortController().signal);
+    const call = createOwnCall(new AbortController().signal);
     return this.#hold(call, this.#requestRound(), MAX_RELINK_WAIT_MS, () => undefined);
   }
 

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { findTraits } from '../../../src/contract/operations/operation-table.js';
 import { type Wait, type WaitingCall, WaitingCalls } from '../../../src/services/waiting-calls.js';
 
 let calls: WaitingCalls;
@@ -29,7 +30,13 @@ async function end(reason: string): Promise<void> {
 /** @param text the operation and its keys, such as `getMany a b` */
 function describeCall(text: string, more?: Partial<WaitingCall>): WaitingCall {
   const [name = '', ...keys] = text.split(' ');
-  return { operation: { name }, caller: { auth: {} }, args: [keys], options: {}, ...more };
+  return {
+    operation: { traits: findTraits(name) },
+    caller: { auth: {} },
+    args: [keys],
+    options: {},
+    ...more,
+  };
 }
 
 function run(text: string, wait?: Wait, more?: Partial<WaitingCall>): void {

@@ -1,4 +1,5 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
+import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.js';
 import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 import type { Engine } from '../../../../src/runtime/engine.js';
 import { NO_LAG } from '../../../../src/runtime/lag-detector.js';
@@ -26,8 +27,11 @@ function holdRead() {
   });
   const connection = new AbortController();
   const caller = { auth: {}, sessionWaitMs: 1_000, disconnectSignal: () => connection.signal };
-  const call = (name: string, bucket = 'default') =>
-    guard.run({ operation: { name }, caller, args: ['k'], options: { bucket } }, () => name);
+  const call = (name: 'get' | 'set', bucket = 'default') =>
+    guard.run(
+      { operation: { traits: OPERATION_TABLE[name] }, caller, args: ['k'], options: { bucket } },
+      () => name,
+    );
   return { call, read: call('get'), connection, endCatchUp };
 }
 

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 import {
@@ -36,7 +37,12 @@ async function call(
 ): Promise<string> {
   const isReady = (): boolean => received >= needed;
   const request = { bucket: 'b', weight: 1, isReady, getSignal: () => undefined };
-  const get = { operation: { name: 'get' }, caller: { auth: { callerId } }, args: ['k'], options: {} };
+  const get = {
+    operation: { traits: OPERATION_TABLE.get },
+    caller: { auth: { callerId } },
+    args: ['k'],
+    options: {},
+  };
   try {
     await waiters.run(get, { ...request, waitMs: WAIT_MS, ...more }, () => started.push(name));
     return 'done';
