@@ -17,6 +17,7 @@ import { idle } from './scenarios/core/idle.js';
 import { latency } from './scenarios/core/latency.js';
 import { leader } from './scenarios/core/leader.js';
 import { limits } from './scenarios/core/machine-limits.js';
+import { paced } from './scenarios/core/paced.js';
 import { read, ycsb } from './scenarios/core/read.js';
 import type { BenchScenario } from './scenarios/core/scenario.js';
 import { overwrite, threeWriters, write, writeTtl } from './scenarios/core/write.js';
@@ -26,6 +27,7 @@ const SCENARIOS: readonly BenchScenario[] = [
   writeTtl,
   threeWriters,
   overwrite,
+  paced,
   read,
   ycsb,
   latency,

@@ -40,6 +40,7 @@ What to measure:
                         calls and leader-calls (embedded and through each client),
                         shapes (large values, many connections, a lone leader write)
                         with a base also write-ttl, three-writers, overwrite, join-ten-writers,
+                        paced (visible writes at 100 a second),
                         guest (event loop delay of a join, feed of a prefix), idle (leader buckets)
   --rows <pattern>    only the rows whose label matches this regular expression, such as 'shards|cold'
   --systems <names>   comma-separated systems to run beside Rumeur (default all):

@@ -71,6 +71,7 @@ const BATCH = 1000;
 // reading the baseline peer's counter.
 const POLL_MS = 5;
 const SAMPLES = 200;
+const VISIBLE_KEYS = 1000;
 /** One garbage collection does not return all free memory to the system. */
 const COLLECTIONS = 4;
 const NANOSECONDS_PER_MS = 1e6;
@@ -243,6 +244,26 @@ export class PeerDriver {
     };
     await Promise.all(Array.from({ length: inFlight }, worker));
     return (1000 * operations) / (performance.now() - begin);
+  }
+
+  /** Makes one visible write at a time, at most one in each interval. Returns the number of writes. */
+  async writeVisible({
+    durationMs,
+    intervalMs,
+  }: {
+    durationMs: number;
+    intervalMs: number;
+  }): Promise<number> {
+    const begin = performance.now();
+    let writes = 0;
+    while (performance.now() - begin < durationMs) {
+      const index = writes % VISIBLE_KEYS;
+      await this.#database.set(buildKey('v', index), buildValue(index), { acks: 'visible' });
+      writes++;
+      const pauseMs = begin + writes * intervalMs - performance.now();
+      if (pauseMs > 0) await wait(Math.ceil(pauseMs));
+    }
+    return writes;
   }
 
   /** Writes keys in batches. With `overwriteStep`, it writes version 2 of every n-th key instead. */

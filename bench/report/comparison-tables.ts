@@ -3,25 +3,37 @@ import type { Variant } from '../systems/bench-peer.js';
 import { formatOrigin } from './pages.js';
 import { formatAlignedTable } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
-import { formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
+import { formatNumber, formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
+import { toColdFigure } from '../harness/warm-up.js';
 import { ACKNOWLEDGEMENTS, SYSTEM_NAMES } from '../systems/system-names.js';
 
 /** Returns the values of one system, or `undefined` if the system was not measured on this figure. */
 export function summarizeFigure(
-  { scenarios }: BenchResults,
+  results: BenchResults,
   { scenario, figure, against }: ComparedFigure,
   variant: Variant,
 ): SeriesSummary | undefined {
   const isRumeur = variant === 'fsync';
   if (!isRumeur && !against.includes(variant)) return undefined;
+  return summarizeMetric(results, scenario, variant, figure);
+}
+
+export function summarizeMetric(
+  { scenarios }: BenchResults,
+  scenario: string,
+  variant: Variant,
+  metric: string,
+): SeriesSummary | undefined {
   const rounds = scenarios[scenario]?.rounds ?? [];
-  const values = rounds.map((round) => round[variant]?.[figure]).filter((value) => value !== undefined);
+  const values = rounds.map((round) => round[variant]?.[metric]).filter((value) => value !== undefined);
   return values.length === 0 ? undefined : summarize(values);
 }
 
 interface MatrixColumn {
   readonly title: string;
   readonly getCell: (figure: ComparedFigure) => SeriesSummary | undefined;
+  /** Default: the median with the range. */
+  readonly format?: (summary: SeriesSummary) => string;
 }
 
 /** Formats a table with a row per figure and a column per system. Omits empty rows and columns. */
@@ -33,9 +45,11 @@ function formatMatrix(
   const shown = columns.filter(({ getCell }) => figures.some(getCell));
   const rows: string[][] = [];
   for (const figure of figures) {
-    const summaries = shown.map(({ getCell }) => getCell(figure));
-    if (summaries.every((summary) => summary === undefined)) continue;
-    const cells = summaries.map((summary) => (summary ? formatSummary(summary) : ''));
+    const cells = shown.map(({ getCell, format = formatSummary }) => {
+      const summary = getCell(figure);
+      return summary ? format(summary) : '';
+    });
+    if (cells.every((cell) => cell === '')) continue;
     rows.push([fillSizes(figure.label, results.sizes), ...cells, figure.better]);
   }
   const header = ['figure', ...shown.map(({ title }) => title), 'better'];
@@ -53,7 +67,12 @@ export function formatValueTable(
     title: SYSTEM_NAMES[variant],
     getCell: (figure) => summarizeFigure(results, figure, variant),
   }));
-  return formatMatrix(results, figures, columns);
+  const coldColumn: MatrixColumn = {
+    title: 'Rumeur, cold',
+    getCell: ({ scenario, figure }) => summarizeMetric(results, scenario, 'fsync', toColdFigure(figure)),
+    format: ({ median }) => formatNumber(median),
+  };
+  return formatMatrix(results, figures, columns.toSpliced(1, 0, coldColumn));
 }
 
 /** Formats the ratios of Rumeur to the other systems. */

@@ -51,6 +51,7 @@ export const FIGURES: readonly ComparedFigure[] = [
   cost('three-writers.cpu', 'CPU us per set, three writers together', BEFORE),
   cost('overwrite.writerCpu', 'CPU us per overwrite, writer', BEFORE),
   cost('overwrite.receiverCpu', 'CPU us per overwrite, receiver', BEFORE),
+  cost('paced.cpu', 'CPU us per visible write at 100 writes/s, three peers together', BEFORE),
   rate('read.gets', 'embedded: gets/s among {readKeys} keys', [...REDIS, 'redis-auto']),
   rate('ycsb.a', 'YCSB A (50% reads), ops/s', RIVALS),
   rate('ycsb.b', 'YCSB B (95% reads), ops/s', RIVALS),

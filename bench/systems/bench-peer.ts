@@ -11,9 +11,9 @@ export type Rival =
 /**
  * The system under test. `fsync` is Rumeur with its defaults, and `buffered` and `memory` are its other
  * storage modes. `before` is another build of Rumeur with its defaults. `plain` is the baseline peer.
- * `none` is the web application without a database.
+ * `none` is the web application without a database, and `bare` is the shop on a bare Socket.IO mesh.
  */
-export type Variant = 'none' | 'plain' | 'fsync' | 'buffered' | 'memory' | 'before' | Rival;
+export type Variant = 'none' | 'bare' | 'plain' | 'fsync' | 'buffered' | 'memory' | 'before' | Rival;
 
 export interface ServerAddress {
   readonly port: number;

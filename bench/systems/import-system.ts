@@ -16,7 +16,8 @@ export async function importSystem(settings: BenchPeerSettings): Promise<() => P
   const { variant, peers, server = { port: 0 } } = settings;
   switch (variant) {
     case 'none':
-      throw new Error("the system 'none' has no peers");
+    case 'bare':
+      throw new Error(`the system '${variant}' runs only inside the web application`);
     case 'plain': {
       const { BaselinePeer } = await import('./baseline-peer.js');
       return () => BaselinePeer.open(peers);

@@ -9,6 +9,7 @@ export const SYSTEM_NAMES: Readonly<Record<Variant, string>> = {
   'redis-auto': 'Redis, auto-pipelined',
   'redis-everysec': 'Redis, everysec',
   'redis-tuned': 'Redis, tuned',
+  bare: 'bare Socket.IO',
   none: 'no database',
   plain: 'plain peer',
   buffered: 'Rumeur, buffered',

@@ -6,16 +6,16 @@ import { PeerProcess } from '../../../cli/demo/peer-process.js';
 import type { ConfigInput } from '../../../src/index.js';
 import { findFreePorts } from '../../../test/tools/ports.js';
 import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.js';
+import { toMetrics, warmUp } from '../../harness/warm-up.js';
 import { findCheckout } from '../../systems/rumeur-peer.js';
 import { type BenchScenario, CLUSTER_SIZE, runInterleaved } from '../core/scenario.js';
 import {
-  type AppMetric,
   type AppSetup,
   type AppWorkload,
   BUSY_CALLERS,
   DEFAULT_WORKLOAD,
   formatFigureName,
-  METRICS,
+  listMetrics,
   PHASES,
 } from './figures.js';
 import { APP_BUCKETS, type StoreSettings } from './open-stores.js';
@@ -24,7 +24,8 @@ import { UserLoad } from './user-load.js';
 
 const APP_MAIN = fileURLToPath(new URL('app-main.js', import.meta.url));
 
-type AppMetrics = Record<AppMetric, number>;
+/** The values of one run, by metric. */
+type AppMetrics = Record<string, number>;
 
 interface AppRun extends BenchClusterOptions {
   readonly workload: AppWorkload;
@@ -39,11 +40,13 @@ export function defineScenario(workload: AppWorkload): BenchScenario {
     const otherMetrics = isRumeur ? undefined : await measureOther(run);
     const figures: Record<string, number> = {};
     for (const setup of workload.setups) {
-      const isWanted = METRICS.some((metric) => step.figures.includes(formatFigureName(setup, metric)));
+      const isWanted = listMetrics(workload).some((metric) =>
+        step.figures.includes(formatFigureName(setup, metric)),
+      );
       if (!isWanted) continue;
       if (isRumeur) step.progress(setup.name);
       const metrics = otherMetrics ?? (await measureInNewFolder(run, setup));
-      for (const metric of METRICS) figures[formatFigureName(setup, metric)] = metrics[metric];
+      for (const [metric, value] of Object.entries(metrics)) figures[formatFigureName(setup, metric)] = value;
     }
     return figures;
   });
@@ -52,11 +55,21 @@ export function defineScenario(workload: AppWorkload): BenchScenario {
 
 function measureOther(run: AppRun): Promise<AppMetrics> {
   if (run.variant === 'none') return measureApp(run, () => ({ kind: 'none' }));
+  if (run.variant === 'bare') return measureBareMesh(run);
   const copies = run.variant === 'redis-everysec' ? 1 : CLUSTER_SIZE;
   const isTuned = run.variant === 'redis-tuned';
   return BenchCluster.with(run, copies, ({ urls }) => {
     const [url = ''] = urls;
     return measureApp(run, () => ({ kind: 'redis', url, isTuned }));
+  });
+}
+
+async function measureBareMesh(run: AppRun): Promise<AppMetrics> {
+  const ports = await findFreePorts(CLUSTER_SIZE);
+  return measureApp(run, (position) => {
+    const port = ports[position] as number;
+    const neighbours = ports.filter((other) => other !== port);
+    return { kind: 'bare', port, neighbours, file: join(run.dataDir, `mesh${port}`) };
   });
 }
 
@@ -103,15 +116,27 @@ async function measureApp(
     // Redis and older builds lose the race with a redirect.
     const mustBeRight = run.variant === 'fsync';
     load = run.workload.isShop ? new ShopLoad(ports, mustBeRight) : new UserLoad(ports, run.workload.users);
-    await load.run(BUSY_CALLERS, PHASES.warmUp * run.durationMs);
-    const busy = await load.run(BUSY_CALLERS, PHASES.busy * run.durationMs);
-    const lone = await load.run(1, PHASES.lone * run.durationMs);
-    return { 'requests/s': busy.requestsPerSecond, 'p99 ms': busy.p99Ms, 'lone request, p50 ms': lone.p50Ms };
+    return await measureLoad(load, run.durationMs);
   } finally {
     load?.close();
     for (const app of apps) app.child.stdin?.destroy();
     await Promise.all(apps.map(({ exited }) => exited));
   }
+}
+
+async function measureLoad(load: UserLoad | ShopLoad, durationMs: number): Promise<AppMetrics> {
+  const cold = await warmUp(async () => {
+    const { requestsPerSecond } = await load.run(BUSY_CALLERS, PHASES.window * durationMs);
+    return requestsPerSecond;
+  });
+  const busy = await load.run(BUSY_CALLERS, PHASES.busy * durationMs);
+  const lone = await load.run(1, PHASES.lone * durationMs);
+  return {
+    ...toMetrics('requests/s', { cold, warm: busy.requestsPerSecond }),
+    'p99 ms': busy.p99Ms,
+    'lone request, p50 ms': lone.p50Ms,
+    ...(busy.wrongPercent !== undefined && { 'wrong visits, %': busy.wrongPercent }),
+  };
 }
 
 function startApp({ profileDir, workload }: AppRun, settings: StoreSettings): PeerProcess {

@@ -1,5 +1,6 @@
 /** What the application benchmark measures: each metric, of each setup, under each workload. */
 import { type ComparedFigure, toRow } from '../../report/figures.js';
+import type { Variant } from '../../systems/bench-peer.js';
 import type { AppOptions } from './create-app.js';
 
 /** A way to run the application on Rumeur. */
@@ -17,10 +18,14 @@ export interface AppWorkload extends AppOptions {
 }
 
 export const METRICS = ['requests/s', 'p99 ms', 'lone request, p50 ms'] as const;
-export type AppMetric = (typeof METRICS)[number];
+const WRONG_VISITS = 'wrong visits, %';
+export type AppMetric = (typeof METRICS)[number] | typeof WRONG_VISITS;
 
-/** The length of each phase, as a multiple of `durationMs`. */
-export const PHASES = { warmUp: 12, busy: 4, lone: 2 };
+export const listMetrics = ({ isShop }: AppWorkload): readonly AppMetric[] =>
+  isShop ? [...METRICS, WRONG_VISITS] : METRICS;
+
+/** The length of each phase, as a multiple of `durationMs`. The warm-up repeats its window. */
+export const PHASES = { window: 2, busy: 4, lone: 2 };
 export const BUSY_CALLERS = 32;
 
 export const EMBEDDED: AppSetup = { name: 'embedded peers', kind: 'embedded', hasCache: false };
@@ -39,7 +44,7 @@ export const DEFAULT_WORKLOAD: AppWorkload = {
   users: 640,
   setups: [EMBEDDED, CLIENT, SHARED],
 };
-export const SHOP_WORKLOAD: AppWorkload = {
+const SHOP_WORKLOAD: AppWorkload = {
   ...DEFAULT_WORKLOAD,
   scenario: 'shop',
   label: 'shop',
@@ -63,25 +68,31 @@ export const WORKLOADS: readonly AppWorkload[] = [
 export const listRivals = ({ kind }: AppSetup) =>
   kind === 'shared' ? (['redis-everysec'] as const) : (['redis', 'redis-tuned'] as const);
 
-export const formatFigureName = ({ name }: AppSetup, metric: AppMetric): string => `${name}: ${metric}`;
+export const formatFigureName = ({ name }: AppSetup, metric: string): string => `${name}: ${metric}`;
 
 export function defineFigure(
-  { scenario, label }: AppWorkload,
+  { scenario, label, isShop }: AppWorkload,
   setup: AppSetup,
   metric: AppMetric,
 ): ComparedFigure {
   const figure = formatFigureName(setup, metric);
+  const against: Variant[] = [...listRivals(setup)];
+  if (isShop && setup.kind === 'embedded') against.push('bare');
+  // A wrong visit fails a run of Rumeur, and the shop cannot work without a database.
+  if (metric !== WRONG_VISITS) against.push('before', 'none');
   return {
     scenario,
     figure,
     label: `${label}, ${figure}`,
     better: metric === 'requests/s' ? 'more' : 'less',
-    against: ['before', ...listRivals(setup), 'none'],
+    against,
   };
 }
 
 export const APP_FIGURES = WORKLOADS.flatMap((workload) =>
-  METRICS.flatMap((metric) => workload.setups.map((setup) => defineFigure(workload, setup, metric))),
+  listMetrics(workload).flatMap((metric) =>
+    workload.setups.map((setup) => defineFigure(workload, setup, metric)),
+  ),
 );
 
 export const APP_ROWS = APP_FIGURES.flatMap((figure) =>

@@ -4,6 +4,7 @@ import type * as Library from '../../../src/index.js';
 import type * as Sessions from '../../../src/integrations/express-session.js';
 import type * as Limits from '../../../src/integrations/rate-limit.js';
 import { importLibrary } from '../../systems/rumeur-peer.js';
+import type { BareSettings } from './bare-mesh.js';
 import { type AppStores, PAGE_PREFIX, RATE_LIMIT } from './create-app.js';
 
 interface RedisSettings {
@@ -18,7 +19,7 @@ type RumeurSettings = { readonly checkout: string; readonly hasCache: boolean } 
   | { readonly kind: 'client'; readonly endpoints: string[] }
 );
 
-export type StoreSettings = { readonly kind: 'none' } | RedisSettings | RumeurSettings;
+export type StoreSettings = { readonly kind: 'none' } | BareSettings | RedisSettings | RumeurSettings;
 
 /** The buckets that the peers must have. */
 export const APP_BUCKETS = { limits: { policy: 'counter' } } as const;
@@ -27,6 +28,10 @@ const REDIS_CACHE = { RESP: 3, clientSideCache: { maxEntries: 10_000 } } as cons
 export async function openStores(settings: StoreSettings): Promise<AppStores> {
   if (settings.kind === 'none') return createMemoryStores();
   if (settings.kind === 'redis') return openRedisStores(settings);
+  if (settings.kind === 'bare') {
+    const { openBareStores } = await import('./bare-mesh.js');
+    return openBareStores(settings);
+  }
   const db = settings.hasCache ? await openWithCache(settings) : await openDatabase(settings);
   return createRumeurStores(settings.checkout, db);
 }

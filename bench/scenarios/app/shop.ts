@@ -66,19 +66,27 @@ export class ShopLoad {
 
   async run(callers: number, durationMs: number): Promise<LoadResult> {
     const times: number[] = [];
+    let visits = 0;
+    let wrongVisits = 0;
     const begin = performance.now();
     const runCaller = async (_: unknown, position: number): Promise<void> => {
-      while (performance.now() - begin < durationMs) await this.#visit(position, times);
+      while (performance.now() - begin < durationMs) {
+        const isRight = await this.#visit(position, times);
+        visits++;
+        if (!isRight) wrongVisits++;
+      }
     };
     await Promise.all(Array.from({ length: callers }, runCaller));
-    return summarizeLoad(times, begin);
+    return { ...summarizeLoad(times, begin), wrongPercent: (100 * wrongVisits) / visits };
   }
 
   close(): void {
     this.#agent.destroy();
   }
 
-  async #visit(firstTurn: number, times: number[]): Promise<void> {
+  /** Returns whether every response was right. */
+  async #visit(firstTurn: number, times: number[]): Promise<boolean> {
+    let isRight = true;
     const headers = { cookie: '' };
     let turn = firstTurn;
     for (const [path, expected] of listSteps()) {
@@ -90,10 +98,12 @@ export class ShopLoad {
       headers.cookie = response.headers['set-cookie']?.[0]?.split(';')[0] ?? headers.cookie;
       const body = await readPage(response);
       times.push(performance.now() - sentAt);
-      if (this.#mustBeRight && body !== expected) {
+      if (body === expected) continue;
+      if (this.#mustBeRight)
         throw new Error(`${path} returned '${String(body)}' instead of '${String(expected)}'`);
-      }
+      isRight = false;
     }
+    return isRight;
   }
 }
 

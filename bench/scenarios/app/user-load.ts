@@ -15,6 +15,8 @@ export interface LoadResult {
   readonly requestsPerSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
+  /** In the shop, the share of the visits in which a response has missed an earlier write. */
+  readonly wrongPercent?: number;
 }
 
 /** @param begin the start of the load, from `performance.now` */

@@ -3,14 +3,15 @@ import type { CreateBucketOptions } from '../../../src/index.js';
 import { BenchCluster } from '../../harness/bench-cluster.js';
 import type { ChildPeer } from '../../harness/child-peer.js';
 import { CALL_PREFIX } from '../../harness/repeat-call.js';
+import { measureRates, type Rates, toMetrics } from '../../harness/warm-up.js';
 import { isRival } from '../../systems/servers/rivals.js';
 import { CALL_ROWS, type CallRow, formatCallRow, LEADER_CALL_ROWS, SHAPE_ROWS } from './call-rows.js';
 import { type BenchScenario, type BenchSizes, CLUSTER_SIZE, IN_FLIGHT, runInterleaved } from './scenario.js';
 
 const MAX_KEYS = 10_000;
 const LARGE_VALUE_KEYS = 200;
-/** The length of each phase, as a share of `durationMs`. Of a rival, only the client has a JIT compiler. */
-const SHARES = { warmUp: 1, rivalWarmUp: 0.25, measured: 0.5 };
+/** The length of a measurement, as a share of `durationMs`. */
+const MEASURED_SHARE = 0.5;
 const COUNTER_BUCKET = 'counters';
 const CONFIG = { buckets: { [COUNTER_BUCKET]: { policy: 'counter' } } } as const;
 const CREATED_BUCKETS: Partial<Record<CallRow['access'], { name: string; options: CreateBucketOptions }>> = {
@@ -24,7 +25,7 @@ class CallRunner {
   readonly #count: number;
   readonly #durationMs: number;
   readonly #buckets = new Set<string>();
-  readonly #rivalRates = new Map<string, number>();
+  readonly #rivalRates = new Map<string, Rates>();
   #singleClient: ChildPeer | undefined;
   #clusterClient: ChildPeer | undefined;
 
@@ -39,27 +40,27 @@ class CallRunner {
     await this.#cluster.waitForKeys(this.#count);
   }
 
-  async measure(row: CallRow): Promise<number> {
+  async measure(row: CallRow): Promise<Rates> {
     if (isRival(this.#cluster.variant)) return this.#measureRival(row);
     const caller = await this.#findCaller(row);
     const bucket = await this.#findBucket(row, caller);
-    return this.#time(caller, { ...row, bucket }, SHARES.warmUp);
+    return this.#time(caller, { ...row, bucket });
   }
 
   /** A rival has one kind of access, so the rows that differ only in that share a measurement. */
-  async #measureRival(row: CallRow): Promise<number> {
+  async #measureRival(row: CallRow): Promise<Rates> {
     const id = formatCallRow({ ...row, access: 'one URL' });
-    let rate = this.#rivalRates.get(id);
-    rate ??= await this.#time(this.#cluster.at(0), row, SHARES.rivalWarmUp);
-    this.#rivalRates.set(id, rate);
-    return rate;
+    let rates = this.#rivalRates.get(id);
+    rates ??= await this.#time(this.#cluster.at(0), row);
+    this.#rivalRates.set(id, rates);
+    return rates;
   }
 
-  async #time(caller: ChildPeer, row: CallRow & { bucket?: string }, warmUpShare: number): Promise<number> {
+  async #time(caller: ChildPeer, row: CallRow & { bucket?: string }): Promise<Rates> {
     const load = { ...row, count: row.value ? LARGE_VALUE_KEYS : this.#count };
     if (row.value) await caller.call('fillKeys', load);
-    await caller.call('repeatCall', { ...load, durationMs: warmUpShare * this.#durationMs });
-    return caller.call('repeatCall', { ...load, durationMs: SHARES.measured * this.#durationMs });
+    const run = (durationMs: number): Promise<number> => caller.call('repeatCall', { ...load, durationMs });
+    return measureRates(run, MEASURED_SHARE * this.#durationMs);
   }
 
   async #findCaller({ access }: CallRow): Promise<ChildPeer> {
@@ -95,7 +96,7 @@ const defineScenario = (name: string, rows: readonly CallRow[]): BenchScenario =
         const figure = formatCallRow(row);
         if (!figures.includes(figure)) continue;
         progress(figure);
-        rates[figure] = await runner.measure(row);
+        Object.assign(rates, toMetrics(figure, await runner.measure(row)));
       }
       return rates;
     }),

@@ -1,3 +1,4 @@
+import { toMetrics } from '../../harness/warm-up.js';
 import { startEtcd } from '../leader/etcd.js';
 import { CLIENT_COUNTS, fill, measure } from '../leader/load.js';
 import { startRumeur } from '../leader/rumeur.js';
@@ -16,7 +17,7 @@ export const leader = runInterleaved('leader', async (options, { durationMs }) =
     await fill(system, durationMs);
     const rates: Record<string, number> = {};
     for (const clients of CLIENT_COUNTS) {
-      rates[`writes${clients}`] = await measure(system, clients, durationMs);
+      Object.assign(rates, toMetrics(`writes${clients}`, await measure(system, clients, durationMs)));
     }
     return rates;
   } finally {

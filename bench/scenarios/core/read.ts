@@ -1,29 +1,29 @@
 import { BenchCluster } from '../../harness/bench-cluster.js';
 import type { MixedLoad } from '../../harness/peer-driver.js';
+import { measureRates, type Rates, toMetrics } from '../../harness/warm-up.js';
 import { loadAndMeasureMemory } from './catch-up.js';
 import { CLUSTER_SIZE, runInterleaved } from './scenario.js';
 
-const WARM_UP_SHARE = 0.25;
 const CALLS_IN_FLIGHT = 64;
 /** The fraction of reads in each YCSB workload. Reads come first, before updates leave a backlog. */
 const YCSB_READ_SHARES = { c: 1, b: 0.95, a: 0.5 };
 
-/** Returns the operations per second at the first peer, after a warm-up of a quarter of the duration. */
-async function measureMix(
+/** Returns the operations per second at the first peer. */
+function measureMix(
   cluster: BenchCluster,
   load: Omit<MixedLoad, 'prefix' | 'from' | 'inFlight'>,
-): Promise<number> {
+): Promise<Rates> {
   const mix = { ...load, prefix: 'w', from: 0, inFlight: CALLS_IN_FLIGHT };
-  await cluster.at(0).call('mix', { ...mix, durationMs: load.durationMs * WARM_UP_SHARE });
-  return cluster.at(0).call('mix', mix);
+  return measureRates((durationMs) => cluster.at(0).call('mix', { ...mix, durationMs }), load.durationMs);
 }
 
 /** Measures uniformly random reads of a large data set, and the memory per key of that data set. */
 export const read = runInterleaved('read', (options, { readKeys: count, durationMs }) =>
-  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => ({
-    memory: await loadAndMeasureMemory(cluster, count),
-    gets: await measureMix(cluster, { count, durationMs, readShare: 1, distribution: 'uniform' }),
-  })),
+  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
+    const memory = await loadAndMeasureMemory(cluster, count);
+    const gets = await measureMix(cluster, { count, durationMs, readShare: 1, distribution: 'uniform' });
+    return { memory, ...toMetrics('gets', gets) };
+  }),
 );
 
 /** Runs the YCSB core workloads A, B and C. The benchmarks page lists the differences from the original. */
@@ -33,7 +33,8 @@ export const ycsb = runInterleaved('ycsb', (options, { records: count, durationM
     await cluster.waitForKeys(count);
     const rates: Record<string, number> = {};
     for (const [name, readShare] of Object.entries(YCSB_READ_SHARES)) {
-      rates[name] = await measureMix(cluster, { count, durationMs, readShare, distribution: 'zipfian' });
+      const measured = await measureMix(cluster, { count, durationMs, readShare, distribution: 'zipfian' });
+      Object.assign(rates, toMetrics(name, measured));
     }
     return rates;
   }),

@@ -1,17 +1,15 @@
 import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.js';
 import type { ResourceUsage, WriteLoad } from '../../harness/peer-driver.js';
-import {
-  CLUSTER_SIZE,
-  type BenchMetrics,
-  IN_FLIGHT,
-  runInterleaved,
-  type BenchSizes,
-  WARM_UP,
-} from './scenario.js';
+import { CLUSTER_SIZE, type BenchMetrics, IN_FLIGHT, runInterleaved, type BenchSizes } from './scenario.js';
+import { toColdFigure, warmUp } from '../../harness/warm-up.js';
 import { sum } from '../../harness/stats.js';
 
 /** The time after which a slow system stops writing. Its rate counts the writes that it has made. */
 const MAX_WRITE_MS = 4000;
+/** The size of a window of the warm-up, as a share of the measured writes. */
+const WINDOW_SHARE = 0.2;
+/** Each window writes new keys, and so needs its own prefix. */
+const WINDOW_PREFIXES = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ';
 /** Long enough that no key expires during a run. */
 const TTL_MS = 3_600_000;
 
@@ -29,7 +27,7 @@ interface WriteRun extends Omit<WriteLoad, 'inFlight' | 'from'> {
 async function timeWrites(
   cluster: BenchCluster,
   { held, writers = 1, ...run }: WriteRun,
-): Promise<BenchMetrics & { readonly keys: number }> {
+): Promise<BenchMetrics & { readonly keys: number; readonly replicated: number }> {
   const count = Math.ceil(run.count / writers);
   const inFlight = Math.ceil(IN_FLIGHT / writers);
   const readUsage = (): Promise<ResourceUsage[]> =>
@@ -78,8 +76,25 @@ const measureWrites = (
   kind: Pick<WriteRun, 'ttlMs' | 'writers'> = {},
 ): Promise<BenchMetrics> =>
   BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
-    const { keys } = await timeWrites(cluster, { ...kind, prefix: 'u', count: WARM_UP, held: 0 });
-    return timeWrites(cluster, { ...kind, prefix: 'w', count: writes, held: keys, maxMs: MAX_WRITE_MS });
+    let held = 0;
+    const writeShare = async (prefix: string, share: number): ReturnType<typeof timeWrites> => {
+      const count = Math.ceil(share * writes);
+      const metrics = await timeWrites(cluster, {
+        ...kind,
+        prefix,
+        count,
+        held,
+        maxMs: share * MAX_WRITE_MS,
+      });
+      held = metrics.keys;
+      return metrics;
+    };
+    const cold = await warmUp(async (index) => {
+      const { replicated } = await writeShare(WINDOW_PREFIXES.charAt(index), WINDOW_SHARE);
+      return replicated;
+    });
+    const warm = await writeShare('w', 1);
+    return { ...warm, [toColdFigure('replicated')]: cold };
   });
 
 export const write = runInterleaved('write', (options, sizes) => measureWrites(options, sizes));

@@ -1,4 +1,5 @@
 import { buildKey, buildValue } from '../../harness/test-data.js';
+import { measureRates, type Rates } from '../../harness/warm-up.js';
 import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
 
 const KEYS = 10_000;
@@ -22,10 +23,9 @@ export async function fill(system: SystemUnderTest, maxMs: number): Promise<void
   await drive(system, 1, (calls, ms) => calls < KEYS && ms < maxMs);
 }
 
-/** Returns the writes per second, after a warm-up of half the duration. Each client has one call in flight. */
-export async function measure(system: SystemUnderTest, clients: number, durationMs: number): Promise<number> {
-  await drive(system, clients, (_, ms) => ms < durationMs / 2);
-  return drive(system, clients, (_, ms) => ms < durationMs);
+/** Returns the writes per second. Each client has one call in flight. */
+export function measure(system: SystemUnderTest, clients: number, durationMs: number): Promise<Rates> {
+  return measureRates((limitMs) => drive(system, clients, (_, ms) => ms < limitMs), durationMs);
 }
 
 async function drive(

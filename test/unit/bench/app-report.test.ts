@@ -7,20 +7,39 @@ import type { BenchRound } from '../../../bench/scenarios/core/scenario.js';
 import { readPage } from '../../tools/markdown.js';
 
 const fill = (value: number) => Object.fromEntries(APP_FIGURES.map(({ figure }) => [figure, value]));
-const ROUND = { fsync: fill(100), redis: fill(200), 'redis-tuned': fill(400), 'redis-everysec': fill(500) };
+const ROUND = {
+  fsync: { ...fill(100), 'embedded peers: requests/s, cold': 50 },
+  redis: fill(200),
+  'redis-tuned': fill(400),
+  'redis-everysec': fill(500),
+  bare: fill(300),
+};
 
-function render(round: BenchRound, read = (path: string) => readPage(path).text): Record<string, string> {
+const MACHINE = {
+  commit: 'abc1234',
+  cpu: 'CPU',
+  cores: 2,
+  memoryGiB: 8,
+  system: 'Linux',
+  node: '20',
+  versions: {},
+};
+const CORE_RESULTS = {
+  machine: MACHINE,
+  scenarios: {
+    ycsb: { rounds: [{ fsync: { c: 900 }, redis: { c: 400 } }] },
+    write: {
+      rounds: [{ fsync: { replicated: 600 }, redis: { replicated: 800 }, etcd: { replicated: 100 } }],
+    },
+  },
+};
+const readFile = (path: string): string =>
+  path === 'bench/results.json' ? JSON.stringify(CORE_RESULTS) : readPage(path).text;
+
+function render(round: BenchRound, read = readFile): Record<string, string> {
   const results: BenchResults = {
     date: '2026-01-01',
-    machine: {
-      commit: 'abc1234',
-      cpu: 'CPU',
-      cores: 2,
-      memoryGiB: 8,
-      system: 'Linux',
-      node: '20',
-      versions: {},
-    },
+    machine: MACHINE,
     sizes: parseOptions([]).sizes,
     scenarios: { app: { seconds: 1, rounds: [round] }, shop: { seconds: 1, rounds: [round] } },
   };
@@ -29,13 +48,20 @@ function render(round: BenchRound, read = (path: string) => readPage(path).text)
 
 test('compares each setup only with a Redis that has as many copies', () => {
   const page = render(ROUND)['docs/internals/benchmarks.md'];
-  expect(page).toContain('cluster client: requests/s | 100 | 200 | 400 | | more |');
-  expect(page).toContain('openShared: requests/s | 100 | | | 500 | more |');
+  expect(page).toContain('cluster client: requests/s | 100 | | 200 | 400 | | | more |');
+  expect(page).toContain('openShared: requests/s | 100 | | | | 500 | | more |');
 });
 
-test('the README states the ratios to plain and tuned Redis, also where Rumeur loses', () => {
+test('the README shows where Rumeur wins and where it loses, with the limit of the design', () => {
   const readme = render(ROUND)['README.md'];
-  expect(readme).toContain('| The shop | **0.50** (tuned: 0.25) | **0.50** (tuned: 0.25) | **0.20** |');
+  expect(readme).toContain('| Shop, requests/s | 100 (50.0) | 100 | 200 | | | 300 |');
+  expect(readme).toContain('| Shop, wrong visits, % | 100 | 100 | 200 | | | 300 |');
+  expect(readme).toContain('| Replicated writes/s | 600 | | 800 | 100 | | |');
+});
+
+test('the page shows the cold start beside the warm rate', () => {
+  const page = render(ROUND)['docs/internals/benchmarks.md'];
+  expect(page).toContain('shop, embedded peers: requests/s | 100 | 50.0 | 200 | 400 | | 300 | more |');
 });
 
 test.each(['README.md', 'docs/internals/benchmarks.md'])('%s names the commit', (path) => {
@@ -44,7 +70,7 @@ test.each(['README.md', 'docs/internals/benchmarks.md'])('%s names the commit', 
 
 test('a second report changes nothing', () => {
   const files = render(ROUND);
-  expect(render(ROUND, (path) => files[path] ?? '')).toEqual(files);
+  expect(render(ROUND, (path) => files[path] ?? readFile(path))).toEqual(files);
 });
 
 test('refuses to draw a chart that lacks a rival', () => {
