@@ -38,7 +38,6 @@ import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
 import { getPolicy } from '../model/policies/get-policy.js';
 import type { Services } from '../services/services.js';
-import type { CatchUpProgress } from '../runtime/inspection/catch-up-tracker.js';
 import { LocalEngine } from '../runtime/local-engine.js';
 import { TableRegistry } from '../model/base/table-registry.js';
 import { createServices } from './create-services.js';
@@ -175,10 +174,6 @@ export class PeerNode {
       diskSpace: () => measureDiskSpace(config),
     });
     this.#socketIo = this.#attachClients(tables);
-  }
-
-  measureCatchUp(): CatchUpProgress {
-    return this.#engine.inspector.measureCatchUp();
   }
 
   #attachClients(tables: TableRegistry): SocketIoServer {

@@ -12,20 +12,11 @@ import { MEMORY_STATES } from '../../model/memory-state.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { MAX_LISTED_PEERS } from '../limits.js';
-import { namedBucketWarning, placementSummary } from './buckets.js';
+import { placementSummary } from './buckets.js';
 import { peerClients } from './clients.js';
 import { connectorStatus } from './connectors.js';
-import {
-  backupStatus,
-  code,
-  count,
-  type Infer,
-  leadership,
-  limitWarning,
-  policy,
-  replacedMember,
-  writeError,
-} from './shared-reply-fields.js';
+import { backupStatus, code, count, type Infer, leadership } from './shared-reply-fields.js';
+import { bucketStatus, status } from './status.js';
 
 const text = z.string();
 const number = z.number();
@@ -37,12 +28,9 @@ const bucket = text.refine((name): boolean => isStoredName(name.replace(/@config
 const VIA = ['push', 'delta', 'repair'] as const;
 
 const bucketSummary = z.object({
-  policy,
-  keys: count,
+  ...bucketStatus.pick({ policy: true, keys: true, conflicts: true, writeError: true }).shape,
   /** For a sharded bucket: the approximate stored size of the local shards. */
   bytes: count.exactOptional(),
-  /** The number of keys that have several concurrent values; absent if there are none. */
-  conflicts: count.exactOptional(),
   /**
    * The data hash that `status` reports. Peers with the same data have the same hash. `null` while the hash
    * cannot be compared with those of other peers.
@@ -53,8 +41,6 @@ const bucketSummary = z.object({
    */
   copyHashes: z.record(text, text.nullable()).exactOptional(),
   leadership: z.object(leadership.shape).exactOptional(),
-  /** Why a write to this bucket would currently fail; absent while writes are accepted. */
-  writeError: writeError.exactOptional(),
 });
 /** The state of a bucket at one peer. @interface */
 export type BucketSummary = Infer<typeof bucketSummary>;
@@ -122,12 +108,9 @@ const checkup = z.object({
 export type Checkup = Infer<typeof checkup>;
 
 const peerSummary = z.object({
-  version: text,
+  ...status.pick({ version: true, uptimeMs: true, labels: true }).shape,
   /** The versions of the peer protocol that the peer supports. */
   protocol: z.object({ min: count, max: count }).exactOptional(),
-  uptimeMs: number,
-  /** The labels that count for placement; absent if the peer has none. */
-  labels: z.record(text, text).exactOptional(),
   /** Why the peer rejects all writes; absent if it does not. */
   failure: z.object({ code, message: text }).exactOptional(),
   /** Why the peer is not ready; absent if it is. */
@@ -153,15 +136,7 @@ const peerSummary = z.object({
   /** The cluster's scheduled backups; absent if the peer's config has no `backup`. */
   backup: z.object(backupStatus.shape).exactOptional(),
   buckets: z.record(bucket, bucketSummary),
-  /** The problems with the definition or the placement of any bucket; absent if there are none. */
-  bucketWarnings: z.array(namedBucketWarning).exactOptional(),
-  /** The capacities that are close to their limits. Absent if there are none. */
-  limitWarnings: z.array(limitWarning).exactOptional(),
-  /**
-   * The former identities of peers. These identities should be evicted from the cluster. Absent if there are
-   * none.
-   */
-  replacedMembers: z.array(replacedMember).exactOptional(),
+  ...status.pick({ bucketWarnings: true, limitWarnings: true, replacedMembers: true }).shape,
   /** The links to neighbours that are currently responsive. */
   links: z.array(linkSummary),
   /** The peer's latest writes that have not been superseded, newest first. */

@@ -104,7 +104,7 @@ export class SharedPeerOwner {
 async function waitForCatchUp(node: PeerNode): Promise<void> {
   let silenceDeadline = Infinity;
   const isOver = (): boolean => {
-    const { source, isWaiting, hasClusterData } = node.measureCatchUp();
+    const { source, isWaiting, hasClusterData } = node.services.engine.inspector.measureCatchUp();
     // A host that responds is awaited until this peer has its writes.
     if (source !== undefined) return false;
     if (!isWaiting) return true;

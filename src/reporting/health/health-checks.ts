@@ -20,6 +20,7 @@ import {
   findDivergedBucket,
   countMissingWrites,
   listNames,
+  type LeaderBucketView,
   listLeaderBuckets,
   getDemoState,
 } from './peer-conditions.js';
@@ -30,6 +31,7 @@ interface CheckInput {
   readonly clusterStatus: ClusterStatus;
   readonly up: readonly RespondingPeer[];
   readonly groups: readonly (readonly RespondingPeer[])[];
+  readonly leaderBuckets: readonly LeaderBucketView[];
 }
 
 type Check = (cluster: CheckInput) => HealthFinding | undefined;
@@ -137,8 +139,8 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
 };
 
 const checkLeaders: Check = (cluster) => {
-  const { clusterStatus, groups } = cluster;
-  const leaderBucket = listLeaderBuckets(clusterStatus, groups).find(({ leader }) => !leader);
+  const { clusterStatus, leaderBuckets } = cluster;
+  const leaderBucket = leaderBuckets.find(({ leader }) => !leader);
   if (!leaderBucket) return undefined;
   const { bucket, latest, needed, sides } = leaderBucket;
   const largestSide = Math.max(0, ...sides.map(({ length }) => length));
@@ -166,8 +168,8 @@ const checkLeaders: Check = (cluster) => {
  * Reports a bucket that has a leader but is missing some voters, and therefore tolerates fewer failures than
  * intended.
  */
-const checkVoters: Check = ({ clusterStatus, groups }) => {
-  for (const { bucket, leader, views, spare } of listLeaderBuckets(clusterStatus, groups)) {
+const checkVoters: Check = ({ leaderBuckets }) => {
+  for (const { bucket, leader, views, spare } of leaderBuckets) {
     const view = leader && views.get(leader.id);
     if (!view) continue;
     const missing = view.voters.filter(({ state }) => state !== 'up');
@@ -187,8 +189,8 @@ const checkVoters: Check = ({ clusterStatus, groups }) => {
 const STUCK_TRANSACTION_MS = 60_000;
 
 /** Uses the leader's report, because a follower that is behind may store a finished transaction. */
-const checkTransactions: Check = ({ clusterStatus, groups }) => {
-  for (const { bucket, leader, views } of listLeaderBuckets(clusterStatus, groups)) {
+const checkTransactions: Check = ({ leaderBuckets }) => {
+  for (const { bucket, leader, views } of leaderBuckets) {
     const transactions = leader && views.get(leader.id)?.transactions;
     if (!transactions || transactions.oldestMs < STUCK_TRANSACTION_MS) continue;
     return {
@@ -204,10 +206,8 @@ const checkTransactions: Check = ({ clusterStatus, groups }) => {
  * Reports a peer that rejects writes. Skips errors caused by the disk, by heap usage or by a missing leader,
  * because other checks report those.
  */
-const checkWrites: Check = ({ clusterStatus, groups, up }) => {
-  const leaderless = listLeaderBuckets(clusterStatus, groups)
-    .filter(({ leader }) => !leader)
-    .map(({ bucket }) => bucket);
+const checkWrites: Check = ({ leaderBuckets, up }) => {
+  const leaderless = leaderBuckets.filter(({ leader }) => !leader).map(({ bucket }) => bucket);
   for (const peer of up) {
     if (peer.status.failure || isStarting(peer)) continue;
     for (const [bucket, { writeError }] of Object.entries(peer.status.buckets)) {
@@ -488,11 +488,11 @@ const CHECKS = {
 
 export type HealthCode = keyof typeof CHECKS;
 
-const toCheckInput = (clusterStatus: ClusterStatus): CheckInput => ({
-  clusterStatus,
-  up: listRespondingPeers(clusterStatus),
-  groups: findPartitions(clusterStatus),
-});
+function toCheckInput(clusterStatus: ClusterStatus): CheckInput {
+  const groups = findPartitions(clusterStatus);
+  const leaderBuckets = listLeaderBuckets(clusterStatus, groups);
+  return { clusterStatus, up: listRespondingPeers(clusterStatus), groups, leaderBuckets };
+}
 
 /** A finding has the severity of its code, unless the check has set that field. */
 function runCheck(code: HealthCode, cluster: CheckInput): HealthFinding | undefined {

@@ -70,14 +70,17 @@ export function nameClusterStatus(
   }));
   const named = { ...status, peers, writes: status.writes.map((write) => nameWrite(placement, write)) };
   if (!placed) return named;
-  const keyCounts = groupByName(placement, countKeys(status), (a, b) => a + b);
-  const keys = new Map(Object.entries(keyCounts));
-  const sizes = groupByName(placement, measureShards(status), (a, b) => [...a, ...b]);
-  const sizesByName = new Map(Object.entries(sizes));
+  const copiesByName = new Map(
+    Object.entries(groupByName(placement, findLargestCopies(status), (a, b) => [...a, ...b])),
+  );
   const rows = Object.entries(placed).map(([name, summary]) => {
-    const shardSizes = sizesByName.get(name)?.sort((a, b) => a.shard - b.shard);
-    const measured = { ...summary, keys: keys.get(name) ?? 0, ...(shardSizes && { shardSizes }) };
-    return [name, measured] as const;
+    const copies = copiesByName.get(name) ?? [];
+    const keys = copies.reduce((sum, copy) => sum + copy.keys, 0);
+    const shardSizes = copies.flatMap(({ shard, ...size }) =>
+      shard === undefined ? [] : { shard, ...size },
+    );
+    shardSizes.sort((a, b) => a.shard - b.shard);
+    return [name, { ...summary, keys, ...(shardSizes.length > 0 && { shardSizes }) }] as const;
   });
   return { ...named, placement: Object.fromEntries(rows) };
 }
@@ -87,30 +90,19 @@ function describeZone(placement: PlacementView, peer: string): { zone?: string }
   return zone === undefined ? {} : { zone };
 }
 
-/** Returns the number of keys in the largest copy of each stored bucket. */
-function countKeys({ peers }: ClusterStatus): Record<string, number> {
-  const counts = new Map<string, number>();
-  for (const { status } of peers) {
-    for (const [stored, { keys }] of Object.entries(status?.buckets ?? {})) {
-      counts.set(stored, Math.max(keys, counts.get(stored) ?? 0));
-    }
-  }
-  return Object.fromEntries(counts);
-}
-
-interface ShardSize {
-  readonly shard: number;
+interface CopySize {
+  /** Absent for an unsharded bucket. */
+  readonly shard: number | undefined;
   readonly keys: number;
   readonly bytes: number;
 }
 
-/** Returns the size of the largest copy of each shard by its stored name, as a list that can be merged. */
-function measureShards({ peers }: ClusterStatus): Record<string, ShardSize[]> {
-  const sizes = new Map<string, ShardSize[]>();
+/** Returns the size of the largest copy of each stored bucket, as a list that can be merged. */
+function findLargestCopies({ peers }: ClusterStatus): Record<string, CopySize[]> {
+  const sizes = new Map<string, CopySize[]>();
   for (const { status } of peers) {
     for (const [stored, { keys, bytes = 0 }] of Object.entries(status?.buckets ?? {})) {
       const { shard } = parseStoredName(stored as BucketName);
-      if (shard === undefined) continue;
       const largest = sizes.get(stored)?.[0];
       if (!largest || keys > largest.keys) sizes.set(stored, [{ shard, keys, bytes }]);
     }

@@ -252,11 +252,6 @@ export class ReplicaInspector {
     return this.#replica.members.listActive().map(({ peer: id, name }) => ({ id, name }));
   }
 
-  /** Returns the ids of all past and present members. */
-  listRecordedIds(): PeerId[] {
-    return [...this.#replica.members.all()].map(({ peer }) => peer);
-  }
-
   describeCluster(): ClusterIdentity {
     return describeCluster(this.#replica, this.#links);
   }

@@ -15,10 +15,7 @@ const MAX_LOGGED_BUCKET_LENGTH = 128;
 /** These calls have a bucket only if their options name one. */
 const WITHOUT_DEFAULT_BUCKET = new Set(['lock', 'transaction', 'message', 'subscription', 'connection']);
 
-export type CallMetrics = Pick<
-  MetricsSample,
-  'callsPerSecond' | 'errorsPerSecond' | 'refusalsPerSecond' | 'callLatency'
->;
+export type CallMetrics = Pick<MetricsSample, 'callsPerSecond' | 'errorsPerSecond' | 'callLatency'>;
 
 interface FinishedCall {
   readonly operation: string;
@@ -45,7 +42,6 @@ const createHistogram = (): WindowedHistogram => new WindowedHistogram(() => 0);
 export class CallRecorder {
   readonly #slowMs: number;
   readonly #onLog: (event: LogEvent) => void;
-  readonly #refusalCounts: ReadonlyMap<string, number> | undefined;
   readonly #logBudget = new TokenBucket(performance.now(), LOG_RATE);
   #skipped = 0;
   #startedAt = performance.now();
@@ -53,12 +49,10 @@ export class CallRecorder {
   #calls = 0;
   #embeddedCalls = 0;
   #errors = 0;
-  #earlierRefusals = 0;
 
-  constructor(slowMs: number, onLog: (event: LogEvent) => void, refusalCounts?: ReadonlyMap<string, number>) {
+  constructor(slowMs: number, onLog: (event: LogEvent) => void) {
     this.#slowMs = slowMs;
     this.#onLog = onLog;
-    this.#refusalCounts = refusalCounts;
   }
 
   /** Samples the embedded calls. Returns how many calls the next one represents, or 0 if it is not timed. */
@@ -97,13 +91,10 @@ export class CallRecorder {
     const now = performance.now();
     const seconds = Math.max(1, now - this.#startedAt) / 1000;
     const toRate = (count: number): number => Math.round((100 * count) / seconds) / 100;
-    let refusals = 0;
-    for (const count of this.#refusalCounts?.values() ?? []) refusals += count;
     const times = this.#calls > 0 ? this.#durations.read()?.times : undefined;
     const metrics = {
       callsPerSecond: toRate(this.#calls),
       errorsPerSecond: toRate(this.#errors),
-      refusalsPerSecond: toRate(refusals - this.#earlierRefusals),
       callLatency: times ? { count: times.count, p50Ms: times.p50Ms ?? 0, p99Ms: times.p99Ms ?? 0 } : null,
     };
     this.#startedAt = now;
@@ -111,7 +102,6 @@ export class CallRecorder {
     this.#calls = 0;
     this.#embeddedCalls = 0;
     this.#errors = 0;
-    this.#earlierRefusals = refusals;
     return metrics;
   }
 }

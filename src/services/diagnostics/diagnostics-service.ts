@@ -34,8 +34,6 @@ interface DiagnosticsDependencies extends Omit<
   readonly latency: LatencyTracker;
   readonly tables: TableRegistry;
   readonly onLog: (event: LogEvent) => void;
-  readonly security:
-    (MonitorContext['security'] & { readonly refusalCounts: ReadonlyMap<string, number> }) | undefined;
 }
 
 /** Explains where the value of a key came from, traces writes, and collects the status of all peers. */
@@ -48,10 +46,10 @@ export class DiagnosticsService implements EngineListener {
   readonly #provenance = new ProvenanceLog();
 
   constructor(dependencies: DiagnosticsDependencies) {
-    const { config, tables, security, onLog } = dependencies;
+    const { config, tables, onLog } = dependencies;
     this.#dependencies = dependencies;
     this.#provenance.registerTables(tables);
-    this.calls = new CallRecorder(config.log.slowCallMs, onLog, security?.refusalCounts);
+    this.calls = new CallRecorder(config.log.slowCallMs, onLog);
     const { calls, clients, recorder } = this;
     this.monitor = new ClusterMonitor({
       ...dependencies,

@@ -48,7 +48,7 @@ export class MetricsRecorder {
     this.#convergenceLatency.push(...delays);
     const behind = peers
       .filter(({ behindMs }) => behindMs >= LAG_THRESHOLD_MS)
-      .map((peer) => [peer.name, sumLag(peer)] as const);
+      .map((peer) => [peer.name, sumCounts(Object.values(peer.lag))] as const);
     this.#clusterLag = {
       behind: { ...this.#clusterLag?.behind, ...Object.fromEntries(behind) },
       unreachable: peers.filter(({ status }) => !status).map(({ name }) => name),
@@ -57,23 +57,27 @@ export class MetricsRecorder {
 
   /** Ends the current interval and stores its sample. */
   endInterval(
-    snapshot: Pick<StatusSnapshot, 'clock' | 'counters' | 'load' | 'resources' | 'unreachable'>,
+    snapshot: Pick<StatusSnapshot, 'activity' | 'clock' | 'counters' | 'load' | 'resources' | 'unreachable'>,
     measured: CallMetrics & Pick<MetricsSample, 'blockedMs'>,
     now: number,
   ): void {
-    const { counters, load } = snapshot;
+    const { load } = snapshot;
+    const refusals = sumCounts(snapshot.activity.refusals.values());
+    const counters: StatusSnapshot['counters'] = { ...snapshot.counters, refusals };
     const before = this.#before;
     const getIncrease = (name: string): number => (counters[name] ?? 0) - (before.counters[name] ?? 0);
     const behind = this.#clusterLag?.behind ?? load.behind;
     const unreachable =
       this.#clusterLag?.unreachable ?? snapshot.unreachable.flatMap(({ name, url }) => name ?? url ?? []);
     const elapsedMs = Math.max(1, now - before.now);
+    const toRate = (count: number): number => roundToHundredths((1000 * count) / elapsedMs);
     const point = {
       at: snapshot.clock,
       ...load,
       diskBytes: snapshot.resources.disk?.fileBytes ?? null,
       ...measured,
-      writesPerSecond: roundToHundredths((1000 * this.#writes) / elapsedMs),
+      refusalsPerSecond: toRate(getIncrease('refusals')),
+      writesPerSecond: toRate(this.#writes),
       replicationLatency: summarizeLatency(this.#replicationLatency),
       convergenceLatency: summarizeLatency(this.#convergenceLatency),
       ...computeRatios(getIncrease),
@@ -120,7 +124,7 @@ function computeRatios(getChange: (counter: string) => number): RatioFields {
 const toRatio = (dividend: number, divisor: number): number | null =>
   divisor > 0 ? roundToHundredths(dividend / divisor) : null;
 
-const sumLag = ({ lag }: ClusterPeer): number => Object.values(lag).reduce((sum, count) => sum + count, 0);
+const sumCounts = (counts: Iterable<number>): number => [...counts].reduce((sum, count) => sum + count, 0);
 
 const roundToHundredths = (number: number): number => Math.round(100 * number) / 100;
 

@@ -86,7 +86,7 @@ export class TokenScope {
     return {
       until: performance.now() + REFRESH_MS,
       clusterId: this.#chooseClusterId(members),
-      knownIds: new Set(inspector.listRecordedIds().map(hashText)),
+      knownIds: new Set(inspector.listMemberRecords().map(({ id }) => hashText(id))),
       isMember: members.includes(peerId),
     };
   }

@@ -3,7 +3,6 @@ import type { Readiness } from '../../contract/types/health.js';
 import type { NotReady } from '../../contract/schemas/status.js';
 import { describeWait } from '../../contract/wait-errors.js';
 import type { Engine } from '../../runtime/engine.js';
-import type { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import { CATCHING_UP_TEXT, type CatchUpState, MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.js';
@@ -92,51 +91,5 @@ export class HealthChecker {
     const voters = leaderless.flatMap(({ state }) => state.leadership.voters);
     const absent = voters.filter(({ state }) => state !== 'up').map(({ name }) => name);
     return describeWait('no leader is known yet', [...new Set(absent)]);
-  }
-}
-
-const POLL_INTERVAL_MS = 20;
-
-interface Waiter {
-  /** The deadline, as a `performance.now()` value. */
-  readonly deadline: number;
-  readonly resolve: (notReady: NotReady | undefined) => void;
-  readonly reject: (error: RumeurError) => void;
-}
-
-/**
- * Waits until the peer is ready, as defined by `/readyz`. All waiters share one polling loop, which stops
- * when no waiter is left.
- */
-export class ReadinessWaiter {
-  readonly #findNotReady: () => NotReady | undefined;
-  readonly #closed: () => RumeurError | undefined;
-  readonly #waiting = new Set<Waiter>();
-
-  /** @param closed returns an error once the peer has closed */
-  constructor(findNotReady: () => NotReady | undefined, closed: () => RumeurError | undefined) {
-    this.#findNotReady = findNotReady;
-    this.#closed = closed;
-  }
-
-  /** Returns why the peer is still not ready after `ms` milliseconds. @throws the error from `closed` */
-  wait(ms: number): Promise<NotReady | undefined> {
-    return new Promise((resolve, reject) => {
-      this.#waiting.add({ deadline: performance.now() + ms, resolve, reject });
-      if (this.#waiting.size === 1) this.#poll();
-    });
-  }
-
-  #poll(): void {
-    const closed = this.#closed();
-    const notReady = this.#findNotReady();
-    for (const waiter of this.#waiting) {
-      const isLate = performance.now() >= waiter.deadline;
-      if (closed) waiter.reject(closed);
-      else if (!notReady || isLate) waiter.resolve(notReady);
-      else continue;
-      this.#waiting.delete(waiter);
-    }
-    if (this.#waiting.size > 0) setTimeout(() => this.#poll(), POLL_INTERVAL_MS);
   }
 }

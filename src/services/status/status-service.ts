@@ -1,11 +1,14 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { NotReady, Status } from '../../contract/schemas/status.js';
 import type { Readiness } from '../../contract/types/health.js';
 import { createWaitError } from '../../contract/wait-errors.js';
 import { buildStatus } from '../../reporting/snapshot/build-status.js';
 import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.js';
-import { HealthChecker, type HealthDependencies, ReadinessWaiter } from './health-checker.js';
+import { HealthChecker, type HealthDependencies } from './health-checker.js';
 import { PeerReporter } from './peer-reporter.js';
 import { type SnapshotSources, takeSnapshot } from './take-snapshot.js';
+
+const POLL_INTERVAL_MS = 20;
 
 type StatusDependencies = HealthDependencies & Omit<SnapshotSources, 'checker' | 'startedAt' | 'pipelining'>;
 
@@ -13,7 +16,8 @@ type StatusDependencies = HealthDependencies & Omit<SnapshotSources, 'checker' |
 export class StatusService {
   readonly reporter = new PeerReporter(() => this.snapshot());
   readonly #sources: SnapshotSources;
-  readonly #waiter: ReadinessWaiter;
+  /** The callers of `checkReady` share it, so that their number does not increase the cost of polling. */
+  #nextCheck: Promise<NotReady | undefined> | undefined;
 
   constructor(dependencies: StatusDependencies) {
     this.#sources = {
@@ -22,10 +26,6 @@ export class StatusService {
       startedAt: performance.now(),
       pipelining: { pipelinedCalls: 0, pipelinedPackets: 0 },
     };
-    this.#waiter = new ReadinessWaiter(
-      () => this.readiness().notReady,
-      () => dependencies.engine.closedError,
-    );
   }
 
   snapshot(): StatusSnapshot {
@@ -61,8 +61,22 @@ export class StatusService {
   }
 
   /** Waits up to `timeoutMs` until the peer is ready, and returns why it still is not. @throws `CLOSED` */
-  checkReady(timeoutMs: number): Promise<NotReady | undefined> {
-    return this.#waiter.wait(timeoutMs);
+  async checkReady(timeoutMs: number): Promise<NotReady | undefined> {
+    const { engine } = this.#sources;
+    const deadline = performance.now() + timeoutMs;
+    let { notReady } = this.readiness();
+    for (;;) {
+      if (engine.closedError) throw engine.closedError;
+      if (!notReady || performance.now() >= deadline) return notReady;
+      this.#nextCheck ??= this.#checkLater();
+      notReady = await this.#nextCheck;
+    }
+  }
+
+  async #checkLater(): Promise<NotReady | undefined> {
+    await sleep(POLL_INTERVAL_MS);
+    this.#nextCheck = undefined;
+    return this.readiness().notReady;
   }
 
   /** Resolves when `/readyz` would succeed. @throws RumeurError `TIMEOUT`, `CLOSED` */

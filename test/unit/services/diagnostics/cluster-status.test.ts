@@ -195,6 +195,7 @@ const createSnapshot = (intervals: number): Parameters<MetricsRecorder['endInter
     laggedReads: 5 * intervals,
   },
   load: { links: 2, behind: {}, memoryBytes: 1, flushMs: null },
+  activity: { refusals: new Map([['FORBIDDEN', 6 * intervals]]), messages: new Map(), wakeUps: new Map() },
   unreachable: [],
   resources: { readOnly: false },
 });
@@ -202,7 +203,6 @@ const NO_CALLS = {
   blockedMs: 0,
   callsPerSecond: 0,
   errorsPerSecond: 0,
-  refusalsPerSecond: 0,
   callLatency: null,
 };
 
@@ -218,6 +218,7 @@ test('the recorder keeps the last ten minutes of an hour of samples', () => {
   expect(points).toHaveLength(300);
   expect(points[0]).toMatchObject({
     at: 1_501,
+    refusalsPerSecond: 3,
     writesPerSecond: 50,
     redundancy: 1.5,
     valueCacheHitRate: 0.75,

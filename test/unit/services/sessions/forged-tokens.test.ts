@@ -37,7 +37,7 @@ test('a commit does not compare the whole token of each waiting call again', asy
     now: () => Date.now(),
     bucket: () => ({ name: 'b', vector }),
     placement: { getCopyState: () => 'serving' },
-    inspector: { members: () => [], listRecordedIds: () => [] },
+    inspector: { members: () => [], listMemberRecords: () => [] },
     closedError: new RumeurError('CLOSED', 'closed'),
   };
   const dependencies = {
