@@ -1,8 +1,10 @@
 import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.js';
 import type { ResumingStream } from '../src/client/cluster/resuming-stream.js';
+import { unlessAborted } from '../src/contract/abort.js';
 import type { ItemOf, StreamName } from '../src/contract/operations/operation-map.js';
+import { resumeStream } from '../src/contract/resume-stream.js';
 import type { StreamStatus } from '../src/contract/types/options.js';
-import { type RumeurError, toRumeurError } from '../src/model/base/errors.js';
+import type { RumeurError } from '../src/model/base/errors.js';
 import type { CliSession } from './cli-session.js';
 import { print, printDiagnostic } from './output.js';
 
@@ -22,21 +24,21 @@ export function printStream<N extends StreamName>(
   printed: PrintedStream<N>,
 ): Promise<void> {
   return cliSession.withInvoker((invoker) => {
-    const interrupted = new Promise<void>((resolve) => {
-      process.once('SIGINT', resolve);
-      process.once('SIGTERM', resolve);
-    });
-    let stream = printed.open(invoker);
-    const printAll = async (): Promise<void> => {
-      for (let isFirst = true; ; isFirst = false) {
-        const failure = await printItems(stream, printed).catch(toRumeurError);
-        if (!failure) return;
-        // A replacement must outlast an outage, as the stream before it would have.
-        if (isFirst || failure.code !== 'PEER_UNREACHABLE') printed.recover(failure);
-        stream = printed.open(invoker);
-      }
+    const interrupted = new AbortController();
+    process.once('SIGINT', () => interrupted.abort());
+    process.once('SIGTERM', () => interrupted.abort());
+    const { signal } = interrupted;
+    const read = async (onLive: () => void): Promise<void> => {
+      const stream = printed.open(invoker);
+      await unlessAborted(signal, () => printItems(stream, printed, onLive)).finally(() => stream.return());
     };
-    return Promise.race([interrupted, printAll()]).finally(() => stream.return());
+    let isReplacement = false;
+    const onFailure = (error: RumeurError): void => {
+      // A replacement must outlast an outage, as the stream before it would have.
+      if (!isReplacement || error.code !== 'PEER_UNREACHABLE') printed.recover(error);
+      isReplacement = true;
+    };
+    return resumeStream(read, onFailure, signal);
   });
 }
 
@@ -49,9 +51,13 @@ interface StatusFields {
 async function printItems<N extends StreamName>(
   stream: ResumingStream,
   { activity, format }: PrintedStream<N>,
-): Promise<undefined> {
+  onLive: () => void,
+): Promise<void> {
   await stream.started;
-  if (stream.firstUrl) printDiagnostic(`${activity} at ${stream.firstUrl}`);
+  if (stream.firstUrl) {
+    onLive();
+    printDiagnostic(`${activity} at ${stream.firstUrl}`);
+  }
   for (;;) {
     const result = await stream.next();
     if (result.done) return;

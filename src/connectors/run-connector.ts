@@ -1,8 +1,7 @@
 /** Runs one connector while it holds the connector's lock. See docs/internals/connectors.md. */
 import { hostname } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
-import { unlessAborted, waitAtMost } from '../contract/abort.js';
+import { sleep, unlessAborted, waitAtMost } from '../contract/abort.js';
 import type { Bucket, Database } from '../contract/database.js';
 import type { Lock } from '../contract/types/locks.js';
 import type { AbortOption, KeyValue } from '../contract/types/options.js';
@@ -86,13 +85,10 @@ export async function runConnector(
       const error = toRumeurError(thrown);
       if (isStopped() || error.code === 'CLOSED') return;
       lastError = monitor.report('is not running here, and will retry', error, lastError);
-      await pause(LOCK_RETRY_MS, signal);
+      await sleep(LOCK_RETRY_MS, signal);
     }
   }
 }
-
-const pause = (ms: number, signal: AbortSignal): Promise<void> =>
-  sleep(ms, undefined, { signal }).catch(() => undefined);
 
 /** Returns the delay that the target has requested, or 0. */
 function getRetryAfterMs({ details }: RumeurError): number {
@@ -158,7 +154,7 @@ class Runner {
   async #publishStatus(): Promise<void> {
     const { signal } = this.#ending;
     let last = { at: 0, summary: '', counts: '' };
-    for (;;) {
+    while (!signal.aborted) {
       const status = this.#monitor.buildStatus();
       const summary = [status.state, status.lastError?.message, status.deadLetters].join();
       const counts = [status.delivered, status.lagMs].join();
@@ -173,7 +169,7 @@ class Runner {
           throw new RumeurError('BUCKET_CONFLICT', 'the state bucket has been replaced');
         }
       }
-      await sleep(STATUS_TICK_MS, undefined, { signal });
+      await sleep(STATUS_TICK_MS, signal);
     }
   }
 
@@ -198,7 +194,7 @@ class Runner {
         this.#monitor.recordFailure(error);
         this.#isTargetFull = error.details?.['isFull'] === true;
         const delayMs = Math.max(backoffMs, getRetryAfterMs(error));
-        await pause(delayMs, attempt.signal);
+        await sleep(delayMs, attempt.signal);
       } finally {
         attempt.abort();
       }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { whenAborted } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
+import { resumeStream } from '../contract/resume-stream.js';
 import type { PeerChange, SetMemberChange } from '../contract/types/options.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
@@ -177,25 +178,23 @@ export class SourceFeeds {
     this.readable.delete(bucket);
     this.#followed.add(bucket);
     let position = this.positions.get(bucket) ?? createCopy(this.#firstPhase);
-    for (;;) {
-      let error: RumeurError | undefined;
-      try {
-        await this.#read(bucket, position);
-      } catch (thrown) {
-        error = toRumeurError(thrown);
-      }
-      if (this.signal.aborted) return;
+    let bucketExists = true;
+    const read = async (): Promise<void> => {
+      if (!bucketExists) return this.#copyDeletedBucket(bucket, position);
+      await this.#read(bucket, position);
+      // The caller still needs `readable` after it has stopped the feeds.
+      if (!this.signal.aborted) this.readable.delete(bucket);
+    };
+    const prepareCopy = async (error: RumeurError): Promise<void> => {
       this.readable.delete(bucket);
-      if (!error) break;
       const needsCopy = await this.#needsCopy(bucket, error);
-      if (!needsCopy) break;
+      if (!needsCopy) throw error;
       position = createCopy('recopy');
-      const bucketExists = error.code !== 'BUCKET_UNKNOWN';
-      if (bucketExists) continue;
-      // This fails only if the feeds have stopped.
-      await this.#copyDeletedBucket(bucket, position).catch(() => undefined);
-      break;
-    }
+      bucketExists = error.code !== 'BUCKET_UNKNOWN';
+    };
+    // `#needsCopy` has already recorded the error in the monitor.
+    await resumeStream(read, prepareCopy, this.signal).catch(() => undefined);
+    if (this.signal.aborted) return;
     this.#followed.delete(bucket);
     this.#change.notify();
   }

@@ -52,8 +52,19 @@ export function unlessAborted<T>(signal: AbortSignal, start: () => Promise<T>): 
   });
 }
 
-/** For code that also runs in browsers, which lack `node:timers/promises`. */
-export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+/** Unlike the function in `node:timers/promises`, it also runs in browsers, and resolves early after an abort. */
+export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
+  if (signal?.aborted) return Promise.resolve();
+  return new Promise((resolve) => {
+    const finish = (): void => {
+      clearTimeout(timer);
+      removeListener?.();
+      resolve();
+    };
+    const timer = setTimeout(finish, ms);
+    const removeListener = signal && whenAborted(signal, finish);
+  });
+}
 
 /** Returns the result of `work`, or `undefined` after `ms` milliseconds. */
 export async function waitAtMost<T>(work: Promise<T>, ms: number): Promise<T | undefined> {

@@ -3,22 +3,10 @@
  * an adapter. A feed resumes by itself after a lost connection. This module replaces one that cannot resume, for
  * example because its cursor has expired.
  */
-import { getBackoffMs } from '../model/base/backoff.js';
-import { type ErrorCode, type RumeurError, toRumeurError } from '../model/base/errors.js';
-import { whenAborted } from './abort.js';
+import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { MaybePromise } from './maybe-promise.js';
-import { addJitter, isTokenFunctionError } from './retry.js';
+import { isOutage, resumeStream } from './resume-stream.js';
 import type { StreamOptions, StreamStatus } from './types/options.js';
-
-const RESTART_BACKOFF = { firstMs: 100, maxMs: 2_000 };
-/** Besides the retryable errors, a new feed may succeed after these. */
-const TEMPORARY_CODES: readonly ErrorCode[] = [
-  'CURSOR_EXPIRED',
-  'PEER_UNREACHABLE',
-  'READ_ONLY',
-  'TIMEOUT',
-  'WATCH_OVERFLOW',
-];
 
 /** The fields of a `FeedItem` that mark a position. */
 interface Position {
@@ -51,38 +39,27 @@ export interface FeedFollower<Item> {
   onFailure(error: RumeurError): void;
 }
 
+/** Whether a new feed may succeed. It starts from a new position, so a lost one does not matter. */
 export const isTemporaryFailure = (error: RumeurError): boolean =>
-  error.retryable || TEMPORARY_CODES.includes(error.code) || isTokenFunctionError(error);
+  isOutage(error) || error.code === 'CURSOR_EXPIRED' || error.code === 'WATCH_OVERFLOW';
 
 /** Resolves when `signal` is aborted or the database closes. @throws the error of `onFailure` */
-export async function followFeed<Item extends Position>(
+export function followFeed<Item extends Position>(
   follower: FeedFollower<Item>,
   signal: AbortSignal,
 ): Promise<void> {
-  let failures = 0;
-  for (;;) {
-    try {
-      signal.throwIfAborted();
-      for await (const page of readPages(follower, signal)) {
-        signal.throwIfAborted();
-        await follower.onPage(page);
-        if (page.liveCursor !== undefined) failures = 0;
-      }
-      return;
-    } catch (thrown) {
-      const error = toRumeurError(thrown);
-      if (signal.aborted || error.code === 'CLOSED') return;
-      follower.onFailure(error);
-    }
-    failures++;
-    await pause(addJitter(getBackoffMs(RESTART_BACKOFF, failures)), signal);
-  }
+  const read = (onLive: () => void): Promise<void> =>
+    readPages(follower, onLive, signal).catch((thrown: unknown) => {
+      if (toRumeurError(thrown).code !== 'CLOSED') throw thrown;
+    });
+  return resumeStream(read, (error) => follower.onFailure(error), signal);
 }
 
-async function* readPages<Item extends Position>(
+async function readPages<Item extends Position>(
   follower: FeedFollower<Item>,
+  onLive: () => void,
   signal: AbortSignal,
-): AsyncGenerator<ChangePage<Item>> {
+): Promise<void> {
   let hasCaughtUp = false;
   const onStatus = (status: StreamStatus, error?: RumeurError): void => {
     if (status !== 'disconnected' || signal.aborted) return;
@@ -95,20 +72,9 @@ async function* readPages<Item extends Position>(
     if (item.upToDate) hasCaughtUp = !isStale;
     else changes.push(item as (typeof changes)[number]);
     if (item.cursor === undefined && item.partialCursor === undefined) continue;
-    yield { changes: changes.splice(0), liveCursor: hasCaughtUp ? item.cursor : undefined, isStale };
+    signal.throwIfAborted();
+    const liveCursor = hasCaughtUp ? item.cursor : undefined;
+    await follower.onPage({ changes: changes.splice(0), liveCursor, isStale });
+    if (liveCursor !== undefined) onLive();
   }
-}
-
-/** Ends early if the signal is aborted. */
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => {
-    const finish = (): void => {
-      clearTimeout(timer);
-      removeListener();
-      resolve();
-    };
-    const timer = setTimeout(finish, ms);
-    const removeListener = whenAborted(signal, finish);
-  });
 }

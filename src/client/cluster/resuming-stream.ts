@@ -6,30 +6,24 @@
  * If the reader of a feed falls behind, the client stops the feed at the peer, and resumes it in the same way once
  * the reader has caught up.
  */
-import { waitAtMost } from '../../contract/abort.js';
 import type { StreamItem, StreamSource } from '../../contract/invoker.js';
 import { StreamBuffer } from '../../contract/stream-buffer.js';
 import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import type { StreamStatus } from '../../contract/types/options.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
-import { isTokenFunctionError } from '../../contract/retry.js';
+import { isOutage, resumeStream } from '../../contract/resume-stream.js';
 import type { StreamReceiver } from '../remote-streams.js';
 import { ConditionVariable } from '../../contract/condition-variable.js';
 import { isRecord } from '../../model/base/is-json.js';
 
 /** The errors that end a stream at one peer only. */
 const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED', 'READ_ONLY'];
-/** The errors after which a stream tries to resume again. Its former connection may still count towards a limit. */
-const TEMPORARY: readonly ErrorCode[] = [...RESUMABLE, 'TIMEOUT', 'LIMIT_REACHED'];
 /** The errors of a plain outage, which the status `disconnected` already describes. */
-const OUTAGE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'TIMEOUT'];
+const PLAIN_OUTAGE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'TIMEOUT'];
 /** How many bytes of changes the stream remembers since its cursor, so that it can skip their repetition. */
 const MAX_RECENT_BYTES = 2 ** 20;
 /** A feed pauses when its buffer holds more than this many unread bytes. */
 const MAX_FEED_BUFFER_BYTES = 4 * 2 ** 20;
-/** The pause after a stream has failed to resume. */
-const RESUME_BACKOFF = { firstMs: 250, maxMs: 2_000 };
 
 export interface StreamStart {
   readonly options: unknown;
@@ -53,6 +47,8 @@ export class ResumingStream implements StreamSource {
   readonly #isFeed: boolean;
   /** Stops the stream at its current endpoint. */
   #current = new AbortController();
+  /** Whether the current endpoint has started the stream. */
+  #isRunning = false;
   #url: string | undefined;
   /** The items of a feed since its last cursor. */
   #page: StreamItem[] = [];
@@ -62,14 +58,11 @@ export class ResumingStream implements StreamSource {
   #recentBytes = 0;
   /** The value of `#recent` at the last failover. A resumed watch may repeat these changes. */
   #repeatable = new Map<unknown, StreamItem>();
-  /** Notified when the reader has emptied the buffer. */
-  readonly #emptied = new ConditionVariable();
-  readonly #ended = new ConditionVariable();
+  readonly #ended = new AbortController();
   #hasBeenUpToDate = false;
   #isDisconnected = false;
   /** The error that the last status has reported. */
   #cause: RumeurError | undefined;
-  #isEnded = false;
 
   /** @param start starts the stream at some endpoint. It is called at once, and again for each failover. */
   constructor(options: unknown, sessionToken: string | undefined, start: StartStream) {
@@ -77,14 +70,17 @@ export class ResumingStream implements StreamSource {
     this.#sessionToken = sessionToken;
     this.#isFeed = isRecord(options) && options['since'] !== undefined;
     const onEnd = (): void => {
-      this.#isEnded = true;
+      this.#ended.abort();
       this.#current.abort();
-      this.#ended.notify();
-      this.#emptied.notify();
     };
     this.#buffer = new StreamBuffer(() => onEnd, { getCursor: () => this.#cursor });
     const firstStart = this.#firstStart.wait().then(() => undefined);
-    const ended = this.#run(start).catch((thrown: unknown) => {
+    const running = resumeStream(
+      (onLive) => this.#read(start, onLive),
+      (error) => this.#reportFailure(error),
+      this.#ended.signal,
+    );
+    const ended = running.catch((thrown: unknown) => {
       const error = toRumeurError(thrown);
       this.#buffer.fail(error);
       return error;
@@ -92,38 +88,30 @@ export class ResumingStream implements StreamSource {
     this.started = Promise.race([firstStart, ended]);
   }
 
-  async #run(start: StartStream): Promise<undefined> {
-    let failures = 0;
-    while (!this.#isEnded) {
-      let interruption: RumeurError | undefined;
-      try {
-        interruption = await this.#follow(start);
-      } catch (thrown) {
-        failures++;
-        await this.#waitToRetry(toRumeurError(thrown), failures);
-        continue;
-      }
-      failures = 0;
-      if (interruption) this.#interrupt(interruption);
-      await this.#waitForReader();
+  async #read(start: StartStream, onLive: () => void): Promise<undefined> {
+    while (!this.#ended.signal.aborted) {
+      await this.#follow(start, onLive);
+      // A paused feed continues once its reader has caught up.
+      while (this.#buffer.bytes > 0) await this.#buffer.whenDrained();
     }
   }
 
-  /**
-   * Follows the stream at one endpoint. Returns the error that has ended it there, unless the client stopped it.
-   * @throws if the stream does not start
-   */
-  #follow(start: StartStream): Promise<RumeurError | undefined> {
+  /** Follows the stream at one endpoint until the client stops it there. @throws if it fails or does not start */
+  #follow(start: StartStream, onLive: () => void): Promise<void> {
     this.#current = new AbortController();
+    this.#isRunning = false;
     this.#page = [];
     const { signal } = this.#current;
     return new Promise((resolve, reject) => {
-      signal.addEventListener('abort', () => resolve(undefined));
+      signal.addEventListener('abort', () => resolve());
       const receiver: StreamReceiver = {
         signal,
-        onStart: (url, cursor) => this.#reportStart(url, cursor),
+        onStart: (url, cursor) => {
+          onLive();
+          this.#reportStart(url, cursor);
+        },
         onItem: (item) => (this.#isFeed ? this.#addToPage(item) : this.#receive(item)),
-        onError: resolve,
+        onError: reject,
       };
       const onWait: StreamStart['onWait'] = (refusal) => {
         // A paused feed may wait briefly without any outage.
@@ -143,25 +131,19 @@ export class ResumingStream implements StreamSource {
     return { options: { ...(this.#options as object), since }, sessionToken };
   }
 
-  /** @throws the error of a failed start, unless the stream is resuming and a retry may succeed */
-  async #waitToRetry(error: RumeurError, failures: number): Promise<void> {
-    const isTemporary = error.retryable || TEMPORARY.includes(error.code) || isTokenFunctionError(error);
+  /** @throws the error, unless the stream can resume */
+  #reportFailure(error: RumeurError): void {
+    if (this.#isRunning) {
+      if (!RESUMABLE.includes(error.code)) throw error;
+      this.#repeatable = new Map(this.#recent);
+      this.#reportDisconnect();
+      return;
+    }
+    // The former connection of the stream may still count towards a limit.
+    const isTemporary = isOutage(error) || error.code === 'LIMIT_REACHED';
     if (this.firstUrl === undefined || !isTemporary) throw error;
     // A paused feed learns only now that its connection has closed.
-    this.#reportDisconnect(OUTAGE.includes(error.code) ? undefined : error);
-    if (!this.#isEnded) await waitAtMost(this.#ended.wait(), getBackoffMs(RESUME_BACKOFF, failures));
-  }
-
-  /** @throws the error, unless the stream can resume */
-  #interrupt(error: RumeurError): void {
-    if (!RESUMABLE.includes(error.code)) throw error;
-    this.#repeatable = new Map(this.#recent);
-    this.#reportDisconnect();
-  }
-
-  async #waitForReader(): Promise<void> {
-    if (!this.#isFeed || this.#isEnded || this.#buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
-    await this.#emptied.wait();
+    this.#reportDisconnect(PLAIN_OUTAGE.includes(error.code) ? undefined : error);
   }
 
   #reportDisconnect(cause?: RumeurError): void {
@@ -171,6 +153,7 @@ export class ResumingStream implements StreamSource {
   }
 
   #reportStart(url: string, cursor: string | undefined): void {
+    this.#isRunning = true;
     this.#url = url;
     this.#cursor = cursor;
     this.firstUrl ??= url;
@@ -215,7 +198,7 @@ export class ResumingStream implements StreamSource {
       this.#buffer.push(change, bytes);
     }
     // After an overflow, the cursor must not move past the dropped change.
-    if (this.#isEnded) return;
+    if (this.#ended.signal.aborted) return;
     if ('upToDate' in item) {
       this.#hasBeenUpToDate = true;
       this.#repeatable.clear();
@@ -244,9 +227,7 @@ export class ResumingStream implements StreamSource {
   }
 
   next(): Promise<IteratorResult<StreamItem>> {
-    const result = this.#buffer.next();
-    if (this.#buffer.bytes === 0) this.#emptied.notify();
-    return result;
+    return this.#buffer.next();
   }
 
   return(): Promise<IteratorResult<StreamItem>> {

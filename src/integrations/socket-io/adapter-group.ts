@@ -3,10 +3,10 @@
  * Each server keeps one ephemeral key, and the keys that exist are the servers of the group.
  */
 import { randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { waitAtMost } from '../../contract/abort.js';
+import { waitAtMost, whenAborted } from '../../contract/abort.js';
 import { flushBeforeClose } from '../../contract/before-close.js';
 import type { AsyncStream, Bucket, Database } from '../../contract/database.js';
+import { resumeStream } from '../../contract/resume-stream.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { ExpiringMap } from './expiring-map.js';
 import { GroupRequest, type OnResponse } from './group-request.js';
@@ -14,7 +14,6 @@ import { decodeMessage, encodeMessage, type AdapterMessage } from './message.js'
 import { type Frame, FrameReader, FrameWriter } from './frames.js';
 
 const TICK_MS = 250;
-const RETRY_MS = 500;
 /** Every message carries the id of its server, so the id is short. */
 const SERVER_ID_BYTES = 6;
 /** How long the reader of a silent server is kept. */
@@ -91,7 +90,6 @@ export class AdapterGroup {
   readonly #startWaiters: (() => void)[] = [];
   /** The last failure to use the topic, until a `publish` succeeds. */
   #outage: RumeurError | undefined;
-  readonly #streams = new Set<AsyncStream<unknown>>();
   readonly #timer = setInterval(() => this.#tick(), TICK_MS).unref();
   /** How long this server has waited for a `publish` to succeed. `undefined` while it does not wait. */
   #silentTicks: number | undefined;
@@ -103,7 +101,7 @@ export class AdapterGroup {
   #isClosing = false;
   /** While this server closes, the frames before this `seq` lead up to its `goodbye`. */
   #backlogEndSeq = 0;
-  #isStopped = false;
+  readonly #stopped = new AbortController();
 
   /** @param open passes the database to its argument as soon as it is open, or rejects */
   constructor(open: OpenDatabase, options: GroupOptions, listener: GroupListener) {
@@ -111,6 +109,10 @@ export class AdapterGroup {
     this.#listener = listener;
     this.#key = `${options.name}/${this.id}`;
     void this.#start(open);
+  }
+
+  get #isStopped(): boolean {
+    return this.#stopped.signal.aborted;
   }
 
   async #start(open: OpenDatabase): Promise<void> {
@@ -129,8 +131,8 @@ export class AdapterGroup {
     if (this.#isStopped) return;
     this.#db = db;
     this.#removeFlush = flushBeforeClose(db, () => this.#leaveWithDatabase());
-    void this.#retry(() => this.#subscribe(db));
-    void this.#retry(() => this.#watchServers(db));
+    this.#retry((onLive) => this.#subscribe(db, onLive));
+    this.#retry((onLive) => this.#watchServers(db, onLive));
   }
 
   /** Publishes the last messages, for which the closing database waits. */
@@ -253,10 +255,9 @@ export class AdapterGroup {
 
   #stop(): void {
     this.#writer.flush();
-    this.#isStopped = true;
+    this.#stopped.abort();
     this.#removeFlush?.();
     clearInterval(this.#timer);
-    for (const stream of this.#streams) void stream.return();
     for (const server of this.otherServers) this.#remove(server);
     this.#finishStart();
   }
@@ -267,29 +268,24 @@ export class AdapterGroup {
   }
 
   /** Repeats a task until it succeeds, or until the group or the database is closed. */
-  async #retry(task: () => Promise<unknown>): Promise<void> {
-    while (!this.#isStopped) {
-      try {
-        await task();
-        return;
-      } catch (thrown) {
-        this.report(thrown);
-        this.#finishStart();
-        if (toRumeurError(thrown).code === 'CLOSED') this.#stop();
-        await sleep(RETRY_MS, undefined, { ref: false });
-      }
-    }
+  #retry(task: (onLive: () => void) => Promise<unknown>): void {
+    const onFailure = (error: RumeurError): void => {
+      this.report(error);
+      this.#finishStart();
+      if (error.code === 'CLOSED') this.#stop();
+    };
+    void resumeStream(task, onFailure, this.#stopped.signal);
   }
 
   async #read<T>(stream: AsyncStream<T>, onItem: (item: T) => void): Promise<void> {
-    this.#streams.add(stream);
+    // The option `signal` would add a promise and a listener to each item.
+    const cancel = whenAborted(this.#stopped.signal, () => void stream.return());
     try {
       for await (const item of stream) onItem(item);
     } finally {
-      this.#streams.delete(stream);
+      cancel();
     }
     // A stream ends without an error only if this group or the database is closed.
-    if (this.#isStopped) return;
     throw createClosedError();
   }
 
@@ -316,7 +312,7 @@ export class AdapterGroup {
     }
   }
 
-  async #subscribe(db: Database): Promise<void> {
+  async #subscribe(db: Database, onLive: () => void): Promise<void> {
     const stream = db.subscribe<Partial<Envelope> | null>(this.#options.name, {
       onStatus: (status) => {
         if (status === 'gap') this.#reportLoss();
@@ -328,6 +324,7 @@ export class AdapterGroup {
       if (isEnvelope(message) && message.from !== this.id) this.#receive(message);
     });
     await Promise.race([stream.ready, reading]);
+    onLive();
     // This server has missed the messages since its previous subscription ended.
     if (this.#hasSubscribed) this.#reportLoss();
     this.#hasSubscribed = true;
@@ -356,7 +353,7 @@ export class AdapterGroup {
   #announce(db: Database): void {
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
-    void this.#retry(() => this.#openBucket(db).set(this.#key, process.pid, { ephemeral: true }));
+    this.#retry(() => this.#openBucket(db).set(this.#key, process.pid, { ephemeral: true }));
   }
 
   /** A line is the recipient, a space and the message. Other servers skip the line without decoding it. */
@@ -388,7 +385,7 @@ export class AdapterGroup {
     if (message.type === 'goodbye') this.#remove(from);
   }
 
-  #watchServers(db: Database): Promise<void> {
+  #watchServers(db: Database, onLive: () => void): Promise<void> {
     const prefix = `${this.#options.name}/`;
     // A restarted feed does not report the keys that were deleted while it was down.
     const unconfirmed = new Set(this.otherServers);
@@ -398,6 +395,7 @@ export class AdapterGroup {
       if (item.upToDate) {
         for (const gone of unconfirmed) this.#onKeyDeleted(gone);
         unconfirmed.clear();
+        onLive();
         this.#finishStart();
         return;
       }

@@ -3,9 +3,10 @@
  * long as it serves. After that, they pull one batch at a time from any holder. Each pull carries the cursor,
  * so the router can repeat it at another holder, and a slow reader causes no buffering.
  */
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { whenAborted } from '../../contract/abort.js';
 import type { Reply } from '../../contract/operation.js';
+import { isOutage, resumeStream } from '../../contract/resume-stream.js';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
 import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
@@ -19,7 +20,7 @@ import type { ReplyOf } from '../../contract/operations/operation-map.js';
 import { buildInterruption } from './stream-changes.js';
 
 /** A stream that has started waits `maxMs` for a holder, which is enough for a restart. */
-export const HOLDER_WAIT = { maxMs: 60_000, retryMs: 100 };
+export const HOLDER_WAIT = { maxMs: 60_000 };
 
 /** The services that a routed watch or feed uses. */
 export type StreamService = 'engine' | 'sessions' | 'watch';
@@ -261,27 +262,30 @@ async function* pullBatches(
   let connection = new AbortController();
   whenAborted(signal, () => connection.abort());
   const puller = { ...caller, disconnectSignal: () => connection.signal };
-  let failingSince: number | undefined;
+  const { watch } = caller.services;
+  const pull = async (): Promise<FeedBatch> => {
+    watch.checkAcceptsStreams();
+    const { value: batch } = await callHolder(PULL_FEED, puller, [], { ...scope, since });
+    since = batch.cursor;
+    hasStarted = true;
+    return batch;
+  };
+  const prepareResume = (error: RumeurError, deadline: number): void => {
+    watch.checkAcceptsStreams();
+    if (!hasStarted || !isOutage(error) || performance.now() >= deadline) throw error;
+    // The holder must open a new feed, because only a new one reports when it has caught up.
+    connection.abort();
+    connection = new AbortController();
+  };
   while (!signal.aborted) {
-    caller.services.watch.checkAcceptsStreams();
     try {
-      const { value: batch } = await callHolder(PULL_FEED, puller, [], { ...scope, since });
-      since = batch.cursor;
-      hasStarted = true;
-      failingSince = undefined;
-      yield batch;
+      yield await pull();
     } catch (thrown) {
-      const { code, retryable } = toRumeurError(thrown);
-      // A holder that shuts down responds with `PEER_UNREACHABLE`.
-      const isTemporary = retryable || code === 'PEER_UNREACHABLE';
-      if (!hasStarted || !isTemporary) throw thrown;
-      // The holder must open a new feed, because only a new one reports when it has caught up.
-      connection.abort();
-      connection = new AbortController();
-      if (failingSince === undefined) yield buildInterruption(since);
-      failingSince ??= performance.now();
-      if (performance.now() - failingSince >= HOLDER_WAIT.maxMs) throw thrown;
-      await sleep(HOLDER_WAIT.retryMs);
+      const deadline = performance.now() + HOLDER_WAIT.maxMs;
+      prepareResume(toRumeurError(thrown), deadline);
+      yield buildInterruption(since);
+      const batch = await resumeStream(pull, (error) => prepareResume(error, deadline), signal);
+      if (batch) yield batch;
     }
   }
 }
