@@ -1,6 +1,6 @@
 /**
  * `db.view`: the entries of a prefix, kept current by a feed. The view stages each change, and shows the staged
- * changes only when the feed has caught up, and is outside an atomic batch and a backlog. See `toBatchEnd`.
+ * changes only when the feed has caught up, and is outside an atomic batch and a backlog. See `toFeedItems`.
  */
 import { getAbortSignal, whenAborted } from '../contract/abort.js';
 import {

@@ -12,7 +12,7 @@ export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.js';
  * - It sends `STOPPING_EVENT` before a shutdown or a decommission, and serves the client until it disconnects.
  * - It starts every stream with a marker, which is an event without a key or topic. The marker of a watch has
  *   the cursor at which the watch starts, and further markers bring that cursor up to date.
- * - It sends the changes of a feed in `changes` events, each with the `id` of the feed and several `items`.
+ * - It sends the items of a feed in `changes` events, each with the `id` of the feed and several `items`.
  */
 export const LIBRARY_HANDSHAKE = { values: 'stored', protocol: 2 } as const;
 

@@ -140,6 +140,10 @@ export function formatChange(
   return { bucket, key, ...content, version, timestamp, writtenAt };
 }
 
+/** Like `formatChange`, with the value as its stored text. */
+export const formatStoredChange = (change: RowChange): Record<string, unknown> =>
+  formatChange(change, (value) => ({ value }));
+
 /** Returns the fields that describe a change: the set member, the new value, or `deleted`. */
 function formatChangeContent(
   { value, siblings, member, expiresAt, tags, ephemeral }: RowChange,

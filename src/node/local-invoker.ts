@@ -4,20 +4,14 @@
  */
 import type { CallContext, Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import type { ArgsOf, OperationName } from '../contract/operations/operation-map.js';
-import { formatChange, STORED_CODEC } from '../contract/value-codec.js';
+import { formatStoredChange, STORED_CODEC } from '../contract/value-codec.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
-import {
-  type RowChange,
-  type FeedBatch,
-  toBatchEnd,
-  toUpToDateItem,
-  type TopicMessage,
-} from '../contract/types/watch-and-topic-events.js';
+import { toFeedItems, type TopicMessage } from '../contract/types/watch-and-topic-events.js';
 import { createLocalRouter } from '../services/placement/local-router.js';
 import type { FullCaller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
-import { CursorCache } from '../services/watch/cursor-cache.js';
-import { openFeed, RoutedWatch, type StreamScope } from '../services/watch/routed-streams.js';
+import { openFeed, type StreamScope } from '../services/watch/routed-streams.js';
+import { RoutedWatch } from '../services/watch/routed-watch.js';
 import type { Subscriptions } from '../services/define-operation.js';
 import { assert } from '../model/base/errors.js';
 import { CallScheduler } from '../client/flow/call-scheduler.js';
@@ -178,8 +172,7 @@ class LocalSubscription implements Subscriptions {
   }
 
   start(bucket: string, prefix: string, _raw: boolean, since?: string): string {
-    const watch = new RoutedWatch(this.#caller, { bucket, prefix }, since);
-    this.#source = openWatch(watch);
+    this.#source = openWatch(this.#caller, { bucket, prefix }, since);
     return NO_ID;
   }
 
@@ -222,21 +215,16 @@ function deferSource(opening: Promise<StreamSource>): StreamSource {
   };
 }
 
-const toItem = (change: RowChange): StreamItem => formatChange(change, (value) => ({ value }));
-
-function openWatch(watch: RoutedWatch): StreamSource {
-  const cursorCache = new CursorCache(watch.getCursor);
-  const buffer = new StreamBuffer<StreamItem>(
-    (push): (() => void) => {
-      const onChange = (change: RowChange): void => {
-        cursorCache.countDelivery();
-        const size = change.key.length + (change.value?.length ?? 0);
-        push(toItem(change), size);
-      };
-      return watch.start(onChange, (error) => buffer.fail(error));
+function openWatch(caller: FullCaller, scope: StreamScope, since: string | undefined): StreamSource {
+  const watch = new RoutedWatch(caller, scope, since, {
+    onChange(change) {
+      const size = change.key.length + (change.value?.length ?? 0);
+      buffer.push(formatStoredChange(change), size);
     },
-    { getCursor: () => cursorCache.cursor },
-  );
+    onEnd: (error) => buffer.fail(error),
+  });
+  const stop = (): void => watch.stop();
+  const buffer: StreamBuffer<StreamItem> = new StreamBuffer(() => stop, { getCursor: () => watch.cursor });
   return buffer;
 }
 
@@ -256,7 +244,13 @@ function openSubscription({ pubsub }: Services, pattern: string): StreamSource {
 /** Opens a change feed. It needs no buffer, because the reader pulls changes from the store on demand. */
 function readFeed(caller: FullCaller, scope: StreamScope, since: string, options: Options): StreamSource {
   const ending = new AbortController();
-  const items = flattenFeed(openFeed(caller, scope, since, ending.signal, options), options);
+  const feed = openFeed(caller, scope, since, ending.signal, options);
+  async function* readItems(): AsyncGenerator<StreamItem, undefined> {
+    for await (const batch of feed) {
+      for (const item of toFeedItems(batch, formatStoredChange, options.purpose)) yield item;
+    }
+  }
+  const items = readItems();
   return {
     next: () => items.next(),
     // Abort before calling `return`. Otherwise a generator that is waiting for a change would not finish
@@ -267,21 +261,4 @@ function readFeed(caller: FullCaller, scope: StreamScope, since: string, options
     },
     end: () => ending.abort(),
   };
-}
-
-async function* flattenFeed(
-  feed: AsyncIterable<FeedBatch>,
-  { purpose }: Options,
-): AsyncGenerator<StreamItem, undefined> {
-  for await (const batch of feed) {
-    const { rows, isInterrupted } = batch;
-    for (const [i, row] of rows.entries()) {
-      const isLastRow = i === rows.length - 1;
-      if (isLastRow) yield { ...toItem(row), ...toBatchEnd(batch, purpose) };
-      else yield toItem(row);
-    }
-    if (isInterrupted && purpose) yield { status: 'disconnected' };
-    const marker = toUpToDateItem(batch, purpose);
-    if (marker) yield marker;
-  }
 }

@@ -5,8 +5,7 @@
  * is the id of a peer with that source bucket, because cluster names and bucket names are not unique. The path
  * reveals a loop before the sink writes. Its last hop shows which keys of the target the connector may delete.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { waitAtMost } from '../../contract/abort.js';
+import { sleep, waitAtMost } from '../../contract/abort.js';
 import { bytesFromJson, bytesToJson, isByteArray, isBinaryText } from '../../model/base/stored-value.js';
 import type { Database } from '../../contract/database.js';
 import type { BucketDetails } from '../../contract/schemas/buckets.js';
@@ -107,7 +106,7 @@ export class RumeurSink implements Sink {
         .checkSync({ bucket: this.#options.bucket, signal })
         .catch(() => undefined);
       if (check?.inSync) target.isBehind = false;
-      else await sleep(CATCH_UP_RETRY_MS, undefined, { signal }).catch(() => undefined);
+      else await sleep(CATCH_UP_RETRY_MS, signal);
     }
   }
 

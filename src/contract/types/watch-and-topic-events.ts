@@ -55,24 +55,25 @@ export const PARTIAL_MARK = 'p';
 
 export const isPartialCursor = (cursor: string): boolean => cursor.endsWith(`~${PARTIAL_MARK}`);
 
-type CursorField = { cursor: string } | { partialCursor: string };
-
-/** Returns the field of a feed item that carries a position. A `cursor` never points into an atomic batch. */
-export const toCursorField = (cursor: string): CursorField =>
-  isPartialCursor(cursor) ? { partialCursor: cursor } : { cursor };
-
-/** Like `toCursorField`. A view shows its entries at each `cursor`, so it gets none inside a backlog. */
-export function toBatchEnd({ cursor, hasMore }: FeedBatch, purpose?: 'cache' | 'view'): CursorField {
-  return hasMore && purpose === 'view' ? { partialCursor: cursor } : toCursorField(cursor);
-}
-
-/** Returns the item that follows a batch after which the reader has a complete state, if there is one. */
-export function toUpToDateItem(
-  { cursor, isUpToDate, isStale }: FeedBatch,
+/**
+ * Returns the items that a reader receives for a batch: its changes, the last of which carries the position, and
+ * then any marker. A `cursor` never points into an atomic batch. A view shows its entries at each `cursor`, so it
+ * also gets none inside a backlog.
+ */
+export function toFeedItems(
+  { rows, cursor, hasMore, isInterrupted, isUpToDate, isStale }: FeedBatch,
+  format: (row: RowChange) => Record<string, unknown>,
   purpose?: 'cache' | 'view',
-): { upToDate: true; cursor: string; stale?: true } | undefined {
-  if (isUpToDate) return { upToDate: true, cursor };
-  return isStale && purpose === 'view' ? { upToDate: true, cursor, stale: true } : undefined;
+): Record<string, unknown>[] {
+  const isView = purpose === 'view';
+  const items = rows.map(format);
+  const last = items.pop();
+  const isPartial = isPartialCursor(cursor) || (isView && hasMore);
+  if (last) items.push(isPartial ? { ...last, partialCursor: cursor } : { ...last, cursor });
+  if (isInterrupted && purpose) items.push({ status: 'disconnected' });
+  if (isUpToDate) items.push({ upToDate: true, cursor });
+  else if (isStale && isView) items.push({ upToDate: true, cursor, stale: true });
+  return items;
 }
 
 /** A message for the current subscribers of a topic. */

@@ -10,7 +10,7 @@ import {
   type RowChange,
   type FeedBatch,
   isPartialCursor,
-  toCursorField,
+  toFeedItems,
   type TopicMessage,
 } from '../../contract/types/watch-and-topic-events.js';
 import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
@@ -94,12 +94,8 @@ async function openChanges(
 async function* toNdjson(feed: AsyncIterable<FeedBatch>): AsyncGenerator<string> {
   let hasStarted = false;
   try {
-    for await (const { rows, cursor, isUpToDate } of feed) {
-      const items = rows.map(toItem);
-      // The last change of a batch carries the cursor.
-      const lastItem = items.pop();
-      if (lastItem) items.push({ ...lastItem, ...toCursorField(cursor) });
-      if (isUpToDate) items.push({ upToDate: true, cursor });
+    for await (const batch of feed) {
+      const items = toFeedItems(batch, toItem);
       yield items.map((item) => `${renderLine(item)}\n`).join('');
       hasStarted = true;
     }
@@ -145,7 +141,7 @@ async function* toServerSentEvents(
   }
 }
 
-const toItem = (change: RowChange): object => formatChange(change, (value) => toListedValue(value, {}));
+const toItem = (change: RowChange) => formatChange(change, (value) => toListedValue(value, {}));
 
 function renderError(thrown: unknown): string {
   const error = normalizeError(thrown);

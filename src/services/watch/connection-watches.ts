@@ -1,24 +1,21 @@
 import { nanoid } from 'nanoid';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { CursorCache } from './cursor-cache.js';
 import {
   type RowChange,
   type FeedBatch,
-  toBatchEnd,
-  toUpToDateItem,
+  toFeedItems,
   type TopicMessage,
 } from '../../contract/types/watch-and-topic-events.js';
-import { formatChange } from '../../contract/value-codec.js';
+import type { StreamItem } from '../../contract/invoker.js';
+import { formatStoredChange } from '../../contract/value-codec.js';
 import { type Backlog, createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
-import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
-import { splitRows } from './split-rows.js';
-import { WrittenChanges } from './written-changes.js';
+import { openFeed, type StreamService } from './routed-streams.js';
+import { RoutedWatch } from './routed-watch.js';
+import { splitItems } from './split-items.js';
 import { unlessAborted } from '../../contract/abort.js';
 import type { Options } from '../../contract/shared-options.js';
 
-/** How long a live watch waits before it sends a new cursor, so that many changes share one marker. */
-const MARKER_DELAY_MS = 1_000;
 /**
  * Above this backlog, the feed of a cache or a view reads only as fast as the link sends. It can then notice that
  * it is behind, and that report does not wait behind megabytes of changes.
@@ -53,13 +50,8 @@ export class ConnectionWatches {
   readonly #client: WatchClient;
   readonly #listener: WatchListener;
   readonly #stops = new Map<string, () => void>();
-  /**
-   * The cursors from which the live watches of a plain Socket.IO client can be resumed. The events of all other
-   * watches already include a cursor.
-   */
-  readonly #cursorCaches = new Map<string, CursorCache>();
-  /** The last cursor that each live watch of a library client has sent. */
-  readonly #markers = new Map<string, string>();
+  /** The watches without `since`. Only they need a cursor after an overflow, because a feed sends its own. */
+  readonly #liveWatches = new Map<string, RoutedWatch>();
 
   constructor(client: WatchClient, listener: WatchListener) {
     this.#client = client;
@@ -68,72 +60,18 @@ export class ConnectionWatches {
 
   /** @throws `BUCKET_UNKNOWN`, `LIMIT_REACHED`, `OVERLOADED` */
   start(bucket: string, prefix: string, raw: boolean, since?: string): string {
-    const watch = new RoutedWatch(this.#client, { bucket, prefix }, since);
-    if (this.#client.isLibrary) return this.#add((id) => this.#startResumable(id, watch, raw));
-    const cursorCache = new CursorCache(watch.getCursor);
-    const id = this.#add((id) =>
-      watch.start(
-        (change) => this.#deliver(id, change, raw),
-        (error) => this.#fail(id, error),
-      ),
-    );
-    this.#cursorCaches.set(id, cursorCache);
-    return id;
-  }
-
-  /**
-   * Starts a live watch of a library client. It sends its cursor now, after its changes, and before that cursor
-   * would expire. An idle watch has no timer.
-   * @returns a function that stops the watch
-   */
-  #startResumable(id: string, watch: RoutedWatch, raw: boolean): () => void {
-    const { engine } = this.#client.services;
-    const fail = (error: RumeurError): void => {
-      if (this.#stops.has(id)) this.#fail(id, error);
-    };
-    let mayHoldLocalChanges = watch.isLocal;
-    const whenWritten = async (): Promise<void> => {
-      // The feed of a holder has already waited for that holder's log.
-      if (!mayHoldLocalChanges) return;
-      // After the watch has moved to a holder, wait one last time for the local changes that are still held.
-      mayHoldLocalChanges = watch.isLocal;
-      await engine.whenWritten();
-    };
-    const events = new WrittenChanges(whenWritten, fail);
-    const firstCursor = watch.getCursor();
-    let timer: NodeJS.Timeout | undefined;
-    const scheduleMarker = (): void => {
-      timer ??= setTimeout(updateMarker, MARKER_DELAY_MS).unref();
-    };
-    const stopWatch = watch.start(
-      (change) => {
-        events.hold(() => this.#deliver(id, change, raw));
-        scheduleMarker();
-      },
-      (error) => {
-        clearTimeout(timer);
-        events.hold(() => fail(error));
-      },
-      scheduleMarker,
-    );
-    const sendMarker = (cursor: string): void => {
-      this.#markers.set(id, cursor);
-      this.#listener.emit('change', { id, cursor });
-    };
-    const updateMarker = (): void => {
-      timer = undefined;
-      if (!this.#stops.has(id)) return;
-      const cursor = watch.getCursor();
-      if (cursor === this.#markers.get(id)) return;
-      events.hold(() => {
-        if (this.#stops.has(id)) sendMarker(cursor);
+    const { isLibrary } = this.#client;
+    return this.#add((id) => {
+      const sendMarker = (cursor: string): void => this.#listener.emit('change', { id, cursor });
+      const watch = new RoutedWatch(this.#client, { bucket, prefix }, since, {
+        onChange: (change) => this.#deliver(id, change, raw),
+        onEnd: (error) => this.#fail(id, error),
+        onMarker: isLibrary ? sendMarker : undefined,
       });
-    };
-    sendMarker(firstCursor);
-    return () => {
-      clearTimeout(timer);
-      stopWatch();
-    };
+      this.#liveWatches.set(id, watch);
+      if (isLibrary) sendMarker(watch.cursor);
+      return () => watch.stop();
+    });
   }
 
   /**
@@ -172,10 +110,7 @@ export class ConnectionWatches {
     const waitForDrain = () => unlessAborted(stopped, () => backlog.whenDrained()).catch(() => undefined);
     for await (const batch of feed) {
       if (!this.#stops.has(id)) return;
-      this.#sendRows(id, batch, options);
-      if (batch.isInterrupted && purpose) this.#listener.emit('change', { id, status: 'disconnected' });
-      const marker = toUpToDateItem(batch, purpose);
-      if (marker) this.#listener.emit('change', { id, ...marker });
+      this.#sendBatch(id, batch, options);
       // Wait only once, so that the client's other streams cannot starve a cache or a view.
       if (purpose && backlog.bytes > MAX_LIVE_BACKLOG_BYTES) await waitForDrain();
       // Backpressure: stop reading from the store until the client has caught up.
@@ -183,19 +118,13 @@ export class ConnectionWatches {
     }
   }
 
-  /** Sends the changes of a page. The last one has the cursor. */
-  #sendRows(id: string, batch: FeedBatch, { raw = false, purpose }: Options): void {
-    const lastRow = batch.rows.at(-1);
-    const toItem = (row: RowChange): object => {
-      const item = purpose === 'cache' ? { key: row.key } : this.#format(row, raw);
-      return row === lastRow ? { ...item, ...toBatchEnd(batch, purpose) } : item;
-    };
+  #sendBatch(id: string, batch: FeedBatch, { raw = false, purpose }: Options): void {
+    const format = purpose === 'cache' ? ({ key }: RowChange) => ({ key }) : formatStoredChange;
+    const all = toFeedItems(batch, format, purpose);
     if (this.#client.isLibrary) {
-      for (const rows of splitRows(batch.rows)) {
-        this.#listener.emit('changes', { id, items: rows.map(toItem) });
-      }
+      for (const items of splitItems(all)) this.#listener.emit('changes', { id, items });
     } else {
-      for (const row of batch.rows) this.#send(id, () => toItem(row));
+      for (const item of all) this.#send(id, item, raw);
     }
   }
 
@@ -266,8 +195,7 @@ export class ConnectionWatches {
   /** Returns whether the watch existed. */
   stop(id: string): boolean {
     this.#stops.get(id)?.();
-    this.#cursorCaches.delete(id);
-    this.#markers.delete(id);
+    this.#liveWatches.delete(id);
     return this.#stops.delete(id);
   }
 
@@ -280,24 +208,16 @@ export class ConnectionWatches {
   }
 
   #deliver(id: string, change: RowChange, raw: boolean): void {
-    // The callback of a stopped watch can still run, because the service may be iterating over an older list
-    // of watchers.
-    if (!this.#stops.has(id)) return;
-    if (this.#isOverflowing()) {
-      this.#overflow();
-      return;
-    }
-    this.#send(id, () => this.#format(change, raw));
-    this.#cursorCaches.get(id)?.countDelivery();
+    if (this.#isOverflowing()) this.#overflow();
+    else this.#send(id, formatStoredChange(change), raw);
   }
 
-  #format(change: RowChange, raw: boolean): object {
-    return formatChange(change, (value) => ({ value: this.#client.codec.decode(value, { raw }) }));
-  }
-
-  #send(id: string, buildItem: () => object): void {
+  #send(id: string, item: StreamItem, raw: boolean): void {
     try {
-      this.#listener.emit('change', { id, ...buildItem() });
+      const event: Record<string, unknown> = { id, ...item };
+      const { value } = item;
+      if (typeof value === 'string') event['value'] = this.#client.codec.decode(value, { raw });
+      this.#listener.emit('change', event);
     } catch (thrown) {
       this.#listener.internalError(thrown, 'watch', id);
     }
@@ -306,7 +226,7 @@ export class ConnectionWatches {
   #overflow(): void {
     const message = `the watches of this client have ended, because it has more than ${this.#client.limits.clientBufferBytes} unread bytes`;
     for (const id of this.listIds()) {
-      const cursor = this.#markers.get(id) ?? this.#cursorCaches.get(id)?.cursor;
+      const cursor = this.#liveWatches.get(id)?.cursor;
       this.#end(id, createOverflowError(message, cursor).toBody());
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Watches and feeds that do not depend on this peer's copy of the bucket. They read the local copy for as
+ * Feeds that do not depend on this peer's copy of the bucket. They read the local copy for as
  * long as it serves. After that, they pull one batch at a time from any holder. Each pull carries the cursor,
  * so the router can repeat it at another holder, and a slow reader causes no buffering.
  */
@@ -8,7 +8,7 @@ import { whenAborted } from '../../contract/abort.js';
 import type { Reply } from '../../contract/operation.js';
 import { isOutage, resumeStream } from '../../contract/resume-stream.js';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
-import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
+import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { CallRouter, Caller } from '../define-operation.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
@@ -99,7 +99,8 @@ export const PULL_FEED = definePeerOperation({
 
 const isNowOrStart = (since: string): since is 'now' | 'start' => since === 'now' || since === 'start';
 
-const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code === 'BUCKET_UNAVAILABLE';
+export const isUnavailable = (thrown: unknown): boolean =>
+  toRumeurError(thrown).code === 'BUCKET_UNAVAILABLE';
 
 /**
  * Converts a user's bucket name for `StreamScope`. A prefix with a hash tag selects one shard.
@@ -206,7 +207,7 @@ export function openFeed(
 }
 
 /** Pulls the feed of a stored bucket, or the merged feed of all shards. */
-async function* pullFeed(
+export async function* pullFeed(
   caller: Caller<StreamService>,
   { bucket, prefix }: StreamScope,
   since: string,
@@ -286,84 +287,6 @@ async function* pullBatches(
       yield buildInterruption(since);
       const batch = await resumeStream(pull, (error) => prepareResume(error, deadline), signal);
       if (batch) yield batch;
-    }
-  }
-}
-
-/** Like `WatchService.watch`, at any peer. Without a serving copy, it pulls the changes from holders. */
-export class RoutedWatch {
-  readonly #caller: Caller<StreamService>;
-  readonly #scope: StreamScope;
-  /** Set once the watch follows a feed. */
-  #cursor: string | undefined;
-
-  /** @param since the cursor from a holder, if the local copy does not serve */
-  constructor(caller: Caller<StreamService>, scope: StreamScope, since?: string) {
-    this.#caller = caller;
-    this.#scope = scope;
-    this.#cursor = since;
-  }
-
-  /** Whether the changes come straight from this peer's copy, and not from the feed of a holder. */
-  get isLocal(): boolean {
-    return this.#cursor === undefined;
-  }
-
-  /** Returns a cursor that follows every change that the listener has received. */
-  readonly getCursor = (): string => {
-    if (this.#cursor !== undefined) return this.#cursor;
-    const { watch } = this.#caller.services;
-    return watch.cursor(this.#scope.bucket, this.#scope.prefix, 'now', 'watch');
-  };
-
-  /**
-   * Returns a function that stops the watch.
-   * @param onStaleCursor called when an earlier cursor should be replaced, even if no watched key has changed
-   */
-  start(
-    onChange: (change: RowChange) => void,
-    onEnd: (error: RumeurError) => void,
-    onStaleCursor?: () => void,
-  ): () => void {
-    const listener = (change: RowChange): void => {
-      if (!change.wasAbsent) onChange(change);
-    };
-    let stop: () => void;
-    const follow = (since: string): void => {
-      const ending = new AbortController();
-      this.#cursor = since;
-      stop = () => ending.abort();
-      this.#follow(since, ending.signal, listener, onStaleCursor).catch((thrown: unknown) =>
-        onEnd(toRumeurError(thrown)),
-      );
-    };
-    const { bucket, prefix } = this.#scope;
-    if (this.#cursor !== undefined) {
-      follow(this.#cursor);
-    } else {
-      const { engine, watch } = this.#caller.services;
-      const onLocalEnd = (error: RumeurError): void => {
-        // A leaving copy still has its version vector, which covers exactly the reported changes.
-        const state = engine.placement.getCopyState(bucket as BucketName);
-        if (isUnavailable(error) && state === 'leaving') follow(this.getCursor());
-        else onEnd(error);
-      };
-      stop = watch.watch(bucket, prefix, listener, onLocalEnd, onStaleCursor);
-    }
-    // `follow` replaces `stop` when the watch moves to a holder, so read it at the time of the call.
-    return () => stop();
-  }
-
-  async #follow(
-    since: string,
-    signal: AbortSignal,
-    listener: (change: RowChange) => void,
-    onCursor?: () => void,
-  ): Promise<void> {
-    for await (const { rows, cursor } of pullFeed(this.#caller, this.#scope, since, signal)) {
-      for (const row of rows) listener(row);
-      this.#cursor = cursor;
-      onCursor?.();
     }
   }
 }

@@ -18,12 +18,12 @@ import { formatHold, parseHolds, toHoldKey, toHoldPrefix } from '../../model/con
 import type { RetainResult } from '../../contract/types/options.js';
 import { isDelete, readRowChange, toRemovalRow } from './row-change.js';
 import type { VisibilitySource } from './visibility-changes.js';
-import { createWatchEndedError, Watchers } from './watchers.js';
+import { createWatchEndedError, type Watcher, Watchers } from './watchers.js';
 import { WriterTables } from './writer-tables.js';
 import { withLiveHosts, type ReadClock, filterVisible } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { type BucketName, WRITERS_BUCKET } from '../../model/base/ids.js';
-import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
+import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
@@ -62,6 +62,13 @@ export class WatchService implements EngineListener {
   readonly #deleteCounts = new WeakMap<BucketState, number>();
   readonly #pulls = new FairShare(MAX_PULLED_FEEDS);
   readonly #listings: ListingUsage = { writes: 0 };
+  /** It is attached to the engine only while there are watchers, so that other writes do not visit this service. */
+  readonly #changeListener: EngineListener = {
+    onChanges: (list) => this.#emitChanges(list),
+    onAbsentDelete: (bucket, key) => this.#emitAbsentDelete(bucket, key),
+    // The delete of an absent key is not a change, but it also fills the removal history.
+    onRemovals: (bucket) => this.#refreshCursors(bucket),
+  };
   #refusal: RumeurError | undefined;
 
   constructor({
@@ -84,7 +91,7 @@ export class WatchService implements EngineListener {
     this.#ephemeral = ephemeral;
     this.#now = ephemeral.clock;
     this.#consensus = consensus;
-    this.#watchers = new Watchers(tables);
+    this.#watchers = new Watchers(tables, () => engine.addListener(this.#changeListener));
     this.#starting = new StartingWatches(tables);
     tables.register(
       'pulled_feeds',
@@ -140,23 +147,16 @@ export class WatchService implements EngineListener {
   }
 
   /**
-   * Calls `listener` after each change of a key that starts with `prefix`.
-   * @param onEnd called with `DISK_FULL` or `DISK_FAILED` if the store fails. The watch then ends, and writes
-   *   that were already reported to `listener` may be lost from the store. It is called with `BUCKET_UNKNOWN`
-   *   if the bucket is deleted, with `BUCKET_UNAVAILABLE` if this peer's copy stops serving, and with
-   *   `READ_ONLY` if this peer is decommissioned.
+   * Calls the watcher's `listener` after each change of a key that starts with its `prefix`.
+   * @param watcher its `onEnd` gets `DISK_FULL` or `DISK_FAILED` if the store fails. Writes that were already
+   *   reported may then be lost from the store. It gets `BUCKET_UNKNOWN` if the bucket is deleted,
+   *   `BUCKET_UNAVAILABLE` if this peer's copy stops serving, and `READ_ONLY` if this peer is decommissioned.
    * @returns a function that stops the watch
    * @throws `BUCKET_UNKNOWN`, `OVERLOADED`, `READ_ONLY`
    */
-  watch(
-    bucket: string,
-    prefix: string,
-    listener: (change: RowChange) => void,
-    onEnd: (error: RumeurError) => void,
-    onStaleCursor?: () => void,
-  ): () => void {
-    const startWatch = this.#prepareWatch(bucket, prefix);
-    return startWatch({ listener, onEnd, onStaleCursor });
+  watch(bucket: string, watcher: Watcher): () => void {
+    const startWatch = this.#prepareWatch(bucket, watcher.prefix);
+    return startWatch(watcher);
   }
 
   #prepareWatch(bucket: string, prefix: string): StartWatch {
@@ -327,7 +327,7 @@ export class WatchService implements EngineListener {
     };
   }
 
-  onChanges(list: ChangeList): void {
+  #emitChanges(list: ChangeList): void {
     if (!this.#watchers.isWatched(list.bucket)) return;
     const bucket = this.#engine.bucket(list.bucket);
     // A delete can replace an expired value before the timer has reported the expiry.
@@ -339,19 +339,15 @@ export class WatchService implements EngineListener {
     this.#refreshCursors(bucket);
   }
 
-  onAbsentDelete(bucket: BucketName, key: string): void {
+  #emitAbsentDelete(bucket: BucketName, key: string): void {
     if (!this.#watchers.isWatched(bucket)) return;
     const row = readRowChange(this.#engine.state.view, this.#engine.bucket(bucket), key, this.#now);
     // A later write of the same commit may have set the key again.
     if (row && isDelete(row)) this.#watchers.emitRow(bucket, { ...row, wasAbsent: true });
   }
 
-  /** The delete of an absent key is not a change, but it also fills the removal history. */
-  onRemovals(bucket: BucketState): void {
-    if (this.#watchers.isWatched(bucket.name)) this.#refreshCursors(bucket);
-  }
-
   #refreshCursors(bucket: BucketState): void {
+    if (!this.#watchers.isWatched(bucket.name)) return;
     // A delete counts as a tombstone until it is collected, and as a removal afterwards. The total falls
     // when a write replaces a tombstone.
     const deletes = bucket.collectable + bucket.removals.count;

@@ -50,10 +50,13 @@ export function checkWatchCount(count: number): void {
 /** Holds the watchers of each bucket, indexed by prefix. */
 export class Watchers {
   readonly #byBucket = new Map<BucketName, PrefixIndex<Watcher>>();
-
+  readonly #listen: () => () => void;
+  #stopListening: (() => void) | undefined;
   #count = 0;
 
-  constructor(tables: TableRegistry) {
+  /** @param listen called when the first watcher is added. It returns a function to call when none is left. */
+  constructor(tables: TableRegistry, listen: () => () => void) {
+    this.#listen = listen;
     tables.register('watches', MAX_WATCHES, () => this.#count);
   }
 
@@ -66,12 +69,20 @@ export class Watchers {
     const watchers = getOrCreate(this.#byBucket, bucket, () => new PrefixIndex());
     watchers.add(watcher);
     this.#count++;
+    this.#stopListening ??= this.#listen();
     return () => {
       const wasPresent = watchers.delete(watcher);
       // If `end` ran in the meantime, it has already reduced the count, so do not decrement it again.
       const hasEnded = this.#byBucket.get(bucket) !== watchers;
-      if (wasPresent && !hasEnded) this.#count--;
+      if (wasPresent && !hasEnded) this.#reduceCount(1);
     };
+  }
+
+  #reduceCount(removed: number): void {
+    this.#count -= removed;
+    if (this.#count > 0) return;
+    this.#stopListening?.();
+    this.#stopListening = undefined;
   }
 
   endAll(error: RumeurError): void {
@@ -82,7 +93,7 @@ export class Watchers {
   end(bucket: BucketName, error: RumeurError): void {
     const all = this.#byBucket.get(bucket)?.all() ?? [];
     this.#byBucket.delete(bucket);
-    this.#count -= all.length;
+    this.#reduceCount(all.length);
     for (const { onEnd } of all) onEnd(error);
   }
 

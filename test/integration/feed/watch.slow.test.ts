@@ -1,5 +1,6 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { FeedItem, Peer, RumeurError } from '../../../src/index.js';
+import { Watchers } from '../../../src/services/watch/watchers.js';
 import { call, connect, nextEvent, setReading } from '../../tools/socket-client.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
@@ -24,6 +25,22 @@ test('a watch with since reads the change feed', async () => {
   expect(await readKeysUntilUpToDate(peer.watch({ since: 'start' }))).toEqual(['before']);
   const bucketWatch = peer.bucket('default').watch({ since: 'start' });
   expect(await readKeysUntilUpToDate(bucketWatch)).toEqual(['before']);
+});
+
+test('a write visits the watch service only while a watch is open', async () => {
+  const isWatched = jest.spyOn(Watchers.prototype, 'isWatched');
+  for (const key of ['first', 'second']) {
+    isWatched.mockClear();
+    await peer.set('unwatched', 1);
+    expect(isWatched).not.toHaveBeenCalled();
+    const other = peer.watch();
+    const watch = peer.watch();
+    await other.return();
+    await peer.set(key, 1);
+    expect((await watch.next()).value).toMatchObject({ key });
+    await watch.return();
+  }
+  isWatched.mockRestore();
 });
 
 test.each([3, 300])('a feed with a prefix misses none of %i changes among other keys', async (count) => {

@@ -6,7 +6,7 @@ import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 const bucket = 'default' as BucketName;
 
 test('delivers a change to the watchers with a matching prefix, without visiting the others', () => {
-  const watchers = new Watchers(new TableRegistry());
+  const watchers = new Watchers(new TableRegistry(), () => () => undefined);
   const received: string[] = [];
   const add = (prefix: string): (() => void) =>
     watchers.add(bucket, {

@@ -1,4 +1,4 @@
-import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
+import type { StreamItem } from '../../contract/invoker.js';
 
 /**
  * The approximate size at which an event of a feed is full, in characters. A browser sees progress only between two
@@ -9,24 +9,30 @@ const MAX_EVENT_CHARACTERS = 2 ** 13;
 const CHANGE_CHARACTERS = 128;
 
 /** Divides a page of a feed into the events of a library client. A larger change gets an event of its own. */
-export function splitRows(rows: readonly RowChange[]): RowChange[][] {
-  const events: RowChange[][] = [];
-  let event: RowChange[] = [];
+export function splitItems(items: readonly StreamItem[]): StreamItem[][] {
+  const events: StreamItem[][] = [];
+  let event: StreamItem[] = [];
   let characters = Infinity;
-  for (const row of rows) {
-    const size = measureRow(row);
+  for (const item of items) {
+    const size = measureItem(item);
     if (characters + size > MAX_EVENT_CHARACTERS) {
       event = [];
       events.push(event);
       characters = 0;
     }
-    event.push(row);
+    event.push(item);
     characters += size;
   }
   return events;
 }
 
-function measureRow({ key, value, member, tags }: RowChange): number {
-  const texts = [key, value ?? '', member?.name ?? '', ...(tags ?? [])];
-  return texts.reduce((total, { length }) => total + length, CHANGE_CHARACTERS);
+interface ChangeTexts {
+  readonly key?: string;
+  readonly value?: string;
+  readonly member?: string;
+  readonly tags?: readonly string[];
+}
+
+function measureItem({ key = '', value = '', member = '', tags = [] }: ChangeTexts): number {
+  return [key, value, member, ...tags].reduce((total, { length }) => total + length, CHANGE_CHARACTERS);
 }

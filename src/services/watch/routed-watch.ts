@@ -1,0 +1,170 @@
+/**
+ * A watch at any peer. While this peer's copy serves, each commit pushes its changes to the reader. Without such a
+ * copy, the watch pulls them from the feed of a holder. A local watch is not a feed, because a feed builds a cursor
+ * for each reader after each commit: that doubles the delay for one reader, and costs 15 times the CPU for 100.
+ */
+import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Caller } from '../define-operation.js';
+import { isUnavailable, pullFeed, type StreamScope, type StreamService } from './routed-streams.js';
+import { WrittenChanges } from './written-changes.js';
+
+/** Building a cursor for every change would cost more than sending the change. */
+const CHANGES_PER_CURSOR = 1000;
+/** How long a resumable watch waits before it builds a new cursor, so that many changes share one marker. */
+const MARKER_DELAY_MS = 1_000;
+
+/** No method is called after `stop` or `onEnd`. */
+export interface WatchReader {
+  onChange(change: RowChange): void;
+  /** Called if the peer ends the watch. */
+  onEnd(error: RumeurError): void;
+  /**
+   * Present if the reader resumes by itself, even after a crash of this peer. It then receives only changes that are
+   * in the log. It gets a new cursor soon after them, and before the last one would expire.
+   */
+  readonly onMarker?: ((cursor: string) => void) | undefined;
+}
+
+export class RoutedWatch {
+  /** A recent position. The reader has received every change before it. */
+  cursor: string;
+  readonly #caller: Caller<StreamService>;
+  readonly #scope: StreamScope;
+  readonly #reader: WatchReader;
+  /** The position in the feed of a holder, once the watch pulls it. */
+  #pulledCursor: string | undefined;
+  #unwritten: WrittenChanges | undefined;
+  #stopSource: () => void;
+  #changeCount = 0;
+  #markerTimer: NodeJS.Timeout | undefined;
+  #isStopped = false;
+
+  /**
+   * @param since the cursor from a holder, if the local copy does not serve
+   * @throws `BUCKET_UNKNOWN`, `OVERLOADED`, `READ_ONLY`
+   */
+  constructor(
+    caller: Caller<StreamService>,
+    scope: StreamScope,
+    since: string | undefined,
+    reader: WatchReader,
+  ) {
+    this.#caller = caller;
+    this.#scope = scope;
+    this.#reader = reader;
+    this.#pulledCursor = since;
+    this.cursor = this.#buildCursor();
+    this.#stopSource = since === undefined ? this.#watchCopy() : this.#pull(since);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#markerTimer);
+    this.#stopSource();
+  }
+
+  #watchCopy(): () => void {
+    const { engine, watch } = this.#caller.services;
+    if (this.#reader.onMarker) {
+      this.#unwritten = new WrittenChanges(
+        () => engine.whenWritten(),
+        (error) => this.#end(error),
+      );
+    }
+    return watch.watch(this.#scope.bucket, {
+      prefix: this.#scope.prefix,
+      listener: (change) => this.#receive(change),
+      onEnd: (error) => this.#leaveCopy(error),
+      onStaleCursor: () => this.#scheduleMarker(),
+    });
+  }
+
+  #leaveCopy(error: RumeurError): void {
+    const { engine } = this.#caller.services;
+    const state = engine.placement.getCopyState(this.#scope.bucket as BucketName);
+    // Only a leaving copy still has its version vector, which covers exactly the reported changes.
+    if (!isUnavailable(error) || state !== 'leaving') {
+      this.#runInOrder(() => this.#end(error));
+      return;
+    }
+    const since = this.#buildCursor();
+    this.#pulledCursor = since;
+    this.#runInOrder(() => {
+      // The feed of a holder has already waited for that holder's log.
+      this.#unwritten = undefined;
+      this.#stopSource = this.#pull(since);
+    });
+  }
+
+  #pull(since: string): () => void {
+    const ending = new AbortController();
+    const read = async (): Promise<void> => {
+      for await (const { rows, cursor } of pullFeed(this.#caller, this.#scope, since, ending.signal)) {
+        for (const row of rows) this.#receive(row);
+        this.#pulledCursor = cursor;
+        this.#scheduleMarker();
+      }
+    };
+    read().catch((thrown: unknown) => this.#end(toRumeurError(thrown)));
+    return () => ending.abort();
+  }
+
+  #receive(change: RowChange): void {
+    if (change.wasAbsent) return;
+    this.#runInOrder(() => this.#reader.onChange(change));
+    this.#changeCount++;
+    // A cursor built right now would include the other changes of this commit, which the reader still lacks.
+    if (this.#changeCount % CHANGES_PER_CURSOR === 0) queueMicrotask(() => this.#updateCursor());
+    this.#scheduleMarker();
+  }
+
+  /** Runs `step` after the earlier ones, unless the watch has stopped by then. */
+  #runInOrder(step: () => void): void {
+    if (this.#unwritten) {
+      this.#unwritten.hold(() => {
+        if (!this.#isStopped) step();
+      });
+    } else if (!this.#isStopped) {
+      step();
+    }
+  }
+
+  /** An idle watch has no timer. */
+  #scheduleMarker(): void {
+    if (!this.#reader.onMarker || this.#markerTimer || this.#isStopped) return;
+    const onDue = (): void => {
+      this.#markerTimer = undefined;
+      this.#updateCursor();
+    };
+    this.#markerTimer = setTimeout(onDue, MARKER_DELAY_MS).unref();
+  }
+
+  #updateCursor(): void {
+    let cursor: string;
+    try {
+      cursor = this.#buildCursor();
+    } catch (thrown) {
+      // The copy was dropped after the change. The watch has ended, and the previous cursor stays valid.
+      if (thrown instanceof RumeurError) return;
+      throw thrown;
+    }
+    this.#runInOrder(() => {
+      if (cursor === this.cursor) return;
+      this.cursor = cursor;
+      this.#reader.onMarker?.(cursor);
+    });
+  }
+
+  #buildCursor(): string {
+    const { bucket, prefix } = this.#scope;
+    return this.#pulledCursor ?? this.#caller.services.watch.cursor(bucket, prefix, 'now', 'watch');
+  }
+
+  #end(error: RumeurError): void {
+    if (this.#isStopped) return;
+    this.stop();
+    this.#reader.onEnd(error);
+  }
+}
