@@ -1,3 +1,4 @@
+import { fnv1a } from '../src/model/base/hashes.js';
 import { type BucketName, DEFAULT_BUCKET } from '../src/model/base/ids.js';
 import { Random } from '../src/model/base/random.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
@@ -19,8 +20,6 @@ export const EPOCH = 1_700_000_000_000;
 const UINT32_RANGE = 2 ** 32;
 /** Fills the last of the four seed words of a stream. Changing it changes every simulation. */
 const STREAM_SEED_WORD = 2;
-const FNV_OFFSET_BASIS = 0x811c9dc5;
-const FNV_PRIME = 0x01000193;
 
 export interface WorldOptions {
   readonly network?: Partial<NetworkOptions>;
@@ -70,7 +69,7 @@ export class World {
   stream(name: string): Random {
     const lowWord = this.seed >>> 0;
     const highWord = Math.floor(this.seed / UINT32_RANGE);
-    return new Random([lowWord, highWord, hashFnv1a(name), STREAM_SEED_WORD]);
+    return new Random([lowWord, highWord, fnv1a(name) >>> 0, STREAM_SEED_WORD]);
   }
 
   addPeer(options: Partial<SimPeerOptions> = {}): SimPeer {
@@ -184,11 +183,4 @@ function haveSameState(name: BucketName, [first, ...others]: readonly SimPeer[])
       equalBytes(bucket.hashTree.ttl.read(cutoff), hashTree.ttl.read(cutoff))
     );
   });
-}
-
-/** FNV-1a, 32 bits. */
-function hashFnv1a(text: string): number {
-  let hash = FNV_OFFSET_BASIS;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
-  return hash >>> 0;
 }

@@ -1,3 +1,4 @@
+import { formatNumber } from '../../src/reporting/format.js';
 import {
   type BackupHeader,
   INCONSISTENT_WARNING,
@@ -61,11 +62,7 @@ export async function printSummary(
     inconsistent: header.inconsistent,
     sections,
   };
-  const rows = Object.entries(buckets).map(([name, { policy, keys }]) => [
-    name,
-    policy,
-    keys.toLocaleString('en-US'),
-  ]);
+  const rows = Object.entries(buckets).map(([name, { policy, keys }]) => [name, policy, formatNumber(keys)]);
   const origin = `cluster ${cluster}, peer ${peer.name}, ${new Date(createdAt).toISOString()}`;
   const text = escapeControlCharacters(`${location}: verified, ${formatSize(bytes)}\n${origin}\n`);
   await print(json ? `${JSON.stringify(result)}\n` : text + formatTable(['bucket', 'policy', 'keys'], rows));

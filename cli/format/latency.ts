@@ -1,3 +1,4 @@
+import { formatNumber } from '../../src/reporting/format.js';
 import type { LatencyStats, Percentiles } from '../../src/contract/schemas/status.js';
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
@@ -28,7 +29,7 @@ export function formatLatencyTable({ writes, replication }: LatencyStats, uptime
   return formatTable([period, 'count', 'succeeded', 'p50', 'p95', 'p99'], rows).trimEnd();
 }
 
-const formatCount = (times: Percentiles): string => times.count.toLocaleString('en-US');
+const formatCount = (times: Percentiles): string => formatNumber(times.count);
 
 /** Formats the success rate. It is rounded down, so that a single failure never shows as 100%. */
 function formatRate(rate: number): TableCell {

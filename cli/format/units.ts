@@ -1,7 +1,7 @@
 import type { BucketInfo } from '../../src/contract/schemas/status.js';
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../src/model/base/time-units.js';
 import { countsMembers } from '../../src/model/policies/policy.js';
-import { pluralize } from '../../src/reporting/format.js';
+import { pluralize, formatNumber } from '../../src/reporting/format.js';
 
 const DURATION_UNITS: Readonly<Record<string, number>> = {
   ms: 1,
@@ -53,7 +53,7 @@ export function formatSize(bytes: number): string {
 /** Formats a bucket's key count, for example "1,200" or "1,200 (3 in conflict)". Sets count their members. */
 export function formatKeyCount({ policy, keys, conflicts }: Partial<BucketInfo>): string {
   if (countsMembers(policy) && keys !== undefined) return pluralize(keys, 'member');
-  const count = keys?.toLocaleString('en-US') ?? '-';
+  const count = keys === undefined ? '-' : formatNumber(keys);
   if (conflicts === undefined) return count;
-  return `${count} (${conflicts.toLocaleString('en-US')} in conflict)`;
+  return `${count} (${formatNumber(conflicts)} in conflict)`;
 }

@@ -1,3 +1,4 @@
+import { formatNumber } from '../../src/reporting/format.js';
 import {
   RESTORE_OUTCOMES,
   type RestoreOutcome,
@@ -38,7 +39,7 @@ export function formatReports(reports: Reports): string {
       const keys = row.examples.map(formatName);
       if (row.count > keys.length) keys.push('...');
       const label = LABELS[outcome] ?? outcome;
-      lines.push(`${bucket}: ${row.count.toLocaleString('en-US')} ${label}: ${keys.join(', ')}\n`);
+      lines.push(`${bucket}: ${formatNumber(row.count)} ${label}: ${keys.join(', ')}\n`);
     }
   }
   return lines.join('') || 'no key matches\n';

@@ -1,3 +1,4 @@
+import { formatNumber } from '../../src/reporting/format.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type BucketName, isSystemBucket } from '../../src/model/base/ids.js';
 import { parseStoredName, toQualifiedName } from '../../src/model/placement/stored-names.js';
@@ -62,7 +63,7 @@ async function scanStore(dataDir: string): Promise<StoreReport> {
 export function formatStoreReport({ buckets, problems }: StoreReport): string {
   const rows = Object.entries(buckets).map(([bucket, { keys, entries, tombstones, copy = 'complete' }]) => [
     copy === 'complete' ? bucket : `${bucket} (${copy})`,
-    ...[keys, entries, tombstones].map((number) => number.toLocaleString('en-US')),
+    ...[keys, entries, tombstones].map(formatNumber),
   ]);
   const advice =
     'when the peer reads the corrupt data, it starts a new store, fetches data from other peers and restores the writes that they lack';

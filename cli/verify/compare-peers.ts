@@ -1,3 +1,4 @@
+import { formatNumber } from '../../src/reporting/format.js';
 import type { BucketComparison, DifferentWrite } from '../../src/contract/schemas/status.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
@@ -96,8 +97,8 @@ export function formatComparisons(comparisons: readonly BucketComparison[]): str
     formatCount(comparison.behind),
     formatCount(comparison.ahead),
     formatCount(comparison.result === 'refused' ? null : comparison.differences),
-    comparison.roundTrips.toLocaleString('en-US'),
-    comparison.bytes.toLocaleString('en-US'),
+    formatNumber(comparison.roundTrips),
+    formatNumber(comparison.bytes),
   ]);
   const head = [
     'peer',
@@ -146,7 +147,7 @@ function formatPeer({ url, name, peer, comparedAt }: BucketComparison): string {
   return comparedAt === undefined ? other : `${other} (from ${comparedAt})`;
 }
 
-const formatCount = (value: number | null): string => (value === null ? '-' : value.toLocaleString('en-US'));
+const formatCount = (value: number | null): string => (value === null ? '-' : formatNumber(value));
 
 function formatResult(result: BucketComparison['result']): TableCell {
   if (result === 'equal') return { styled: pc.green(result) };
@@ -162,7 +163,7 @@ function formatRemarks(comparison: BucketComparison): string[] {
     const named = examples.slice(0, MAX_LISTED_KEYS);
     lines.push(...named.map(formatExample));
     if (differences > named.length) {
-      lines.push(`  and ${(differences - named.length).toLocaleString('en-US')} more`);
+      lines.push(`  and ${formatNumber(differences - named.length)} more`);
     }
   }
   if (inconclusive > 0) {
@@ -172,7 +173,7 @@ function formatRemarks(comparison: BucketComparison): string[] {
 }
 
 const formatWrites = (number: number): string =>
-  number === 1 ? '1 write differs' : `${number.toLocaleString('en-US')} writes differ`;
+  number === 1 ? '1 write differs' : `${formatNumber(number)} writes differ`;
 
 const LOCATION_LABELS: Readonly<Record<DifferentWrite['where'], string>> = {
   'only-here': 'present here, deleted there',

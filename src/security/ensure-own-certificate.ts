@@ -1,11 +1,11 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
+import { DAY_MS } from '../model/base/time-units.js';
 import { isWildcardHost } from '../model/base/address-checks.js';
 import type { Config } from '../config/config.js';
 import { stripBrackets } from '../model/base/host-formats.js';
 
-const DAY_MS = 86_400_000;
 /** Apple's systems reject certificates that are valid for more than 825 days. */
 const VALID_MS = 730 * DAY_MS;
 const RENEW_BEFORE_MS = 90 * DAY_MS;

@@ -1,5 +1,6 @@
 import ip from 'ipaddr.js';
 import QuickLRU from 'quick-lru';
+import { incrementCount, getOrCreate } from '../model/base/collections.js';
 import { TokenBucket } from '../model/base/token-bucket.js';
 import type { Config } from '../config/config.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
@@ -70,15 +71,12 @@ export class IpRateLimiter {
     if (open >= this.#limits.connectionsPerAddress) return undefined;
     if (waitMs > MAX_DELAY_MS) return undefined;
     connects.spend(now, 1);
-    this.#open.set(key, open + 1);
+    incrementCount(this.#open, key);
     return waitMs;
   }
 
   release(address: string): void {
-    const key = toAddressKey(address);
-    const open = (this.#open.get(key) ?? 1) - 1;
-    if (open > 0) this.#open.set(key, open);
-    else this.#open.delete(key);
+    incrementCount(this.#open, toAddressKey(address), -1);
   }
 
   /**
@@ -116,20 +114,15 @@ export class IpRateLimiter {
 
   #getBuckets(key: string, now: number): AddressBuckets {
     const { connectsPerSecond, failuresPerSecond } = this.#limits;
-    let buckets = this.#buckets.get(key);
-    if (buckets === undefined) {
-      buckets = {
-        connects: new TokenBucket(now, {
-          burst: CONNECT_BURST_SECONDS * connectsPerSecond,
-          perMs: connectsPerSecond / 1000,
-        }),
-        failures: new TokenBucket(now, {
-          burst: FAILURE_BURST_SECONDS * failuresPerSecond,
-          perMs: failuresPerSecond / 1000,
-        }),
-      };
-      this.#buckets.set(key, buckets);
-    }
-    return buckets;
+    return getOrCreate(this.#buckets, key, () => ({
+      connects: new TokenBucket(now, {
+        burst: CONNECT_BURST_SECONDS * connectsPerSecond,
+        perMs: connectsPerSecond / 1000,
+      }),
+      failures: new TokenBucket(now, {
+        burst: FAILURE_BURST_SECONDS * failuresPerSecond,
+        perMs: failuresPerSecond / 1000,
+      }),
+    }));
   }
 }

@@ -1,4 +1,5 @@
 import { MultiBar, type SingleBar } from 'cli-progress';
+import { formatNumber } from '../../../src/reporting/format.js';
 import { pc } from '../../format/colors.js';
 import { writeOutput } from '../../output.js';
 
@@ -53,8 +54,8 @@ export class ProgressDisplay {
       this.#draw(peers);
     } else if (performance.now() - this.#lastLineAt >= LINE_EVERY_MS) {
       this.#lastLineAt = performance.now();
-      const parts = peers.map(({ name, keys, note }) => `${name} ${note || formatCount(keys)}`);
-      process.stderr.write(`${parts.join(', ')} of ${formatCount(this.#total)} keys\n`);
+      const parts = peers.map(({ name, keys, note }) => `${name} ${note || formatNumber(keys)}`);
+      process.stderr.write(`${parts.join(', ')} of ${formatNumber(this.#total)} keys\n`);
     }
   }
 
@@ -66,7 +67,7 @@ export class ProgressDisplay {
     for (const { name, keys, note } of peers) {
       const bar = this.#bars.get(name) ?? this.#multi.create(this.#total, 0);
       this.#bars.set(name, bar);
-      bar.update(Math.min(keys, this.#total), { name, keys: formatCount(keys), note });
+      bar.update(Math.min(keys, this.#total), { name, keys: formatNumber(keys), note });
     }
   }
 
@@ -77,5 +78,3 @@ export class ProgressDisplay {
     this.#bars.clear();
   }
 }
-
-export const formatCount = (number: number): string => number.toLocaleString('en-US');

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { formatNumber } from '../../../src/reporting/format.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { openConnection } from '../../connection.js';
 import { pc } from '../../format/colors.js';
@@ -12,7 +13,7 @@ import { FORCED_EXIT_CODE } from '../../shutdown.js';
 import type { DemoCluster } from '../demo-cluster.js';
 import type { DemoProcess } from '../demo-process.js';
 import { type DataSet, loadCities } from './load-cities.js';
-import { formatCount, ProgressDisplay } from './progress-display.js';
+import { ProgressDisplay } from './progress-display.js';
 import { type ConnectedPeer, SyncMonitor } from './sync-monitor.js';
 
 /** For each peer, the indexes of the seed peers that it dials at start-up. No peer uses peer4 as a seed. */
@@ -83,7 +84,7 @@ class RecoveryScenario {
     const { entries, credit } = this.#data;
     const display = this.#display;
     const monitor = this.#monitor;
-    const total = formatCount(entries.length);
+    const total = formatNumber(entries.length);
     display.print(`Four peers and ${total} cities: every write reaches every peer, despite a crash.\n`);
     const first = await this.#start(0);
     const second = await this.#start(1);
@@ -108,12 +109,12 @@ class RecoveryScenario {
     const deleted = entries.filter((_, index) => index % DELETE_EVERY === 0).map(({ key }) => key);
     await monitor.waitForKeys(entries.length, ['peer2']);
     await Promise.all(deleted.map((key) => second.client.call('delete', key)));
-    display.log(`peer2 deletes ${formatCount(deleted.length)} cities while peer3 is down`);
+    display.log(`peer2 deletes ${formatNumber(deleted.length)} cities while peer3 is down`);
     const lastWriteAt = performance.now();
 
     const restarted = await this.#connect(third.process);
     const restartedAt = performance.now();
-    const keys = formatCount(await monitor.add(restarted));
+    const keys = formatNumber(await monitor.add(restarted));
     display.log(`peer3 restarted from its own disk with ${keys} keys`);
     await monitor.waitForKeys(entries.length - deleted.length, ['peer1', 'peer2', 'peer3', 'peer4']);
     display.log(pc.green('all four peers hold the same data'));
@@ -176,7 +177,7 @@ class RecoveryScenario {
     await process.stop('SIGKILL');
     client.close();
     this.#display.log(
-      pc.red(`kill -9 ${name} after ${formatCount(written)} cities; the other peers continue`),
+      pc.red(`kill -9 ${name} after ${formatNumber(written)} cities; the other peers continue`),
     );
   }
 

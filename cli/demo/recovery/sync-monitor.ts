@@ -1,9 +1,10 @@
+import { formatNumber } from '../../../src/reporting/format.js';
 import type { Status } from '../../../src/contract/schemas/status.js';
 import type { Connection } from '../../../src/client/connection.js';
 import { formatTable } from '../../format/table.js';
 import type { DemoCluster } from '../demo-cluster.js';
 import type { DemoProcess } from '../demo-process.js';
-import { formatCount, type ProgressDisplay } from './progress-display.js';
+import type { ProgressDisplay } from './progress-display.js';
 
 const REPORT_HEAD = ['peer', 'keys', 'state hash', 'in sync after', 'pulled', 'pushed', 'role'];
 
@@ -97,7 +98,7 @@ export class SyncMonitor {
       const pushed = bytesReceived - pulled;
       return [
         name,
-        formatCount(sample.keys),
+        formatNumber(sample.keys),
         sample.hash,
         time,
         formatBytes(pulled),

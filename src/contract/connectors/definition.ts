@@ -1,5 +1,6 @@
 /** The definition of a connector. The config loads this file, so it must not load the runner or a sink. */
 import * as z from 'zod';
+import { HOUR_MS } from '../../model/base/time-units.js';
 import { MAX_TTL_MS } from '../limits.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
@@ -7,7 +8,6 @@ import type { ExactJson, RecordKey, Sink } from './sink.js';
 import { sinkOptions } from './sink-options.js';
 
 const CONNECTOR_NAME = /^[a-z0-9][a-z0-9_-]{0,63}$/;
-const HOUR_MS = 3_600_000;
 
 function integer(min: number, max: number, fallback: number, description: string): z.ZodDefault<z.ZodInt> {
   const error = `an integer from ${min} to ${max}`;

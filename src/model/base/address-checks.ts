@@ -2,6 +2,7 @@
  * Checks peer URLs and host names. This module is separate from `addresses.ts`, so that the client of a
  * single peer does not load it.
  */
+import { stripBrackets } from './host-formats.js';
 import { parsePeerUrl } from './addresses.js';
 import { RumeurError } from './errors.js';
 
@@ -32,7 +33,6 @@ export function isSameAddress(a: string, b: string): boolean {
 /** `localhost`, 127.0.0.0/8 or the IPv6 loopback address. */
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i;
 
-const IPV6_BRACKETS = /^\[|\]$/g;
 /** At most the 253 characters of a DNS name, without white space, control characters or URL delimiters. */
 const HOST_CHARACTERS = /^[^\s\p{Cc}/\\@?#%[\]]{1,253}$/u;
 
@@ -42,7 +42,7 @@ export const isLoopbackHost = (host: string): boolean => LOOPBACK.test(host);
 /** Whether a valid URL leads to the machine that dials it. */
 export function isLoopbackUrl(url: string): boolean {
   const { hostname } = new URL(url);
-  return isLoopbackHost(hostname.replace(IPV6_BRACKETS, ''));
+  return isLoopbackHost(stripBrackets(hostname));
 }
 
 /**

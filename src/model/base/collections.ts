@@ -56,6 +56,10 @@ export class Fifo<T> {
   }
 }
 
-export function incrementCount<K>(counts: Map<K, number>, key: K, change = 1): void {
-  counts.set(key, (counts.get(key) ?? 0) + change);
+/** Changes the count of a key, and returns the new count. A key whose count falls to 0 leaves the map. */
+export function incrementCount<K>(counts: Map<K, number>, key: K, change = 1): number {
+  const count = (counts.get(key) ?? 0) + change;
+  if (count > 0) counts.set(key, count);
+  else counts.delete(key);
+  return count;
 }

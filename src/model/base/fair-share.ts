@@ -1,3 +1,4 @@
+import { incrementCount } from './collections.js';
 import { findLargest } from './table-registry.js';
 
 const GROUP_SEPARATOR = '>';
@@ -75,19 +76,13 @@ export class FairShare {
       return;
     }
     const group = findCallerGroup(caller);
-    if (group) this.#setUsage(caller, this.getUsage(caller) + amount);
+    if (group) incrementCount(this.#usedByCaller, caller, amount);
     // `maxCharge` applies to a group as a whole.
     const account = group ?? caller;
-    const before = this.getUsage(account);
-    const after = before + amount;
-    this.#setUsage(account, after);
+    const after = incrementCount(this.#usedByCaller, account, amount);
+    const before = after - amount;
     const chargedBefore = Math.min(before, this.#maxCharge);
     const chargedAfter = Math.min(after, this.#maxCharge);
     this.#charged += chargedAfter - chargedBefore;
-  }
-
-  #setUsage(caller: string, usage: number): void {
-    if (usage > 0) this.#usedByCaller.set(caller, usage);
-    else this.#usedByCaller.delete(caller);
   }
 }

@@ -1,3 +1,5 @@
+import { incrementCount } from './collections.js';
+
 /**
  * Finds the items whose prefix matches a key. The cost of a lookup depends on the number of distinct prefix
  * lengths, and not on the number of items that do not match.
@@ -15,8 +17,7 @@ export class PrefixIndex<T extends { readonly prefix: string }> {
       return;
     }
     this.#byPrefix.set(prefix, new Set([item]));
-    const count = this.#lengths.get(prefix.length) ?? 0;
-    this.#lengths.set(prefix.length, count + 1);
+    incrementCount(this.#lengths, prefix.length);
   }
 
   /** Returns whether the item was present. */
@@ -27,9 +28,7 @@ export class PrefixIndex<T extends { readonly prefix: string }> {
     items.delete(item);
     if (items.size > 0) return true;
     this.#byPrefix.delete(prefix);
-    const left = (this.#lengths.get(prefix.length) ?? 0) - 1;
-    if (left > 0) this.#lengths.set(prefix.length, left);
-    else this.#lengths.delete(prefix.length);
+    incrementCount(this.#lengths, prefix.length, -1);
     return true;
   }
 

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../base/collections.js';
 import * as intervals from '../base/intervals.js';
 import { digest128, utf8 } from '../base/bytes.js';
 import type { WriterId } from '../base/ids.js';
@@ -61,11 +62,7 @@ export class VersionVector {
   /** Builds a vector from dots in any order. It takes linear time if each writer's dots are sorted. */
   static fromDots(dots: Iterable<Dot>): VersionVector {
     const lists = new Map<WriterId, number[]>();
-    for (const { writerId, seq } of dots) {
-      const list = lists.get(writerId);
-      if (list) list.push(seq);
-      else lists.set(writerId, [seq]);
-    }
+    for (const { writerId, seq } of dots) getOrCreate(lists, writerId, () => []).push(seq);
     const vector = new VersionVector();
     for (const [writerId, seqs] of lists) {
       seqs.sort((a, b) => a - b);

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { ConnectionFilter } from './connection-filter.js';
 
 /** The maximum number of requests that may queue on one connection behind the current request. */
@@ -25,8 +26,7 @@ export function runInRequestOrder(
     return;
   }
   const { socket } = response.req;
-  const waiting = WAITING.get(socket) ?? { count: 0 };
-  WAITING.set(socket, waiting);
+  const waiting = getOrCreate(WAITING, socket, () => ({ count: 0 }));
   waiting.count++;
   if (waiting.count > MAX_PIPELINED_REQUESTS) {
     // Node.js emits every request that it has already read, even after the socket is destroyed. Record each

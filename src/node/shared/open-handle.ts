@@ -12,7 +12,7 @@ import { Lifetime } from '../../client/lifetime.js';
 import { checkOptions } from '../../client/connect-options.js';
 import type { Config, ConfigInput } from '../../config/config.js';
 import type { Invoker } from '../../contract/invoker.js';
-import { getOrCreate } from '../../model/base/collections.js';
+import { getOrCreate, incrementCount } from '../../model/base/collections.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { VERSION } from '../../model/base/package-version.js';
 import { createDatabase } from '../../client/create-database.js';
@@ -55,9 +55,9 @@ export async function openHandle(
   const mismatch = findMismatch(digestConfig(config), entry.config, process.pid);
   if (mismatch) throw mismatch;
 
-  countHandle(entry, onWarning, 1);
+  incrementCount(entry.handles, onWarning, 1);
   const release = async (): Promise<void> => {
-    countHandle(entry, onWarning, -1);
+    incrementCount(entry.handles, onWarning, -1);
     if (entry.handles.size > 0) return;
     clients.delete(key);
     const client = await entry.client.catch(() => undefined);
@@ -110,12 +110,6 @@ function createEntry(config: Config, settings: Omit<SharedClientOptions, 'onWarn
     lifetime: new Lifetime(),
     handles,
   };
-}
-
-function countHandle({ handles }: ClientEntry, listener: WarningListener, change: number): void {
-  const count = (handles.get(listener) ?? 0) + change;
-  if (count > 0) handles.set(listener, count);
-  else handles.delete(listener);
 }
 
 function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Invoker {

@@ -1,6 +1,6 @@
 import QuickLRU from 'quick-lru';
 import type { BucketName, LinkId, WriterId } from '../../model/base/ids.js';
-import { getOrCreate } from '../../model/base/collections.js';
+import { getOrCreate, incrementCount } from '../../model/base/collections.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 
 export type TreeId = string;
@@ -154,9 +154,7 @@ export class Plumtree implements BroadcastStrategy {
     const { lazy, duplicates } = tree;
     tree.lazyDeliveries = lazy.has(link) ? tree.lazyDeliveries + 1 : 0;
     if (tree.lazyDeliveries >= REJOIN_AFTER) lazy.delete(link);
-    const count = duplicates.get(link) ?? 0;
-    if (count > 1) duplicates.set(link, count - 1);
-    else duplicates.delete(link);
+    incrementCount(duplicates, link, -1);
   }
 
   duplicate(id: TreeId, link: LinkId): boolean {

@@ -5,8 +5,7 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { buildFrames } from '../../protocol/frame/frame-builder.js';
-import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
+import { canPush, type Link } from '../../protocol/link-state.js';
 import type {
   AnswerMessage,
   CompareMessage,
@@ -123,7 +122,8 @@ export class RepairResponder {
 
   /** Returns when the link's next request may be served, or `Infinity` while its send window is full. */
   #readyAt(link: Link, now: number): number {
-    if (!link.hello || !canSend(link)) return Infinity;
+    // A requester that stops reading is sent no further responses.
+    if (!link.hello || link.closing || !canPush(link)) return Infinity;
     return this.#budgets.get(link.hello.peer)?.readyAt(now) ?? now;
   }
 
@@ -176,10 +176,3 @@ function describeStart(bucket: BucketState): RepairStart {
   const { vector, gcWatermark, consistentFrom } = bucket;
   return hasUncoveredDeletes(bucket) ? { vector, gcWatermark, consistentFrom } : { vector, gcWatermark };
 }
-
-/**
- * Returns whether the link's send window has room. A requester that stops reading is sent no further
- * responses.
- */
-const canSend = ({ flow, closing }: Link): boolean =>
-  !closing && flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import QuickLRU from 'quick-lru';
+import { incrementCount, getOrCreate } from '../../model/base/collections.js';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import type { Config } from '../../config/config.js';
 import type { SecurityHooks } from '../../security/credentials.js';
@@ -78,7 +79,7 @@ export class AuditLog {
    */
   record(category: AuditCategory, line: AuditRecord, isForced = false): void {
     if (category === 'refusals') {
-      this.refusalCounts.set(line.outcome, (this.refusalCounts.get(line.outcome) ?? 0) + 1);
+      incrementCount(this.refusalCounts, line.outcome);
     }
     const isRateLimited = BASE_CATEGORIES.includes(category) && !isForced;
     const kept = isRateLimited ? this.#applyRateLimit(category, line) : line;
@@ -93,14 +94,10 @@ export class AuditLog {
     // Each administrative action has its own limit, so that a flood of one cannot hide another.
     const scope = category === 'administration' ? line.act : category;
     const caller = `${scope} ${line.id} ${toAddressKey(line.from)}`;
-    let rateLimit = this.#rateLimits.get(caller);
-    if (rateLimit === undefined) {
-      rateLimit = {
-        lines: new TokenBucket(now, BASE_CATEGORY_RATE),
-        skipped: 0,
-      };
-      this.#rateLimits.set(caller, rateLimit);
-    }
+    const rateLimit = getOrCreate(this.#rateLimits, caller, () => ({
+      lines: new TokenBucket(now, BASE_CATEGORY_RATE),
+      skipped: 0,
+    }));
     if (rateLimit.lines.readyAt(now) > now) {
       rateLimit.skipped++;
       return undefined;

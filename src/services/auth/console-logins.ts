@@ -1,4 +1,5 @@
 import { parse, serialize } from 'cookie';
+import { incrementCount } from '../../model/base/collections.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
 import { CLIENTS_PATH } from '../../net/url-paths.js';
 import type { Principal } from './principal-store.js';
@@ -34,7 +35,7 @@ export class ConsoleLogins {
     tables.register('logins', MAX_LOGINS, () => {
       const counts = new Map<string | undefined, number>();
       for (const { principal } of this.#logins.values()) {
-        counts.set(principal.id, (counts.get(principal.id) ?? 0) + 1);
+        incrementCount(counts, principal.id);
       }
       return findLargest(counts.values(), (count) => count);
     });

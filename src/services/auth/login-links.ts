@@ -1,3 +1,4 @@
+import { incrementCount } from '../../model/base/collections.js';
 import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
 import type { Principal } from './principal-store.js';
@@ -31,7 +32,7 @@ export class LoginLinks {
       const counts = new Map<string | undefined, number>();
       for (const link of this.#links.values()) {
         const { id } = link.principal;
-        if (this.#isValid(link)) counts.set(id, (counts.get(id) ?? 0) + 1);
+        if (this.#isValid(link)) incrementCount(counts, id);
       }
       return findLargest(counts.values(), (count) => count);
     });

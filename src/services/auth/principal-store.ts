@@ -1,4 +1,5 @@
 import QuickLRU from 'quick-lru';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
 import { type Grant, parseGrant } from '../../model/security/grant.js';
@@ -90,16 +91,11 @@ export class PrincipalStore {
     const { config } = this.#keyring;
     if (allowsUnauthenticated(config)) return GUEST;
     const addressKey = toAddressKey(address);
-    let principal = this.#byAddress.get(addressKey);
-    if (principal === undefined) {
-      principal = {
-        identity: { name: null, grants: config.security.anonymousGrants, expiresAt: null },
-        grants: this.#anonymousGrants,
-        quota: new CallerQuota(config.limits.anonymous, 'anonymous'),
-      };
-      this.#byAddress.set(addressKey, principal);
-    }
-    return principal;
+    return getOrCreate(this.#byAddress, addressKey, () => ({
+      identity: { name: null, grants: config.security.anonymousGrants, expiresAt: null },
+      grants: this.#anonymousGrants,
+      quota: new CallerQuota(config.limits.anonymous, 'anonymous'),
+    }));
   }
 
   #createPrincipal(token: TokenStatement): Principal {

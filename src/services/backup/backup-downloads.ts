@@ -78,23 +78,13 @@ export class BackupDownloads {
     download.idleTimer.refresh();
     download.next ??= readPage(download.bytes);
     const { next } = download;
-    const outcome = await settleWithin(next, MAX_READ_MS);
+    const [outcome] = (await waitAtMost(Promise.allSettled([next]), MAX_READ_MS)) ?? [];
     if (!outcome) return { data: '', done: false };
     download.next = undefined;
     if (outcome.status === 'rejected' || outcome.value.done) download.end();
     // The promise has settled, so this returns its page or throws its error.
     return next;
   }
-}
-
-/** Returns `undefined` if `work` is still pending after `ms` milliseconds. */
-async function settleWithin<T>(work: Promise<T>, ms: number): Promise<PromiseSettledResult<T> | undefined> {
-  let outcome: PromiseSettledResult<T> | undefined;
-  const settled = Promise.allSettled([work]).then(([result]) => {
-    outcome = result;
-  });
-  await waitAtMost(settled, ms);
-  return outcome;
 }
 
 async function readPage(bytes: Download['bytes']): Promise<BackupPage> {

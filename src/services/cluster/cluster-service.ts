@@ -1,11 +1,6 @@
 import { MAX_LINK_WAIT_MS } from '../../contract/limits.js';
 import { quote } from '../../contract/did-you-mean.js';
-import type { InviteOptions } from '../../contract/types/invitations.js';
-import type {
-  InvitationInfo,
-  InviteResult,
-  LastCopyWarning,
-} from '../../contract/schemas/lock-and-admin-replies.js';
+import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { BucketComparison, LinkOutcome, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
 import type { VerifyResult } from '../../replica/core/repair-result.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
@@ -121,19 +116,9 @@ export class ClusterService {
     });
   }
 
-  /** @throws `INVALID_STATE`, `ARGUMENT_INVALID` */
-  invite(options: InviteOptions): Promise<InviteResult> {
-    return requireSecurity(this.#dependencies.admissions).invite(options);
-  }
-
-  /** @throws `INVALID_STATE` */
-  listInvitations(): InvitationInfo[] {
-    return requireSecurity(this.#dependencies.admissions).listInvitations();
-  }
-
-  /** @throws `INVALID_STATE`, `NOT_FOUND` */
-  revokeInvitation(id: string): void {
-    requireSecurity(this.#dependencies.admissions).revokeInvitation(id);
+  /** @throws `INVALID_STATE` if security is off */
+  requireAdmissions(): Admissions {
+    return requireSecurity(this.#dependencies.admissions);
   }
 
   /**
@@ -143,7 +128,7 @@ export class ClusterService {
    */
   async join(invitation: string, merge: boolean): Promise<JoinResult> {
     await this.#engine.whenApplied();
-    const joined = await requireSecurity(this.#dependencies.admissions).join(invitation, merge);
+    const joined = await this.requireAdmissions().join(invitation, merge);
     await this.#engine.request({ kind: 'addPeer', url: joined.url });
     await this.#engine.whenFlushed();
     return joined;

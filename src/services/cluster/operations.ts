@@ -200,7 +200,9 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     resource: 'trust',
     http: { method: 'POST', path: '/invitations' },
     uses: ['cluster'],
-    handler: async ({ services }, _args, options) => ({ value: await services.cluster.invite(options) }),
+    handler: async ({ services }, _args, options) => ({
+      value: await services.cluster.requireAdmissions().invite(options),
+    }),
   }),
   defineOperation({
     name: 'invitations',
@@ -210,7 +212,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     resource: 'trust',
     http: { method: 'GET', path: '/invitations' },
     uses: ['cluster'],
-    handler: ({ services }) => ({ value: services.cluster.listInvitations() }),
+    handler: ({ services }) => ({ value: services.cluster.requireAdmissions().listInvitations() }),
   }),
   defineOperation({
     name: 'revokeInvitation',
@@ -223,7 +225,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     http: { method: 'DELETE', path: '/invitations/{id}' },
     uses: ['cluster'],
     handler: ({ services }, [id]) => {
-      services.cluster.revokeInvitation(id);
+      services.cluster.requireAdmissions().revokeInvitation(id);
       return { value: null };
     },
   }),

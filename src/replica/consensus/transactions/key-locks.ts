@@ -1,3 +1,4 @@
+import { incrementCount } from '../../../model/base/collections.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { isInternalRecordKey } from '../../../model/idempotency-record-keys.js';
 
@@ -51,16 +52,12 @@ export class KeyLocks {
 
   acquire({ exclusive, shared }: LockedKeys, index: number): void {
     for (const key of exclusive) this.#exclusive.set(key, index);
-    for (const key of shared) this.#shared.set(key, (this.#shared.get(key) ?? 0) + 1);
+    for (const key of shared) incrementCount(this.#shared, key);
   }
 
   release({ exclusive, shared }: LockedKeys): void {
     for (const key of exclusive) this.#exclusive.delete(key);
-    for (const key of shared) {
-      const remaining = (this.#shared.get(key) ?? 0) - 1;
-      if (remaining > 0) this.#shared.set(key, remaining);
-      else this.#shared.delete(key);
-    }
+    for (const key of shared) incrementCount(this.#shared, key, -1);
   }
 }
 

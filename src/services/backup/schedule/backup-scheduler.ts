@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitAtMost } from '../../../contract/abort.js';
 import { BackupSeries } from '../../../backup/targets/backup-series.js';
 import { openTarget } from '../../../backup/targets/locations.js';
 import type { Config } from '../../../config/config.js';
@@ -89,7 +90,7 @@ export class BackupScheduler {
   async close(): Promise<void> {
     this.#closing.abort();
     this.#attempt?.abort();
-    await Promise.race([this.#loop, sleep(MAX_CLOSE_MS, undefined, { ref: false })]);
+    await waitAtMost(this.#loop, MAX_CLOSE_MS);
   }
 
   get #self(): Candidate {

@@ -1,3 +1,4 @@
+import { incrementCount } from '../../../model/base/collections.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import type { Cell } from '../../../model/cell.js';
 import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.js';
@@ -92,7 +93,7 @@ export class SiblingLimiter {
    */
   reserve(bucket: BucketState, ops: readonly LocalOp[]): () => void {
     const reserved: string[] = [];
-    const release = (): void => reserved.forEach((id) => this.#count(id, -1));
+    const release = (): void => reserved.forEach((id) => incrementCount(this.#inFlight, id, -1));
     if (!bucket.policy.keepsSiblings) return release;
     try {
       for (const op of ops) {
@@ -101,7 +102,7 @@ export class SiblingLimiter {
         const cell = this.#readCell(bucket, op.key);
         const inFlight = this.#inFlight.get(id) ?? 0;
         this.#check(cell, op.key, op.context, inFlight);
-        this.#count(id, 1);
+        incrementCount(this.#inFlight, id, 1);
         reserved.push(id);
       }
     } catch (error) {
@@ -120,11 +121,5 @@ export class SiblingLimiter {
     const message = `'${key}' has too many siblings: ${concurrent} values that this write would not replace, and ${inFlight} pending writes`;
     const hint = `the limit is ${this.#maxSiblings}. To merge the siblings, read the key with its siblings, then write one value with the context from that read`;
     throw new RumeurError('LIMIT_REACHED', message, { hint });
-  }
-
-  #count(id: string, by: number): void {
-    const count = (this.#inFlight.get(id) ?? 0) + by;
-    if (count > 0) this.#inFlight.set(id, count);
-    else this.#inFlight.delete(id);
   }
 }
