@@ -1,5 +1,6 @@
 import type { Server } from 'node:http';
 import type { Logger } from 'pino';
+import { LogThrottle } from '../model/base/log-throttle.js';
 import type { Config } from '../config/config.js';
 import { parseDnsEntry } from '../config/dns-peers.js';
 import {
@@ -10,7 +11,6 @@ import {
 } from '../runtime/store-opener.js';
 import { measureDiskSpace } from '../runtime/replica-supervisor.js';
 import { createLogger, writeLogEvent } from '../runtime/logger.js';
-import { LogThrottle } from '../replica/core/rate-limits.js';
 import { AdvertisedAddress } from '../net/advertised-address.js';
 import { ATTACHED_PREFIX, PEERS_PATH } from '../net/url-paths.js';
 import type { HttpMux } from '../net/http/http-mux.js';

@@ -1,4 +1,3 @@
-import { TokenBucket, type Rate } from '../model/base/token-bucket.js';
 import type { BucketName, LinkId, PeerId, PeerSessionId } from '../model/base/ids.js';
 import type { CopyState } from '../model/placement/copy-state.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
@@ -87,7 +86,6 @@ export interface Link {
    * The cluster size that the remote peer last reported, or 0 if the remote peer does not use a partial view.
    */
   partialViewPeers: number;
-  readonly quotas: Quotas;
 }
 
 /** A ping that awaits its pong. */
@@ -177,19 +175,6 @@ interface LinkTraffic {
   rounds: number;
 }
 
-/** Limits what this peer sends on one link. See docs/internals/gossip.md#rate-limits. */
-const QUOTAS = {
-  /** Every peer answers a query to the whole cluster, and the answers converge on a few links. */
-  relayed: { burst: 2_048, perMs: 2 },
-} satisfies Record<string, Rate>;
-
-type Quotas = Readonly<Record<keyof typeof QUOTAS, TokenBucket>>;
-
-function createQuotas(now: number): Quotas {
-  const quotas = Object.entries(QUOTAS).map(([name, rate]) => [name, new TokenBucket(now, rate)]);
-  return Object.fromEntries(quotas) as Quotas;
-}
-
 export function openLink(
   id: LinkId,
   direction: 'in' | 'out',
@@ -239,7 +224,6 @@ export function openLink(
     shared: new Map(),
     refused: new Map(),
     partialViewPeers: 0,
-    quotas: createQuotas(now),
   };
 }
 

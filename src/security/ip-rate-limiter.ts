@@ -95,10 +95,8 @@ export class IpRateLimiter {
   recordFailure(address: string, now = performance.now()): boolean {
     const { connectsPerSecond, failuresPerSecond } = this.#limits;
     const { connects, failures } = this.#getBuckets(toAddressKey(address), now);
-    const isAllowed = failures.readyAt(now) <= now;
-    if (isAllowed) {
-      failures.spend(now, 1);
-    } else if (connects.readyAt(now) < now + MAX_PENALTY_MS) {
+    const isAllowed = failures.trySpend(now);
+    if (!isAllowed && connects.readyAt(now) < now + MAX_PENALTY_MS) {
       // The bucket needs `1 / failuresPerSecond` seconds to refill this many tokens.
       const penaltyTokens = connectsPerSecond / failuresPerSecond;
       connects.spend(now, penaltyTokens);

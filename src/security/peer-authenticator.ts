@@ -2,8 +2,8 @@ import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
+import { LogThrottle } from '../model/base/log-throttle.js';
 import { toRumeurError } from '../model/base/errors.js';
-import { LogThrottle } from '../replica/core/rate-limits.js';
 import {
   type PeerProfile,
   listen,

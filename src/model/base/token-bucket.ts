@@ -1,3 +1,5 @@
+import { getOrCreate } from './collections.js';
+
 /** The size of a token bucket (`burst`) and its refill rate in tokens per millisecond. */
 export interface Rate {
   readonly burst: number;
@@ -37,8 +39,29 @@ export class TokenBucket {
     return this.#countTokens(now) >= this.#rate.burst;
   }
 
+  /** Spends one token and returns `true`, or returns `false` if none is left. */
+  trySpend(now: number): boolean {
+    if (this.readyAt(now) > now) return false;
+    this.spend(now, 1);
+    return true;
+  }
+
   spend(now: number, units: number): void {
     this.#tokens = this.#countTokens(now) - units;
     this.#updatedAt = now;
+  }
+}
+
+/** One token bucket for each owner, such as a link. A bucket starts full, and ends with its owner. */
+export class TokenBuckets<Owner extends object> {
+  readonly #rate: Rate;
+  readonly #buckets = new WeakMap<Owner, TokenBucket>();
+
+  constructor(rate: Rate) {
+    this.#rate = rate;
+  }
+
+  get(owner: Owner): TokenBucket {
+    return getOrCreate(this.#buckets, owner, () => new TokenBucket(0, this.#rate));
   }
 }

@@ -1,3 +1,4 @@
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import type { WriterId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { createStamp, MAX_COUNTER, stampMillis } from '../../model/timestamp.js';
@@ -15,7 +16,6 @@ import { checkRemoteVector, mergeRemoteVector } from '../sync/remote-vectors.js'
 import type { Turn } from '../core/turn.js';
 import { subtract, atLeast, atMost } from '../../model/base/intervals.js';
 import { MissingEntries } from './missing-entries.js';
-import { LogThrottle } from '../core/rate-limits.js';
 import { findCurrentPeer, logSyncWait } from '../sync/outdated-neighbours.js';
 import { compressResponse } from '../../protocol/vector-patches.js';
 

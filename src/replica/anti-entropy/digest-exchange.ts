@@ -1,7 +1,6 @@
 import { equalBytes } from '../../model/base/bytes.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
+import { type Rate, TokenBuckets } from '../../model/base/token-bucket.js';
 import { countBucketIntervals, type VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_SENT_INTERVALS, PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import { type Link, mayBeNew } from '../../protocol/link-state.js';
@@ -43,7 +42,7 @@ export class DigestExchange {
   readonly #core: ReplicaCore;
   readonly #scheduler: PullScheduler;
   readonly #rounds: DigestRounds;
-  readonly #comparisonBudgets = new WeakMap<Link, TokenBucket>();
+  readonly #comparisonBudgets = new TokenBuckets<Link>(COMPARISON_RATE);
   /** The buckets that matched the neighbour's `hello`, and whose vector has not been sent on the link since. */
   readonly #unsentVectors = new WeakMap<Link, Set<BucketName>>();
   #nextRoundAt = 0;
@@ -244,7 +243,7 @@ export class DigestExchange {
    * allowed.
    */
   #chargeComparison({ now }: Turn, link: Link, buckets: readonly BucketState[]): boolean {
-    const budget = getOrCreate(this.#comparisonBudgets, link, () => new TokenBucket(0, COMPARISON_RATE));
+    const budget = this.#comparisonBudgets.get(link);
     if (budget.readyAt(now) > now) return false;
     let rows = 0;
     for (const { name, vector } of buckets) rows += vector.measureComparison(link.vectors.get(name));

@@ -1,3 +1,4 @@
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import { isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
@@ -6,7 +7,6 @@ import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findYieldReason } from '../sync/sync-fairness.js';
 import type { Turn } from '../core/turn.js';
 import type { DeltaPull } from './delta-pull.js';
-import { LogThrottle } from '../core/rate-limits.js';
 import {
   type AwaitedPeer,
   findCurrentPeer,

@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { WriterId } from '../../model/base/ids.js';
-import type { Rate } from '../../model/base/token-bucket.js';
+import { type Rate, TokenBuckets } from '../../model/base/token-bucket.js';
 import type { Entry } from '../../model/entry.js';
 import { highest, type Intervals, pairs } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
@@ -13,7 +13,6 @@ import { canPush, type Link } from '../../protocol/link-state.js';
 import type { Graft, Prune } from '../../protocol/messages.js';
 import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push-message-codec.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { LinkQuotas } from '../core/rate-limits.js';
 import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
@@ -31,7 +30,7 @@ export class GraftHandler {
   readonly #broadcast: BroadcastStrategy;
   /** The versions that each neighbour has requested but that have not been sent yet. */
   readonly #pending = new Map<Link, DotsByBucket>();
-  readonly #quotas = new LinkQuotas(GRAFT_BYTES_RATE);
+  readonly #quotas = new TokenBuckets<Link>(GRAFT_BYTES_RATE);
 
   constructor(core: ReplicaCore, broadcast: BroadcastStrategy) {
     this.#core = core;

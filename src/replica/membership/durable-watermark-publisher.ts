@@ -1,3 +1,4 @@
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { formatLabels } from '../../model/placement/selectors.js';
@@ -15,7 +16,6 @@ import {
   NO_STATUS_STAMPS,
   pickStatusStamps,
 } from '../../protocol/member-records.js';
-import { LogThrottle, trySpend } from '../core/rate-limits.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 import { ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './member-table.js';
@@ -185,7 +185,7 @@ export class DurableWatermarkPublisher {
   refute(now: number): void {
     if (this.#mustRefute) return;
     this.#mustRefute = true;
-    if (trySpend(this.#refutations, now, 1)) this.#publishSoon(now);
+    if (this.#refutations.trySpend(now)) this.#publishSoon(now);
   }
 
   /** The pending announcement must not report a copy that is being wiped. */

@@ -1,8 +1,8 @@
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import { LogThrottle } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 import { describeAbsentPeer } from '../../model/base/absent-peer-hints.js';
 

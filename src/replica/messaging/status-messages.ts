@@ -1,10 +1,8 @@
 import { Buffer } from 'node:buffer';
-import { getOrCreate } from '../../model/base/collections.js';
-import { TokenBucket } from '../../model/base/token-bucket.js';
+import { TokenBuckets } from '../../model/base/token-bucket.js';
 import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
-import { trySpend } from '../core/rate-limits.js';
 import type { Flood } from '../sync/flood.js';
 
 /**
@@ -17,12 +15,11 @@ const REQUEST_RATE = { burst: 200, perMs: 0.1 };
 export class StatusMessages implements Component {
   readonly name = 'status';
   readonly #flood: Flood;
-  readonly #budgets = new WeakMap<Link, TokenBucket>();
+  readonly #budgets = new TokenBuckets<Link>(REQUEST_RATE);
 
   readonly handlers: MessageHandlers = {
     statusRequest: (turn, link, request) => {
-      const budget = getOrCreate(this.#budgets, link, () => new TokenBucket(turn.now, REQUEST_RATE));
-      if (trySpend(budget, turn.now, 1)) turn.deliver(request);
+      if (this.#budgets.get(link).trySpend(turn.now)) turn.deliver(request);
     },
     statusResponse: (turn, _link, response) => turn.deliver(response),
   };

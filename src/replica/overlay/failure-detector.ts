@@ -1,10 +1,9 @@
 import type { LinkId, PeerId } from '../../model/base/ids.js';
-import type { Rate } from '../../model/base/token-bucket.js';
+import { type Rate, TokenBuckets } from '../../model/base/token-bucket.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Probe, Probed } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js';
-import { LinkQuotas, trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 import type { Heartbeat } from './heartbeat.js';
 
@@ -81,7 +80,7 @@ export class FailureDetector implements Liveness {
   readonly #core: ReplicaCore;
   readonly #heartbeat: Heartbeat;
   readonly #suspected = new Map<PeerId, Suspicion>();
-  readonly #probeQuotas = new LinkQuotas(PROBE_RATE);
+  readonly #probeQuotas = new TokenBuckets<Link>(PROBE_RATE);
   #lastRound = 0;
 
   constructor(core: ReplicaCore, heartbeat: Heartbeat) {
@@ -255,7 +254,7 @@ export class FailureDetector implements Liveness {
     const waiting = new Set<LinkId>();
     for (const link of witnesses) {
       if (waiting.size === INDIRECT_PROBES) break;
-      if (!trySpend(this.#probeQuotas.get(link), turn.now, 1)) continue;
+      if (!this.#probeQuotas.get(link).trySpend(turn.now)) continue;
       waiting.add(link.id);
       turn.send(link, { type: 'probe', id, peer });
     }

@@ -1,8 +1,8 @@
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isTrusted } from '../../protocol/authenticated-peer-identity.js';
 import { checkHello, type Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
-import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, gossipLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { GenerationCheck } from './generation-check.js';

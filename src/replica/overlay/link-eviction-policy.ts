@@ -2,7 +2,6 @@ import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { CALL_PROTECTION_MS, type Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
-import { trySpend } from '../core/rate-limits.js';
 
 /**
  * How long a link counts as new. When a link must be closed to make room, new links are chosen last. The
@@ -68,7 +67,7 @@ export class LinkEvictionPolicy {
     const displacesUndialable = outranksUndialable && undialable.length > 0;
     // The remote peer has other links, so it can look for a free slot elsewhere.
     if (!isUrgent && !displacesUndialable) return 'full';
-    if (!trySpend(this.#evictions, now, 1)) return 'full';
+    if (!this.#evictions.trySpend(now)) return 'full';
     const candidates = displacesUndialable ? undialable : dialable;
     if (candidates.length > 0) return this.#pickLink(candidates, now);
     // Calls must not keep a new peer out. The view shrinks again when they have ended.

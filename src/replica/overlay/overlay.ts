@@ -1,3 +1,4 @@
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import type { PinnedPeer } from '../../protocol/address-book.js';
 import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
@@ -7,7 +8,6 @@ import type { FailedLink, LinkFailure } from '../../model/links/link-failure.js'
 import { hasCarriedCall, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Goodbye, Hello } from '../../protocol/messages.js';
-import { LogThrottle, trySpend } from '../core/rate-limits.js';
 import {
   type MessageHandlers,
   type InputHandlers,
@@ -439,7 +439,7 @@ export class Overlay implements Component {
    * flapping peers and stale addresses from flooding the log.
    */
   #pickLogLevel(budget: TokenBucket, { now }: Turn): 'info' | 'debug' {
-    return trySpend(budget, now, 1) ? 'info' : 'debug';
+    return budget.trySpend(now) ? 'info' : 'debug';
   }
 
   begin(turn: Turn): void {

@@ -1,9 +1,9 @@
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import { CONFIG_ID, listStoredNames, parseStoredName } from '../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
 import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
-import { LogThrottle } from '../core/rate-limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { CopyQueries, CopySource } from './copy-queries.js';

@@ -1,3 +1,4 @@
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type BucketName, TRUST_BUCKET } from '../../model/base/ids.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
@@ -6,7 +7,6 @@ import type { Link } from '../../protocol/link-state.js';
 import type { BucketHeld, Hello } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
-import { LogThrottle } from '../core/rate-limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { clearRemoteVector } from './remote-vectors.js';

@@ -1,3 +1,4 @@
+import { TokenBuckets } from '../../model/base/token-bucket.js';
 import type { PeerId, PeerSessionId } from '../../model/base/ids.js';
 import { add, has, highest, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
@@ -7,7 +8,6 @@ import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
 import { splitVectors } from '../../protocol/vector-parts.js';
 import { activeLinks, findLink, gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
-import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 
 /**
@@ -31,6 +31,8 @@ const COMPARE_MS = 500;
 const QUIET_MS = 5_000;
 /** The maximum number of senders listed in one `seenSeqs` message. */
 const MAX_COMPARED = 256;
+/** Limits the requests that this peer relays on one link. See docs/internals/gossip.md#rate-limits. */
+const RELAY_RATE = { burst: 2_048, perMs: 2 };
 
 /** The state kept for one sender. A sender is a peer process, from its start to its exit. */
 interface Sender {
@@ -100,6 +102,7 @@ export class Flood implements Component {
   readonly name = 'transient';
   readonly #core: ReplicaCore;
   readonly #senders = new Map<PeerSessionId, Sender>();
+  readonly #relayQuotas = new TokenBuckets<Link>(RELAY_RATE);
   #sent = 0;
   #compareAt = Infinity;
   #forgetAt = 0;
@@ -163,7 +166,9 @@ export class Flood implements Component {
     const fixedTargets = FIXED_TARGETS[request.type]?.(this.#core).filter((link) => link !== from);
     const targets = fixedTargets ?? this.listTargets(turn, request, from);
     // A local request has passed the limits of its component.
-    const affordable = from ? targets.filter(({ quotas }) => trySpend(quotas.relayed, turn.now, 1)) : targets;
+    const affordable = from
+      ? targets.filter((link) => this.#relayQuotas.get(link).trySpend(turn.now))
+      : targets;
     this.send(turn, request, from, affordable);
   }
 

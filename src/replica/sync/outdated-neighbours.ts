@@ -5,13 +5,13 @@
  * collected tombstone but not the value that the tombstone deleted. A neighbour that missed the delete would
  * send that value as a missing write, or would cover the tombstone and keep the value.
  */
+import type { LogThrottle } from '../../model/base/log-throttle.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isBanned, isEvicted, isOmitted, type MemberRecord } from '../../protocol/member-records.js';
 import type { RepairStart } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { findOverWriterLimit, hasTooManyGaps } from '../state/vector-limits.js';

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import QuickLRU from 'quick-lru';
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import { incrementCount, getOrCreate } from '../../model/base/collections.js';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import type { Config } from '../../config/config.js';
 import type { SecurityHooks } from '../../security/credentials.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
-import { LogThrottle } from '../../replica/core/rate-limits.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { AuditFile } from './audit-file.js';
 
@@ -98,12 +98,11 @@ export class AuditLog {
       lines: new TokenBucket(now, BASE_CATEGORY_RATE),
       skipped: 0,
     }));
-    if (rateLimit.lines.readyAt(now) > now) {
+    if (!rateLimit.lines.trySpend(now)) {
       rateLimit.skipped++;
       return undefined;
     }
     const { skipped } = rateLimit;
-    rateLimit.lines.spend(now, 1);
     rateLimit.skipped = 0;
     return skipped > 0 ? { ...line, skipped } : line;
   }

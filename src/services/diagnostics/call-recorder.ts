@@ -3,7 +3,6 @@ import type { MetricsSample } from '../../contract/schemas/diagnostics.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
-import { trySpend } from '../../replica/core/rate-limits.js';
 import { WindowedHistogram } from '../status/latency-tracker.js';
 
 const LOG_RATE = { burst: 10, perMs: 1 / 5_000 };
@@ -73,7 +72,7 @@ export class CallRecorder {
   }
 
   #log(call: FinishedCall, { subject }: OperationTraits): void {
-    if (!trySpend(this.#logBudget, performance.now(), 1)) {
+    if (!this.#logBudget.trySpend(performance.now())) {
       this.#skipped++;
       return;
     }

@@ -7,7 +7,6 @@ import { TokenBucket } from '../../model/base/token-bucket.js';
 import { createDialFailure, type DialFailure } from '../../model/links/dial-failures.js';
 import type { Config } from '../../config/config.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
-import { trySpend } from '../../replica/core/rate-limits.js';
 import { fetchSummary } from './fetch-summary.js';
 import { type DiskCheckup, measureDisk } from './measure-disk.js';
 import type { StatusService } from '../status/status-service.js';
@@ -60,7 +59,7 @@ export class Checkups {
    * @returns `undefined` if the rate limit is exceeded
    */
   async run(requester: PeerId): Promise<Checkup | undefined> {
-    if (!trySpend(this.#budget, performance.now(), 1)) return undefined;
+    if (!this.#budget.trySpend(performance.now())) return undefined;
     const { engine, status, eventLoop } = this.#context;
     eventLoop.probeFor(LINK_TEST.timeoutMs);
     const since = performance.now() - FRESH_PING_MS;

@@ -161,9 +161,7 @@ export class ProvenanceLog {
       toUserName(bucket),
       () => new TokenBucket(at, RECORDING_RATE),
     );
-    if (limiter.readyAt(at) > at) return false;
-    limiter.spend(at, 1);
-    return true;
+    return limiter.trySpend(at);
   }
 
   /** Removes the records of a dropped copy, including the previews of its values. */

@@ -1,4 +1,5 @@
 /** Drives the recovery of overdue transactions. See docs/internals/transactions.md. */
+import { LogThrottle } from '../../model/base/log-throttle.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { recover } from '../../model/transactions/recovery.js';
@@ -8,7 +9,6 @@ import type {
   TransactionStep,
 } from '../../model/transactions/transaction-types.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
-import { LogThrottle } from '../../replica/core/rate-limits.js';
 import type { Caller } from '../define-operation.js';
 import { sendStep, type StepService } from './send-step.js';
 

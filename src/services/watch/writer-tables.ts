@@ -191,8 +191,7 @@ export class WriterTables {
     const countsAgainstRate = base !== undefined && vector.size - base.vector.size < MIN_NEW_WRITERS;
     if (countsAgainstRate) {
       const updates = getOrCreate(this.#updates, bucket, () => new TokenBucket(now, UPDATE_RATE));
-      if (updates.readyAt(now) > now) return undefined;
-      updates.spend(now, 1);
+      if (!updates.trySpend(now)) return undefined;
     }
     const patchRows = (base?.patchRows ?? 0) + patch.rows.size + patch.removed.length;
     if (base && patchRows <= MAX_GENERATION_ROWS) {

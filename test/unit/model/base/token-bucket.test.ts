@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { TokenBucket } from '../../../../src/model/base/token-bucket.js';
+import { TokenBucket, TokenBuckets } from '../../../../src/model/base/token-bucket.js';
 
 // `spend(nowMs, tokens)` always takes the tokens, and returns whether at least one is left.
 const RATE = { burst: 10, perMs: 0.5 };
@@ -38,4 +38,13 @@ test('readyAt returns a fractional time unchanged if a token is available', () =
   bucket.spend(0.5, 10);
   expect(bucket.readyAt(0.5)).toBe(3);
   expect(bucket.readyAt(2.6)).toBe(2.6);
+});
+
+test('gives each owner a full bucket of its own, and spends nothing when it refuses', () => {
+  const buckets = new TokenBuckets<object>({ burst: 1, perMs: 0.1 });
+  const first = {};
+  expect(buckets.get(first).trySpend(100)).toBe(true);
+  expect(buckets.get(first).trySpend(105)).toBe(false);
+  expect(buckets.get({}).trySpend(105)).toBe(true);
+  expect(buckets.get(first).trySpend(110)).toBe(true);
 });
