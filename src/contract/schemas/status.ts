@@ -454,7 +454,7 @@ const differentWrite = z.strictObject({
   where: z.enum(['only-here', 'replaced-there', 'only-there', 'content']),
 });
 /**
- * A live write that is stored by only one of two peers, although the version vectors of both peers show that
+ * A value that is stored by only one of two peers, although the version vectors of both peers show that
  * they have received it.
  * @interface
  */
@@ -490,7 +490,7 @@ export const comparison = z.strictObject({
   /** The number of blocks that differ between the two peers. A block is a group of 16 writes. */
   blocks: count,
   /**
-   * The number of live writes that are stored by only one of the two peers, although both peers have seen
+   * The number of values that are stored by only one of the two peers, although both peers have seen
    * them.
    */
   differences: count,

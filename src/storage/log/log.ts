@@ -179,7 +179,7 @@ export class Log {
   }
 
   #measureUsage(): number {
-    // Compaction starts when the log exceeds twice the size of its live writes. It cannot free the removal
+    // Compaction starts when the log exceeds twice the size of its current writes. It cannot free the removal
     // histories either, so they get the same allowance.
     const removalAllowance = 2 * this.state.removals.bytes;
     return this.bytes + this.waitingBytes - removalAllowance;

@@ -77,7 +77,7 @@ function checkGroup(
 }
 
 /**
- * Checks the peer's live values against a model, which applies the bucket's policy to all writes in the
+ * Checks the peer's permanent values against a model, which applies the bucket's policy to all writes in the
  * peer's version vector. A match proves that no delete was undone. The invariant holds only if all writers
  * are cluster members.
  */

@@ -107,7 +107,7 @@ export class InvariantObserver implements SimObserver {
   }
 
   /**
-   * Whether the live values must match the reference model, which applies each bucket's policy to all writes.
+   * Whether the permanent values must match the reference model, which applies each bucket's policy to all writes.
    */
   get mustMatchModel(): boolean {
     return this.#membersOnly && !this.#hasNewcomers && !this.#world.tainted;
