@@ -33,6 +33,7 @@ import type { MemberTable } from './membership/member-table.js';
 import { Membership } from './membership/membership.js';
 import { type BroadcastStrategy, Plumtree } from './broadcast/plumtree.js';
 import { MemoryPressure } from './core/memory-pressure.js';
+import { GraftHandler } from './broadcast/graft-handler.js';
 import { Broadcast } from './broadcast/broadcast.js';
 import { PauseDetector } from './core/pause-detector.js';
 import { ComponentHost } from './core/component-host.js';
@@ -55,6 +56,8 @@ import { PubSub } from './messaging/pubsub.js';
 import { Flood } from './sync/flood.js';
 import { WriterHistory } from './state/writer-history.js';
 import { WriterReuse } from './writer-ids/writer-reuse.js';
+import { RecordRetention } from './writes/idempotency.js';
+import { SalvageReplay } from './writes/salvage-replay.js';
 import { WritePath } from './writes/write-path.js';
 import type { RaftGroup } from './consensus/raft-group.js';
 import { type ConsensusOptions, followDefinition } from './consensus/group-context.js';
@@ -153,9 +156,12 @@ export class Replica {
       // peer receives the bootstrap config before any write.
       consensus,
       new AntiEntropy(core),
+      new GraftHandler(core, broadcast),
       new Broadcast(core, broadcast),
       new Repair(core),
       this.#membership,
+      new SalvageReplay(core),
+      new RecordRetention(core),
       new WritePath(core),
       ...reuseComponents,
       flood,

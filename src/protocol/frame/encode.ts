@@ -88,28 +88,46 @@ function packTexts(values: readonly string[]): PackedValues {
   };
 }
 
-/**
- * Encodes a frame.
- * @param writes the same writes as entries. They supply what the columns cannot express: contexts, atomic
- *   batches, and sequence numbers or timestamps that are not consecutive. Pass an empty list if there is none
- *   of that.
- */
+/** The properties of writes that the columns cannot express. */
+interface FrameExtras {
+  readonly writes: readonly Entry[];
+  /** The atomic batches. */
+  readonly runs: ReturnType<typeof findBatchRuns>;
+  readonly hasOneStamp: boolean;
+  /** Whether the header lists each sequence number and timestamp, because they do not follow from the first ones. */
+  readonly isListed: boolean;
+  readonly contexts: Uint8Array;
+}
+
+const NO_EXTRAS: FrameExtras = {
+  writes: [],
+  runs: [],
+  hasOneStamp: false,
+  isListed: false,
+  contexts: new Uint8Array(),
+};
+
+/** @param writes at least one write */
+export function findExtras(writes: readonly Entry[]): FrameExtras {
+  const first = writes[0] as Entry;
+  const runs = findBatchRuns(writes);
+  const hasGaps = writes.some(({ seq }, i) => seq !== first.seq + i);
+  const hasOneStamp = runs.length > 0 && !hasGaps && writes.every(({ stamp }) => stamp === first.stamp);
+  const followFromFirst = !hasGaps && (hasOneStamp || hasConsecutiveStamps(writes, first.stamp));
+  const contexts = packContexts(first.writerId, writes);
+  return { writes, runs, hasOneStamp, isListed: !followFromFirst, contexts };
+}
+
 export function encodeFrame(
   bucket: BucketName,
   columns: FrameColumns,
-  writes: readonly Entry[],
   hops: number,
+  extras = NO_EXTRAS,
 ): Buffer {
   const { writerId, seq: firstSeq, stamp: firstStamp, values, checksums } = columns;
+  const { writes, runs, hasOneStamp, isListed, contexts } = extras;
   const count = checksums.length;
-  const runs = findBatchRuns(writes);
-  const hasGaps = writes.some(({ seq }, i) => seq !== firstSeq + i);
-  const hasOneStamp = runs.length > 0 && !hasGaps && writes.every(({ stamp }) => stamp === firstStamp);
-  // The header lists each sequence number and timestamp, unless they all follow from the first ones.
-  const followFromFirst = !hasGaps && (hasOneStamp || hasConsecutiveStamps(writes, firstStamp));
-  const isListed = !followFromFirst;
   const keys = JSON.stringify(columns.keys);
-  const contexts = packContexts(writerId, writes);
   const rowsAt = FIXED_HEADER_BYTES + bucket.length;
   const listedRowsAt = rowsAt + ROW_BYTES * count;
   const rowsEnd = isListed ? listedRowsAt + LISTED_ROW_BYTES * count : listedRowsAt;

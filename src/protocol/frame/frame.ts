@@ -12,7 +12,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_OPERATIONS } from '../limits.js';
 import { type BatchRun, findBatch, readBatchTable } from './batch-table.js';
 import { unpackContexts } from './causal-contexts.js';
-import { encodeFrame, type FrameColumns, type PackedValues, packValues } from './encode.js';
+import { encodeFrame, findExtras, type FrameColumns, type PackedValues, packValues } from './encode.js';
 import {
   COUNT_OFFSET,
   FIRST_STAMP_OFFSET,
@@ -128,12 +128,12 @@ export class Frame {
       metas: writes.map(({ meta }) => meta),
       checksums: writes.map(({ check }) => check),
     };
-    return new Frame(encodeFrame(bucket, columns, writes, hops), bucket, writerId);
+    return new Frame(encodeFrame(bucket, columns, hops, findExtras(writes)), bucket, writerId);
   }
 
   /** Encodes writes that have consecutive sequence numbers and timestamps, no contexts and no batches. */
   static ofColumns(bucket: BucketName, columns: FrameColumns, hops: number): Frame {
-    const frame = new Frame(encodeFrame(bucket, columns, [], hops), bucket, columns.writerId);
+    const frame = new Frame(encodeFrame(bucket, columns, hops), bucket, columns.writerId);
     // Tags are parsed from the bytes instead, because their array belongs to a caller that may change it.
     if (frame.hasMeta && !columns.metas.some((meta) => meta?.tags)) frame.#metas = columns.metas;
     return frame;

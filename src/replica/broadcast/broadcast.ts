@@ -2,7 +2,6 @@ import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
 import { LazyPush } from './lazy-push.js';
-import { GraftHandler } from './graft-handler.js';
 import type { BroadcastStrategy } from './plumtree.js';
 import { GraftRequester } from './graft-requester.js';
 import { EagerPush } from './eager-push.js';
@@ -14,7 +13,6 @@ import { EagerPush } from './eager-push.js';
 export class Broadcast implements Component {
   readonly name = 'broadcast';
   readonly #grafts: GraftRequester;
-  readonly #graftHandler: GraftHandler;
   readonly #lazyPush: LazyPush;
   readonly handlers: MessageHandlers;
   readonly on: EventListeners;
@@ -22,16 +20,12 @@ export class Broadcast implements Component {
   constructor(core: ReplicaCore, broadcast: BroadcastStrategy) {
     const lazyPush = new LazyPush(core);
     const grafts = new GraftRequester(core, broadcast);
-    const graftHandler = new GraftHandler(core, broadcast);
     const pushes = new EagerPush(core, broadcast, lazyPush, grafts);
     this.#lazyPush = lazyPush;
     this.#grafts = grafts;
-    this.#graftHandler = graftHandler;
     this.handlers = {
       push: (turn, link, message) => pushes.onPush(turn, link, message),
       have: (turn, link, message) => grafts.onHave(turn, link, message),
-      graft: (_turn, link, message) => graftHandler.onGraft(link, message),
-      prune: (_turn, link, message) => graftHandler.onPrune(link, message),
     };
     this.on = {
       wrote: (turn, { bucket, entries }) => pushes.publish(turn, bucket, entries),
@@ -44,10 +38,7 @@ export class Broadcast implements Component {
         }
         broadcast.linkUp(link.id);
       },
-      unshared: (_turn, { link, bucket }) => {
-        grafts.forget(link, bucket);
-        graftHandler.forget(link, bucket);
-      },
+      unshared: (_turn, { link, bucket }) => grafts.forget(link, bucket),
       bucketClosed: (_turn, { bucket }) => lazyPush.forget(bucket),
       unlinked: (turn, { link }) => {
         broadcast.linkDown(link.id);
@@ -59,16 +50,11 @@ export class Broadcast implements Component {
   }
 
   wake(turn: Turn): void {
-    if (!turn.hasWritten) this.#graftHandler.serve(turn);
     this.#lazyPush.wake(turn);
     this.#grafts.wake(turn);
   }
 
-  nextWakeAt(now: number): number {
-    return Math.min(
-      this.#graftHandler.nextWakeAt(now),
-      this.#lazyPush.nextWakeAt(),
-      this.#grafts.nextWakeAt(),
-    );
+  nextWakeAt(): number {
+    return Math.min(this.#lazyPush.nextWakeAt(), this.#grafts.nextWakeAt());
   }
 }

@@ -12,6 +12,7 @@ import { MAX_EXACT_INTERVALS, TARGET_FRAME_BYTES } from '../../protocol/limits.j
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { Graft, Prune } from '../../protocol/messages.js';
 import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push-message-codec.js';
+import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
@@ -25,7 +26,17 @@ import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
 const GRAFT_BYTES_RATE: Rate = { burst: 4 * 2 ** 20, perMs: 2_000 };
 
 /** Serves `graft` requests from the store, and applies grafts and prunes to the broadcast trees. */
-export class GraftHandler {
+export class GraftHandler implements Component {
+  readonly name = 'broadcast';
+  readonly handlers: MessageHandlers = {
+    graft: (_turn, link, message) => this.#onGraft(link, message),
+    prune: (_turn, link, message) => this.#onPrune(link, message),
+  };
+  readonly on: EventListeners = {
+    unshared: (_turn, { link, bucket }) => {
+      this.#pending.get(link)?.delete(bucket);
+    },
+  };
   readonly #core: ReplicaCore;
   readonly #broadcast: BroadcastStrategy;
   /** The versions that each neighbour has requested but that have not been sent yet. */
@@ -37,7 +48,7 @@ export class GraftHandler {
     this.#broadcast = broadcast;
   }
 
-  onPrune(link: Link, { writerIds, bucket: name }: Prune): void {
+  #onPrune(link: Link, { writerIds, bucket: name }: Prune): void {
     this.#core.counters.prunesReceived++;
     const { placement } = this.#core;
     for (const writerId of writerIds) {
@@ -46,7 +57,7 @@ export class GraftHandler {
     }
   }
 
-  onGraft(link: Link, { buckets, eager }: Graft): void {
+  #onGraft(link: Link, { buckets, eager }: Graft): void {
     this.#core.counters.graftsReceived++;
     if (eager && buckets.length === 0) this.#broadcast.graftAll?.(link.id);
     for (const [name, vector] of buckets) {
@@ -71,21 +82,16 @@ export class GraftHandler {
     queued.merge(requested);
   }
 
-  forget(link: Link, bucket: BucketState): void {
-    this.#pending.get(link)?.delete(bucket);
-  }
-
   nextWakeAt(now: number): number {
     let next = Infinity;
     for (const link of this.#pending.keys()) next = Math.min(next, this.#quotas.get(link).readyAt(now));
     return next;
   }
 
-  /**
-   * Sends up to one frame of requested writes on each link. Do not call this after a write in the same
-   * `Replica.handle` call, because the store does not include that write yet.
-   */
-  serve(turn: Turn): void {
+  /** Sends up to one frame of requested writes on each link. */
+  wake(turn: Turn): void {
+    // The store does not include the writes of this turn yet.
+    if (turn.hasWritten) return;
     for (const [link, pending] of this.#pending) {
       const [first] = pending;
       // If the send window is full, drop the request. Anti-entropy delivers the rest.

@@ -39,13 +39,20 @@ export class LazyPush {
   /** Schedules a `have` for new local or received writes. Call it after pushing them. */
   announce(turn: Turn, bucket: BucketState, writerId: WriterId, seqs: Intervals): void {
     if (this.#announceAt === Infinity) {
-      const isLacking = (link: Link): boolean => !remoteHas(link, bucket, writerId, seqs);
       // A round without a message would only wake the process.
-      if (!this.#listLinks(bucket).some(isLacking)) return;
+      if (!this.#isMissedByNeighbour(bucket, writerId, seqs)) return;
       const { options, random } = this.#core;
       this.#announceAt = turn.now + options.lazyPushIntervalMs * (1 - INTERVAL_JITTER * random.float());
     }
     getOrCreateVector(this.#unannounced, bucket).addAll(writerId, seqs);
+  }
+
+  #isMissedByNeighbour(bucket: BucketState, writerId: WriterId, seqs: Intervals): boolean {
+    for (const link of this.#core.links.values()) {
+      if (!carriesWrites(this.#core, link, bucket.name)) continue;
+      if (!remoteHas(link, bucket, writerId, seqs)) return true;
+    }
+    return false;
   }
 
   /** Makes the pending round urgent, because the neighbours may have missed its writes. */

@@ -1,8 +1,8 @@
 import type { Policy } from '../../model/policies/policy.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { Cell } from '../../model/cell.js';
+import { type Cell, isPermanent } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
-import { isTombstoneChecksum } from '../../model/entry-checksum.js';
+import { isPermanentChecksum, isTombstoneChecksum } from '../../model/entry-checksum.js';
 import { hasValue } from '../../model/ttl.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { CellUpdate, ChangeList, ChangeSource, Effects } from './inputs-and-effects.js';
@@ -23,6 +23,7 @@ export class FrameUpdate implements ChangeList {
   readonly from: ChangeSource | undefined;
   /** The number of writes that readers can notice, which is the length of `changes`. */
   changeCount = 0;
+  isPermanent = true;
   #entries: readonly Entry[] | undefined;
   #changes: CellUpdate[] | undefined;
 
@@ -46,6 +47,7 @@ export class FrameUpdate implements ChangeList {
   add(checksum: number, before: Cell): void {
     this.before.push(before);
     if (isChange(checksum, before)) this.changeCount++;
+    if (!isPermanentChecksum(checksum) || !before.every(isPermanent)) this.isPermanent = false;
   }
 
   /** Returns write `i` of the frame. It is the same object each time, because cells compare by identity. */

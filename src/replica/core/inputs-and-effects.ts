@@ -309,6 +309,8 @@ export interface CellUpdate {
 /** Changes of one bucket from one source. `changes` may be lazy, so read it only if you need it. */
 export interface ChangeList extends Pick<CellUpdate, 'bucket' | 'from'> {
   readonly changes: readonly CellUpdate[];
+  /** True if all written and replaced entries are known to be permanent values. */
+  readonly isPermanent?: boolean;
 }
 
 /** A transient message for the current subscribers of a topic. */

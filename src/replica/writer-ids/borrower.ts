@@ -57,6 +57,12 @@ export class Borrower {
     if (this.#mayBorrow && this.#isUnused()) this.#core.awaitsWriterId = true;
   }
 
+  /** Whether no write can have to wait: this peer borrows no id, and continues none. */
+  get isSettled(): boolean {
+    const { awaitsWriterId, writerHistory } = this.#core;
+    return !this.#mayBorrow && !awaitsWriterId && !this.#catchUp && writerHistory.lastSeqs.size === 0;
+  }
+
   #isUnused(): boolean {
     return describeOwnWriter(this.#core).lastSeqs.length === 0;
   }

@@ -12,6 +12,7 @@ import {
 import type { LocalOp } from '../../model/write-op.js';
 import type { WriteContent } from '../../model/policies/policy.js';
 import { stampFromText, stampMillis, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
+import type { Component, EventListeners } from '../core/component.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { readClusterTime } from '../core/clock-offset.js';
 import type { ReplicaCore } from '../core/replica-core.js';
@@ -163,9 +164,14 @@ const DEADLINE_STEP_MS = 1_000;
  * independently, without waiting for other members or raising the GC watermark. As a result, the table does
  * not grow while a member is down.
  */
-export class RecordRetention {
+export class RecordRetention implements Component {
+  readonly name = 'writes';
+  readonly on: EventListeners = {
+    bucketOpened: (turn, { bucket }) => this.#loadBucket(turn, bucket.name),
+    bucketClosed: (_turn, { bucket }) => this.#core.idempotency.removeBucket(bucket.name),
+    recorded: (turn, { bucket, key, cell }) => this.#update(turn, bucket.name, key, cell),
+  };
   readonly #core: ReplicaCore;
-  #isLoaded = false;
 
   constructor(core: ReplicaCore) {
     this.#core = core;
@@ -177,21 +183,19 @@ export class RecordRetention {
     );
   }
 
-  /** Indexes the records that the store held when it was opened. Only the first call has an effect. */
-  load(turn: Turn): void {
-    if (this.#isLoaded) return;
-    this.#isLoaded = true;
-    for (const name of this.#core.buckets.keys()) this.loadBucket(turn, name);
+  /** Indexes the records that the store held when it was opened. */
+  begin(turn: Turn): void {
+    for (const name of this.#core.buckets.keys()) this.#loadBucket(turn, name);
   }
 
-  loadBucket(turn: Turn, name: BucketName): void {
+  #loadBucket(turn: Turn, name: BucketName): void {
     for (const cell of this.#core.view.cells(name, { prefix: RECORD_PREFIX })) {
-      this.update(turn, name, cell[0]?.key ?? '', cell);
+      this.#update(turn, name, cell[0]?.key ?? '', cell);
     }
   }
 
   /** Updates the idempotency table after a record has been stored or removed. */
-  update(turn: Turn, bucket: BucketName, key: string, [entry]: Cell): void {
+  #update(turn: Turn, bucket: BucketName, key: string, [entry]: Cell): void {
     const { idempotency, options } = this.#core;
     // A record without an expiry time is damaged. Do not schedule it for deletion. Such a record
     // is included in the state hash, so deleting it would make this peer diverge from the others.
@@ -217,7 +221,12 @@ export class RecordRetention {
     idempotency.add(bucket, key, bytes, deleteAt);
   }
 
-  deleteExpired(turn: Turn): void {
+  nextWakeAt(): number {
+    return this.#core.idempotency.nextDeleteAt;
+  }
+
+  /** Deletes the expired records. */
+  wake(turn: Turn): void {
     const { buckets, idempotency } = this.#core;
     for (let i = 0; i < MAX_DELETES_PER_TURN; i++) {
       const record = idempotency.takeExpired(turn.now);
@@ -226,7 +235,7 @@ export class RecordRetention {
       if (!bucket) return;
       const cell = turn.get(bucket, record.key);
       if (this.#isRepeatedRule(turn, cell)) {
-        this.update(turn, bucket.name, record.key, cell);
+        this.#update(turn, bucket.name, record.key, cell);
       } else {
         for (const entry of cell) turn.remove(bucket, entry);
       }

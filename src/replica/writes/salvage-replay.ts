@@ -1,6 +1,7 @@
 import type { Entry } from '../../model/entry.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { getProgressAt, type Link } from '../../protocol/link-state.js';
+import type { Component, InputHandlers } from '../core/component.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
@@ -32,7 +33,15 @@ interface Awaited {
  * Replays the writes that were recovered from a corrupt store. It first waits for the neighbours to deliver
  * their writes, because those may include deletes of the recovered values.
  */
-export class SalvageReplay {
+export class SalvageReplay implements Component {
+  readonly name = 'writes';
+  readonly inputs: InputHandlers = {
+    salvage: (turn, batch) => this.#enqueue(turn, batch),
+    salvaged: (turn) => {
+      this.#core.isRecovered = true;
+      turn.concernsAll = true;
+    },
+  };
   readonly #core: ReplicaCore;
   /**
    * The batch of recovered writes, if any, that is held back until the neighbours have delivered their
@@ -48,7 +57,7 @@ export class SalvageReplay {
   }
 
   /** Queues a batch. The reply is sent after the batch has been applied. */
-  enqueue(turn: Turn, batch: SalvagedBatch): void {
+  #enqueue(turn: Turn, batch: SalvagedBatch): void {
     this.#batch = batch;
     this.#linkedAt ??= turn.now;
     this.wake(turn);

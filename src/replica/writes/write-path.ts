@@ -4,8 +4,6 @@ import type { MessageHandlers, InputHandlers, EventListeners, Component } from '
 import { resumeSeq } from '../core/own-writer-id.js';
 import type { Turn } from '../core/turn.js';
 import { RollbackDetector } from './rollback-detector.js';
-import { RecordRetention } from './idempotency.js';
-import { SalvageReplay } from './salvage-replay.js';
 import { LocalWriter } from './local-writer.js';
 import { isRuleKey } from '../../model/idempotency-record-keys.js';
 
@@ -17,8 +15,6 @@ export class WritePath implements Component {
   readonly name = 'writes';
   readonly #core: ReplicaCore;
   readonly #writer: LocalWriter;
-  readonly #salvage: SalvageReplay;
-  readonly #records: RecordRetention;
   readonly #rollbackDetector: RollbackDetector;
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
@@ -27,13 +23,10 @@ export class WritePath implements Component {
   constructor(core: ReplicaCore) {
     const writer = new LocalWriter(core);
     const rollbackDetector = new RollbackDetector(core);
-    const salvage = new SalvageReplay(core);
     const check = (_turn: Turn, link: Link): void => rollbackDetector.check(link);
     this.#core = core;
     this.#writer = writer;
     this.#rollbackDetector = rollbackDetector;
-    this.#salvage = salvage;
-    this.#records = new RecordRetention(core);
     // Check for a rolled-back store after every message that reveals a remote version vector. The vector may
     // contain writes that carry the local peer's writer id but that the local peer never made.
     this.handlers = {
@@ -60,21 +53,12 @@ export class WritePath implements Component {
       liveHosts: (_turn, { hosts }) => {
         writer.liveHosts = hosts;
       },
-      salvage: (turn, input) => salvage.enqueue(turn, input),
-      salvaged: (turn) => {
-        core.isRecovered = true;
-        turn.concernsAll = true;
-      },
     };
     this.on = {
-      bucketOpened: (turn, { bucket }) => {
-        resumeSeq(core, bucket);
-        this.#records.loadBucket(turn, bucket.name);
-      },
+      bucketOpened: (_turn, { bucket }) => resumeSeq(core, bucket),
       bucketClosed: (_turn, { bucket }) => {
         writer.onBucketClosed(bucket);
         rollbackDetector.releaseWrites(bucket);
-        core.idempotency.removeBucket(bucket.name);
       },
       internalWrite: (turn, { write }) => writer.write(turn, [write], 'internal'),
       wrote: (_turn, { bucket, entries, wasDelayed }) => {
@@ -85,7 +69,6 @@ export class WritePath implements Component {
       wroteFrame: (_turn, { bucket, frame }) =>
         rollbackDetector.onLocalWrite(bucket, frame.first, frame.last),
       recorded: (turn, { bucket, key, cell }) => {
-        this.#records.update(turn, bucket.name, key, cell);
         const [rule] = cell;
         if (!rule || !isRuleKey(key) || !bucket.policy.hasAmendments) return;
         // An earlier holder of this peer's writer id may have stored the rule.
@@ -103,22 +86,15 @@ export class WritePath implements Component {
   }
 
   begin(turn: Turn): void {
-    this.#records.load(turn);
-    if (this.#core.writerRetiredReason === undefined) return;
-    this.#writer.replaceRetiredWriter(turn, this.#rollbackDetector.takeEvidence());
+    if (this.isBusy) this.#writer.replaceRetiredWriter(turn, this.#rollbackDetector.takeEvidence());
   }
 
-  wake(turn: Turn): void {
-    this.#salvage.wake(turn);
-    this.#records.deleteExpired(turn);
-  }
-
+  /** Whether the writer id must be replaced before the next input. */
   get isBusy(): boolean {
-    return this.#core.writerRetiredReason !== undefined || this.#salvage.isBusy;
+    return this.#core.writerRetiredReason !== undefined;
   }
 
   nextWakeAt(now: number): number {
-    if (this.#core.writerRetiredReason !== undefined) return now;
-    return Math.min(this.#salvage.nextWakeAt(now), this.#core.idempotency.nextDeleteAt);
+    return this.isBusy ? now : Infinity;
   }
 }

@@ -259,7 +259,7 @@ export class EphemeralService implements EngineListener {
     });
   }
 
-  onChanges(list: ChangeList): void {
+  onExpiringChanges(list: ChangeList): void {
     const { bucket } = list;
     // An earlier write of the same list may add a key, so look up the bucket each time.
     const isKnown = (key: string): boolean => this.#index.inBucket(bucket)?.has(key) === true;
@@ -282,7 +282,7 @@ export class EphemeralService implements EngineListener {
   }
 
   onCollect(list: ChangeList): void {
-    this.onChanges(list);
+    this.onExpiringChanges(list);
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {

@@ -364,7 +364,7 @@ export class TtlTracker implements EngineListener {
     return this.#engine.failure ? 0 : this.#expiries.count(bucket);
   }
 
-  onChanges(list: ChangeList): void {
+  onExpiringChanges(list: ChangeList): void {
     if (!this.#engine.bucket(list.bucket).policy.canExpire) return;
     if (list instanceof FrameUpdate) {
       this.#expiries.updateFrame(list);

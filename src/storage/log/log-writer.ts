@@ -154,7 +154,7 @@ export class LogWriter {
     // Defer the write, so that other commits in the same tick are written together with this commit.
     // With nothing to write, wait for a later turn, so that a caller in a loop cannot block the event loop.
     const isUrgent = this.#queue.length > 0;
-    if (!this.#busy) this.#fs.defer(() => this.#run(), isUrgent);
+    if (!this.#busy) this.#fs.defer(this.#run, isUrgent);
   }
 
   get hasEnded(): boolean {
@@ -166,7 +166,7 @@ export class LogWriter {
     this.#ended = true;
   }
 
-  #run(): void {
+  readonly #run = (): void => {
     if (this.#busy || this.#ended) return;
     const done = this.#takeDone();
     try {
@@ -176,7 +176,7 @@ export class LogWriter {
     }
     // Notify last, because the callbacks may queue more work.
     this.#notify(done);
-  }
+  };
 
   #notify(waiters: readonly Waiter[]): void {
     if (this.#ended) return;
@@ -203,12 +203,14 @@ export class LogWriter {
   }
 
   #takeDone(): readonly Waiter[] {
-    const isDone = ({ upTo, needsFlush }: Waiter): boolean => {
-      const reached = needsFlush ? this.#flushedUpTo : this.#writtenUpTo;
-      return upTo <= reached;
-    };
-    const done = this.#waiters.filter(isDone);
-    if (done.length > 0) this.#waiters = this.#waiters.filter((waiter) => !isDone(waiter));
+    const done: Waiter[] = [];
+    const waiting: Waiter[] = [];
+    for (const waiter of this.#waiters) {
+      const reached = waiter.needsFlush ? this.#flushedUpTo : this.#writtenUpTo;
+      if (waiter.upTo <= reached) done.push(waiter);
+      else waiting.push(waiter);
+    }
+    this.#waiters = waiting;
     return done;
   }
 

@@ -14,7 +14,7 @@ import { Turn } from '../../../../src/replica/core/turn.js';
 import { RepairResponder } from '../../../../src/replica/repair/responder.js';
 import { Repair } from '../../../../src/replica/repair/repair.js';
 import { RollbackDetector } from '../../../../src/replica/writes/rollback-detector.js';
-import { WritePath } from '../../../../src/replica/writes/write-path.js';
+import { RecordRetention } from '../../../../src/replica/writes/idempotency.js';
 import { BUCKET, formatMessageDots, op, push, TestReplica, vector } from '../builders.js';
 
 afterEach(() => void jest.restoreAllMocks());
@@ -56,7 +56,7 @@ describe('an exception in a component', () => {
     expect(() => subject.receive(link, message)).toThrow('a mistake');
   });
 
-  test.each([Overlay, AntiEntropy, Broadcast, Repair, Membership, WritePath])(
+  test.each([Overlay, AntiEntropy, Broadcast, Repair, Membership, RecordRetention])(
     'stops the replica if it interrupts a timer: %p',
     ({ prototype }) => {
       const subject = new TestReplica();

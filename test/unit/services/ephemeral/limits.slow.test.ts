@@ -27,7 +27,10 @@ test('one token can use only half of the keys of a peer, however many connection
   const store = (key: string, owner: LocalOwner): Promise<void> => {
     const meta = { expiresAt: EPHEMERAL_EXPIRY, owner: owner.id };
     const entry = sealEntry({ key, writerId: 'w' as WriterId, seq, stamp: createStamp(1), value: '1', meta });
-    service.onChanges({ bucket, changes: [{ entry, cell: [entry], before: [] }] } as unknown as ChangeList);
+    service.onExpiringChanges({
+      bucket,
+      changes: [{ entry, cell: [entry], before: [] }],
+    } as unknown as ChangeList);
     return Promise.resolve();
   };
   const nextKey = (): string => {
