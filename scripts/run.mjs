@@ -22,6 +22,7 @@ const PROGRAMS = {
       'dist/bench/scenarios/large-store.js',
       'memory, restart, join, backup and compaction of a large store',
     ],
+    'lone-write': ['dist/bench/scenarios/lone-write.js', 'the functions that one set runs'],
     visible: ['dist/bench/scenarios/visible.js', 'visible writes among 3, 10 and 20 peers'],
     'rate-limit': [
       'dist/bench/scenarios/rate-limit.js',
