@@ -1,15 +1,16 @@
 /** The cluster test. docs/internals/robustness.md explains it. */
-import { randomInt } from 'node:crypto';
 import { rmSync } from 'node:fs';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { parsePositive } from '../../tools/parse-positive.js';
-import { createPlan, type PlannedStep } from './plan.js';
+import { getSeed } from '../../tools/seeds.js';
+import { createPlan, EVENTS, type PlannedStep } from './plan.js';
 import { formatCoverage, formatFailure, formatSteps, getKind } from './report.js';
 import { type PlanResult, runPlan } from './run-plan.js';
 import { shorten } from './shorten.js';
 
-const MAX_RANDOM_SEED = 1e9;
 const DEFAULT_MINUTES = 3;
+
+const parseList = (list: string): number[] => list.split(',').map(Number);
 
 const options = new Command('npm run torture -- cluster')
   .description('Runs random work, operator actions and faults against real peers, and checks the history.')
@@ -20,8 +21,11 @@ const options = new Command('npm run torture -- cluster')
   )
   .option('--seed <n>', 'the first seed (default: random)', parsePositive)
   .option('--seeds <n>', 'run this many seeds', parsePositive)
-  .option('--steps <list>', 'run only these steps of each seed, such as 2,5', (list) =>
-    list.split(',').map(Number),
+  .option('--steps <list>', 'run only these steps of each seed, such as 2,5', parseList)
+  .addOption(
+    new Option('--cover <list>', 'run these seeds, which must together perform every action and fault')
+      .argParser(parseList)
+      .conflicts(['minutes', 'seed', 'seeds', 'steps']),
   )
   .option('--no-shorten', 'do not repeat a failed seed with fewer steps')
   .option('--json', 'print the result as JSON')
@@ -31,6 +35,7 @@ const options = new Command('npm run torture -- cluster')
     seed?: number;
     seeds?: number;
     steps?: number[];
+    cover?: number[];
     shorten: boolean;
     json?: boolean;
   }>();
@@ -50,16 +55,22 @@ async function findNecessarySteps({ plan, recorder }: PlanResult): Promise<Plann
 // An exit kills the peers, which the default handler of a signal would leave running.
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 
-const firstSeed = options.seed ?? randomInt(1, MAX_RANDOM_SEED);
-const endSeed = firstSeed + (options.seeds ?? Infinity);
-const minutes = options.minutes ?? (options.seeds === undefined ? DEFAULT_MINUTES : Infinity);
-const deadline = Date.now() + minutes * 60_000;
+const firstSeed = options.cover?.[0] ?? options.seed ?? getSeed();
+
+function* generateSeeds(): Generator<number> {
+  const endSeed = firstSeed + (options.seeds ?? Infinity);
+  const minutes = options.minutes ?? (options.seeds === undefined ? DEFAULT_MINUTES : Infinity);
+  const deadline = Date.now() + minutes * 60_000;
+  for (let seed = firstSeed; seed < endSeed && Date.now() < deadline; seed++) yield seed;
+}
+
 const coveredPairs = new Set<string>();
+const performed = new Set<string>();
 const failures: object[] = [];
 let passed = 0;
 
 console.error(`Starting at seed ${firstSeed}. A seed takes one to four minutes.`);
-for (let seed = firstSeed; seed < endSeed && Date.now() < deadline; seed++) {
+for (const seed of options.cover ?? generateSeeds()) {
   const plan = createPlan(seed);
   const steps = plan.steps.filter(({ number }) => options.steps?.includes(number) ?? true);
   const startedAt = Date.now();
@@ -68,6 +79,7 @@ for (let seed = firstSeed; seed < endSeed && Date.now() < deadline; seed++) {
   const seconds = Math.round((Date.now() - startedAt) / 1000);
   const size = `${plan.peers.length} peers, ${recorder.steps} steps, ${recorder.calls} calls, ${seconds} s`;
   for (const pair of recorder.coveredPairs) coveredPairs.add(pair);
+  for (const event of recorder.performed) performed.add(event);
   if (recorder.violations.length === 0) {
     console.error(`seed ${seed} passed: ${size}`);
     passed++;
@@ -79,8 +91,11 @@ for (let seed = firstSeed; seed < endSeed && Date.now() < deadline; seed++) {
   failures.push({ seed, violations: recorder.violations, steps: necessarySteps, folder });
 }
 
+const unperformed = options.cover ? EVENTS.filter((event) => !performed.has(event)) : [];
+if (unperformed.length > 0) console.error(`FAILED: no seed has performed ${unperformed.join(', ')}`);
+const hasPassed = failures.length === 0 && unperformed.length === 0;
 const summary = options.json
   ? JSON.stringify({ firstSeed, passed, failures, coveredPairs: [...coveredPairs].sort() })
   : `${formatCoverage(coveredPairs)}\n${passed} passed, ${failures.length} failed`;
 // A call that hangs has failed its seed, and must not keep the process alive.
-process.stdout.write(`${summary}\n`, () => process.exit(failures.length === 0 ? 0 : 1));
+process.stdout.write(`${summary}\n`, () => process.exit(hasPassed ? 0 : 1));

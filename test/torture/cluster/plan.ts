@@ -77,6 +77,17 @@ export const ONE_VOTER_BUCKET = {
 } as const;
 /** The ways in which the owner of a shared peer ends. */
 export const TAKEOVERS = ['kill-owner', 'stop-owner'] as const;
+/** Everything that a step can perform. */
+export const EVENTS = [
+  ...ACTIONS,
+  ...AGEING_ACTIONS,
+  ...LOAD_ACTIONS,
+  ...AVAILABILITY_ACTIONS,
+  ...FAULTS,
+  ...SLOW_FAULTS,
+  ...AVAILABILITY_FAULTS,
+  ...TAKEOVERS,
+];
 /** The values of the label `rack`, by which buckets are placed. */
 export const RACKS = ['a', 'b', 'c'];
 export const MAX_PEERS = 7;

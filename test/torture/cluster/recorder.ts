@@ -37,6 +37,8 @@ export class HistoryRecorder {
   readonly violations: string[] = [];
   /** Each item is `<feature> <action or fault>`. */
   readonly coveredPairs = new Set<string>();
+  /** The actions, faults and takeovers of the passed steps, without those that were impossible. */
+  readonly performed = new Set<string>();
   readonly #stepFeatures = new Set<string>();
   calls = 0;
   /** The number of steps that have begun. */
@@ -60,6 +62,7 @@ export class HistoryRecorder {
 
   /** Pairs the features that have worked during the step with the action and the fault that took place. */
   endStep(events: readonly string[]): void {
+    for (const event of events) this.performed.add(event);
     for (const feature of this.#stepFeatures) {
       for (const event of events) this.coveredPairs.add(`${feature} ${event}`);
     }

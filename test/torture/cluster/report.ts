@@ -1,18 +1,11 @@
 import {
-  ACTIONS,
-  AGEING_ACTIONS,
   AGEING_WORKLOADS,
   describeStep,
-  FAULTS,
+  EVENTS,
   INTERFACES,
   LAYOUTS,
-  LOAD_ACTIONS,
-  AVAILABILITY_ACTIONS,
-  AVAILABILITY_FAULTS,
-  SLOW_FAULTS,
   type PlannedStep,
   POLICIES,
-  TAKEOVERS,
   WORKLOADS,
 } from './plan.js';
 import type { PlanResult } from './run-plan.js';
@@ -29,19 +22,10 @@ const FEATURES = [
   'visible',
   'take',
   'snapshot',
+  'topics',
   'shared',
   'secure',
   'temporary',
-];
-const EVENTS = [
-  ...ACTIONS,
-  ...AGEING_ACTIONS,
-  ...LOAD_ACTIONS,
-  ...AVAILABILITY_ACTIONS,
-  ...FAULTS,
-  ...SLOW_FAULTS,
-  ...AVAILABILITY_FAULTS,
-  ...TAKEOVERS,
 ];
 const MAX_EXAMPLES = 2;
 const MAX_HISTORY_LINES = 30;

@@ -182,6 +182,22 @@ export const MUTANTS: readonly ClusterMutant[] = [
     firstSeed: 200,
   },
   {
+    name: 'topics: a later message hides the lost ones before it',
+    patch: [
+      'replica/messaging/topic-gaps',
+      'if (previousSeq > publisher.settledSeq)',
+      'if (previousSeq < 0)',
+    ],
+    expected: /^unreported gap: subscriber/,
+    firstSeed: 1856,
+  },
+  {
+    name: 'topics: a client that has reconnected reports no gap',
+    patch: ['client/cluster/resuming-stream', "if (cursor === undefined) this.#report('gap');", ''],
+    expected: /^unreported gap: subscriber/,
+    firstSeed: 1856,
+  },
+  {
     name: 'availability: a peer without neighbours refuses writes',
     patch: [
       'replica/writes/local-writer',

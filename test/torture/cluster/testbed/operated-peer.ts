@@ -54,6 +54,11 @@ export class OperatedPeer {
     return this.config.temporary === true;
   }
 
+  /** Identifies the last start of this peer. Absent for a shared peer, whose owner changes at unknown times. */
+  get run(): object | undefined {
+    return this.#process ?? this.embedded;
+  }
+
   /** Absent while the process runs, and after a signal has killed it. */
   get exitCode(): number | undefined {
     return this.#process?.child.exitCode ?? undefined;

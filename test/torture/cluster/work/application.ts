@@ -14,6 +14,7 @@ import { createTakeWorkload, createVisibleWorkload } from './next-request.js';
 import { createReaderWorkloads } from './readers.js';
 import { RemovalChecker } from './removal-checker.js';
 import { createSnapshotWorkload } from './snapshots.js';
+import { createTopicWorkloads } from './topics.js';
 import { createViewWorkload } from './views.js';
 import type { ClusterWorkload } from './workload.js';
 
@@ -62,6 +63,7 @@ export class TestApplication {
     planned.push(new CacheWorkload(deployment), createViewWorkload(deployment));
     planned.push(createVisibleWorkload(deployment), createTakeWorkload(deployment));
     planned.push(createSnapshotWorkload(deployment), createEmbeddedOrderWorkload(deployment));
+    planned.push(...createTopicWorkloads(deployment));
     this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }
