@@ -17,7 +17,7 @@ import { type Load, LOADS } from './running-loads.js';
 import type { KeyValueStore } from '../contract/database.js';
 import type { ReplyOf } from '../contract/operations/operation-map.js';
 
-type Encode = (key: string, value: unknown) => MaybePromise<string>;
+type Encode = (key: string, value: unknown) => MaybePromise<readonly [key: string, text: string]>;
 
 type JoinLoad = (
   key: string,
@@ -75,7 +75,7 @@ function createJoinLoad(guard: CallGuard, encode: Encode): JoinLoad {
       // A refused lease matters only if there is a value to store.
       await Promise.allSettled([lease]);
       const value = await loader({ signal: load.controller.signal });
-      const text = value === undefined ? value : await encode(key, value);
+      const [, text] = value === undefined ? [] : await encode(key, value);
       try {
         if (text && isCurrent()) {
           const granted = await lease;

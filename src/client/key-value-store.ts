@@ -157,6 +157,7 @@ export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): Ke
 }
 
 type Pair = readonly [key: string, value: unknown];
+type EncodedPair = readonly [key: string, text: string];
 
 type Writer = Omit<
   KeyValueStore,
@@ -167,15 +168,15 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
   const toStoredText = schema?.['~stored'] ?? encodeValue;
   const toText = (value: unknown): string => toStoredText(value, guard.invoker.limits);
   const userSchema = schema?.['~stored'] ? undefined : schema;
-  const encode = (key: string, value: unknown, serialize = toText): MaybePromise<string> =>
-    userSchema ? encodeWithSchema(userSchema, key, value, serialize) : serialize(value);
-  const encodeSet = (key: string, value: unknown) => andThen(encode(key, value), (text): Pair => [key, text]);
+  const encode = (key: string, value: unknown, serialize = toText): MaybePromise<EncodedPair> => {
+    if (!userSchema) return [key, serialize(value)];
+    return andThen(encodeWithSchema(userSchema, key, value, serialize), (text): EncodedPair => [key, text]);
+  };
   // These two encoders pass malformed items through unchanged, and the operation rejects them.
   const encodePair = (pair: Pair, i: number): MaybePromise<Pair> => {
     if (!isPair(pair)) return pair;
     const [key, value] = pair;
-    const encoded = encode(key, value, (valid) => checkItem('pair', i, () => toText(valid)));
-    return andThen(encoded, (text): Pair => [key, text]);
+    return encode(key, value, (valid) => checkItem('pair', i, () => toText(valid)));
   };
   const encodeChange =
     (options: unknown) =>
@@ -187,7 +188,7 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
       const encoded = encode(change.key, change.value, (valid) =>
         checkItem('change', i, () => toText(valid)),
       );
-      return andThen(encoded, (value) => ({ ...change, value }));
+      return andThen(encoded, ([, value]) => ({ ...change, value }));
     };
   // Returns a function that discards the matching `getOrSet` loads, and then returns the arguments unchanged.
   // The guard calls that function only if the delete starts.
@@ -199,7 +200,7 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
   };
   return {
     getOrSet: createGetOrSet(guard, encode, (key, text) => decode(schema, key, text)),
-    set: (key, value, options) => guard.call('set', () => encodeSet(key, value), options),
+    set: (key, value, options) => guard.call('set', () => encode(key, value), options),
     setMany: (rows, options) =>
       guard.call('setMany', encodeList(rows, '[key, value] pairs', encodePair), options, getResults),
     batch: (changes, options) =>

@@ -87,7 +87,8 @@ export class WaitingCalls {
   /** Whether the call must wait for an earlier one. */
   blocks(call: WaitingCall): boolean {
     if (this.#heldNames.size === 0) return false;
-    return this.#isHeld(call.caller.disconnectSignal?.(), listClaims(call));
+    const connection = call.caller.disconnectSignal?.();
+    return this.#heldNames.has(connection) && this.#isHeld(connection, listClaims(call));
   }
 
   /** Runs `next` when it is the call's turn, and `wait` is over. Without a wait, that may be at once. */

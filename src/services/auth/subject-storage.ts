@@ -101,9 +101,9 @@ export class SubjectStorage {
    * Runs a subject's call on the keys of a bucket that this peer serves.
    * @throws `LIMIT_REACHED`, `MEMORY_FULL` or `OVERLOADED` for a write
    */
-  run<C extends SubjectCall, R>(call: C, next: (call: C) => MaybePromise<R>): MaybePromise<R> {
-    if (call.operation.access === 'read') return next(call);
-    return this.#run(call, () => next(call), { arrivedAt: call.heldAt ?? performance.now() });
+  run<R>(call: SubjectCall, start: () => MaybePromise<R>): MaybePromise<R> {
+    if (call.operation.access === 'read') return start();
+    return this.#run(call, start, { arrivedAt: call.heldAt ?? performance.now() });
   }
 
   #run<R>(call: SubjectCall, start: () => MaybePromise<R>, attempt: Attempt): MaybePromise<R> {
