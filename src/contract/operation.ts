@@ -4,7 +4,6 @@
 import type * as z from 'zod';
 import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import type { Access } from '../model/security/grant.js';
-import type { OperationTraits } from './operations/operation-table.js';
 import type { Argument, OptionSet } from './parameter-builders.js';
 import type * as schemas from './schemas/index.js';
 import type { BucketPolicy } from './types/bucket-policy.js';
@@ -106,8 +105,6 @@ export interface StreamRoute {
 export interface OperationSpec extends Signature, Action {
   /** A summary that starts with a verb, such as "writes a value". */
   readonly summary: string;
-  /** Its row in the operation table. An operation that only peers call has none. */
-  readonly traits?: OperationTraits | undefined;
   /** Builds the schema of the `Reply`. */
   readonly output: (shared: Schemas) => z.ZodObject<{ value: z.ZodType }>;
   /**

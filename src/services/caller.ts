@@ -4,7 +4,8 @@ import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
 import type { Access, Grant, Keys } from '../model/security/grant.js';
 import type { Identity } from '../contract/schemas/lock-and-admin-replies.js';
-import type { OperationSpec, Reply } from '../contract/operation.js';
+import type { Reply } from '../contract/operation.js';
+import type { SpecWithTraits } from '../contract/operations/operation-table.js';
 import type { Options } from '../contract/shared-options.js';
 import type { ParseContext } from '../contract/parameter-builders.js';
 import type { CallerQuota } from './auth/caller-quota.js';
@@ -176,7 +177,7 @@ export interface Caller<S extends ServiceName = never> extends ParseContext, Wai
 /** A caller as a transport builds it, with all services. */
 export type FullCaller = Caller<ServiceName>;
 
-export interface Operation<R = Reply> extends OperationSpec {
+export interface Operation<R = Reply> extends SpecWithTraits {
   /** Routes the call by the user's bucket name, and executes it. The options must be valid. */
   readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<R>;
   /**

@@ -26,7 +26,7 @@ import type {
   ReplyOf,
   SiblingsReplyOf,
 } from '../contract/operations/operation-map.js';
-import { findTraits } from '../contract/operations/operation-table.js';
+import { findTraits, type SpecWithTraits } from '../contract/operations/operation-table.js';
 import type { Caller, CallRouter, FullCaller, Operation } from './caller.js';
 
 export type * from './caller.js';
@@ -150,7 +150,7 @@ export interface Definition<
   O extends OptionSet,
   R,
   S extends ServiceName,
-> extends Omit<OperationSpec, 'args' | 'options' | 'traits'> {
+> extends Omit<OperationSpec, 'args' | 'options'> {
   readonly args?: A;
   readonly options?: O;
   /** The services that the handler receives. The compiler rejects the use of any other. */
@@ -197,7 +197,7 @@ export function buildOperation<
   R extends Reply = Reply,
   S extends ServiceName = never,
 >({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O, R, S>): Operation<R> {
-  const spec: OperationSpec = { args: [], options: {}, traits: findTraits(definition.name), ...definition };
+  const spec: SpecWithTraits = { args: [], options: {}, traits: findTraits(definition.name), ...definition };
   const needsLeader = accessesLeader(spec);
   const usesKeys = accessesKeys(spec);
   const hasBucket = needsLeader || usesKeys || spec.resource === 'rangeContent';

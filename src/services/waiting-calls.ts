@@ -10,8 +10,7 @@
  * checks all waits.
  */
 import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { OperationSpec } from '../contract/operation.js';
-import { listKeys, namesKeys } from '../contract/operations/operation-table.js';
+import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.js';
 import { getBucket, type Options } from '../contract/shared-options.js';
 import { getOrCreate } from '../model/base/collections.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
@@ -21,7 +20,7 @@ const CHECK_INTERVAL_MS = 50;
 const MAX_COUNTED_INTERVAL_MS = 100;
 
 export interface WaitingCall {
-  readonly operation: Pick<OperationSpec, 'traits'>;
+  readonly operation: Pick<SpecWithTraits, 'traits'>;
   readonly caller: {
     readonly auth: { readonly callerId?: string | undefined };
     /** The signal identifies the connection. The calls of the embedded peer have none. */

@@ -6,6 +6,7 @@
  *
  * Browsers load this module, so it must not load Zod.
  */
+import type { OperationSpec } from '../operation.js';
 import type { OperationName } from './operation-map.js';
 
 /** The first argument is one key, or a list of items that each have a key. */
@@ -68,6 +69,11 @@ export interface OperationTraits {
   readonly isLong?: true;
   /** The call waits for another client or peer. It causes no load meanwhile, and delays neither a drain nor `close`. */
   readonly isBlocking?: true;
+}
+
+/** The definition of an operation, with its row. An operation that only peers call has no row. */
+export interface SpecWithTraits extends OperationSpec {
+  readonly traits?: OperationTraits | undefined;
 }
 
 /** The values of the column `allowsJwt`. */

@@ -13,7 +13,7 @@ import QuickLRU from 'quick-lru';
 import type { Config } from '../../config/config.js';
 import { sleep } from '../../contract/abort.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { OperationSpec } from '../../contract/operation.js';
+import type { SpecWithTraits } from '../../contract/operations/operation-table.js';
 import { getBucket } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
@@ -56,7 +56,7 @@ interface SubjectCall extends WaitingCall {
   readonly caller: WaitingCall['caller'] & {
     readonly auth: { readonly subjectGrants?: readonly Grant[] | undefined };
   };
-  readonly operation: OperationSpec;
+  readonly operation: SpecWithTraits;
 }
 
 /** One try to admit a call. Times are from `performance.now`. */

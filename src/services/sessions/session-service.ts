@@ -1,7 +1,8 @@
 import QuickLRU from 'quick-lru';
 import { waitAtMost } from '../../contract/abort.js';
 import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
-import type { OperationSpec, Reply } from '../../contract/operation.js';
+import type { Reply } from '../../contract/operation.js';
+import type { SpecWithTraits } from '../../contract/operations/operation-table.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
@@ -58,7 +59,8 @@ interface SessionCaller extends WaitingCaller {
   disconnectSignal?(): AbortSignal;
 }
 
-interface SessionCall<R> extends Pick<CompletedCall, 'operation' | 'args'> {
+interface SessionCall<R> extends Pick<CompletedCall, 'args'> {
+  readonly operation: SpecWithTraits;
   readonly options: Options;
   readonly caller: SessionCaller;
   /** The session of the caller's connection, if the call belongs to it. */
@@ -119,7 +121,7 @@ export class SessionService implements EngineListener {
    * @throws `SESSION_INVALID`, `SESSION_BEHIND`, `BUCKET_UNKNOWN`; the handler has not run in these cases
    */
   run<R extends Reply>(
-    operation: OperationSpec,
+    operation: SpecWithTraits,
     caller: SessionCaller,
     args: readonly unknown[],
     options: Options,
