@@ -17,6 +17,7 @@ import type { RowChange } from '../../src/contract/types/watch-and-topic-events.
 import { ClientTable } from '../../src/services/diagnostics/client-table.js';
 import type { Services } from '../../src/services/services.js';
 import { WaitingCalls } from '../../src/services/waiting-calls.js';
+import type { Watcher } from '../../src/services/watch/watchers.js';
 import type { Policy } from '../../src/model/policies/policy.js';
 import { lww } from '../../src/model/policies/lww.js';
 
@@ -228,7 +229,7 @@ export class FakeService {
     return () => 'fake';
   }
 
-  watch(bucket: string, prefix: string, listener: (change: RowChange) => void): () => void {
+  watch(bucket: string, { prefix, listener }: Watcher): () => void {
     this.#rows(bucket);
     const watch = { bucket, prefix, listener };
     this.watches.add(watch);
