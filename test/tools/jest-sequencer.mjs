@@ -6,6 +6,7 @@ const SMALL_BUT_SLOW = [
   'test/integration/compliance/store.slow.test.ts',
   'test/integration/security/jwt/jwt.slow.test.ts',
   'test/simulation/aged-vectors/full-buckets.slow.test.ts',
+  'test/simulation/leader/on-demand-links.slow.test.ts',
   'test/simulation/placement/seeds.slow.test.ts',
   'test/simulation/transactions/seeds.slow.test.ts',
   'test/system/browser/local/random.test.ts',
