@@ -85,7 +85,8 @@ export function runAgedVectors(seed: number, { buckets, writers }: AgedSize): vo
   waitUntil(world, 'join', () => world.isConverged);
   checkRecords(world, buckets * writers);
   for (const peer of world.peers) {
-    if (written.some((name) => peer.getBucket(name).permanentKeys > 0))
+    if (written.some((name) => peer.getBucket(name).permanentKeys > 0)) {
       throw new Violation('resurrection', peer.url);
+    }
   }
 }

@@ -121,7 +121,11 @@ export const MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'idempotency: a restarted peer forgets its stored records',
-    patch: ['replica/writes/idempotency', 'if (this.#isLoaded) return;', 'if (!this.#isLoaded) return;'],
+    patch: [
+      'replica/writes/idempotency',
+      'of this.#core.buckets.keys()) this.#loadBucket',
+      'of [] as BucketName[]) this.#loadBucket',
+    ],
     expected: /^broken promise.*a retry has written again/,
     firstSeed: 200,
   },
