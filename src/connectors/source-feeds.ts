@@ -192,7 +192,7 @@ export class SourceFeeds {
       position = createCopy('recopy');
       bucketExists = error.code !== 'BUCKET_UNKNOWN';
     };
-    // `#needsCopy` has already recorded the error in the monitor.
+    // `#needsCopy` has recorded the error, and the next discovery starts the feed again.
     await resumeStream(read, prepareCopy, this.signal).catch(() => undefined);
     if (this.signal.aborted) return;
     this.#followed.delete(bucket);

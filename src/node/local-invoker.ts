@@ -224,7 +224,9 @@ function openWatch(caller: FullCaller, scope: StreamScope, since: string | undef
     onEnd: (error) => buffer.fail(error),
   });
   const stop = (): void => watch.stop();
-  const buffer: StreamBuffer<StreamItem> = new StreamBuffer(() => stop, { getCursor: () => watch.cursor });
+  const buffer: StreamBuffer<StreamItem> = new StreamBuffer<StreamItem>(() => stop, {
+    getCursor: () => watch.cursor,
+  });
   return buffer;
 }
 

@@ -258,8 +258,8 @@ export class Replica {
     const oldClock = core.clock.last;
     const turn = new Turn(now, core.view, core.counters, this.#components.emit);
     core.pauses.beforeInput(now.mono);
-    this.#detectClockJump(turn);
     this.#components.begin(turn);
+    this.#detectClockJump(turn);
     if (input.kind === 'received') {
       for (const message of input.messages) this.#receiver.receive(turn, message);
       this.deliveryStats.count(turn.changes);
@@ -277,6 +277,8 @@ export class Replica {
     if (version !== this.#placementVersion) turn.concernsAll = true;
     this.#placementVersion = version;
     this.#components.end(turn);
+    // An `end` may change it again. The components that this concerns then ask for a wake-up.
+    if (core.placement.version !== version) turn.concernsAll = true;
     const wakeAt = this.#components.scheduleWake(turn);
     core.pauses.afterInput(wakeAt);
     this.#storedWriterId = core.writerId;

@@ -6,8 +6,8 @@
  * A call goes on when its wait is over, and no earlier call of its connection holds one of its keys. Calls of other
  * keys, buckets and connections do not wait for it.
  *
- * The owner of a wait limits the number of its calls, and calls `notify` when the wait may be over. A timer also
- * checks all waits.
+ * Lag and session waits have tables, and the limits on pending requests bound the other calls. The owner of a wait
+ * calls `notify` when the wait may be over. A timer also checks all waits.
  */
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.js';
@@ -73,6 +73,8 @@ export class WaitingCalls {
   /** Oldest first. */
   #entries: Entry[] = [];
   readonly #heldNames = new Map<Connection, Set<string>>();
+  /** The entries that hold no keys, by caller id. */
+  readonly #keyless = new Map<string | undefined, Entry[]>();
   #timer: NodeJS.Timeout | undefined;
   #tickedAt = 0;
   #runningMs = 0;
@@ -149,11 +151,11 @@ export class WaitingCalls {
     });
   }
 
-  /** Checks the waits of one caller now. Checking all waits would let one caller slow down the others. */
+  /** Checks one caller's waits that hold no keys. Checking all waits would let one caller slow down the others. */
   checkCaller(callerId: string | undefined): void {
-    // The running check has already passed the earlier calls.
+    // `#startCalls` has already started or requeued the earlier calls.
     if (this.#isStarting) return;
-    this.#check(this.#entries.filter((entry) => entry.callerId === callerId));
+    this.#check(this.#keyless.get(callerId) ?? []);
   }
 
   #check(entries: readonly Entry[]): void {
@@ -182,6 +184,7 @@ export class WaitingCalls {
     const entries = this.#entries;
     this.#entries = [];
     this.#heldNames.clear();
+    this.#keyless.clear();
     this.#isStarting = true;
     for (const entry of entries) {
       const mustWait = entry.wait !== undefined || this.#isHeld(entry.connection, entry);
@@ -196,7 +199,10 @@ export class WaitingCalls {
 
   #add(entry: Entry): void {
     this.#entries.push(entry);
-    if (entry.wait?.holdsKeys === false) return;
+    if (entry.wait?.holdsKeys === false) {
+      getOrCreate(this.#keyless, entry.callerId, () => []).push(entry);
+      return;
+    }
     const names = getOrCreate(this.#heldNames, entry.connection, () => new Set<string>());
     for (const name of entry.held) names.add(name);
   }
@@ -221,8 +227,9 @@ const NO_CLAIMS: Claims = { held: [], needed: [] };
 
 /** A scan or a bulk delete follows all calls of its bucket. Only a bulk delete also precedes those of any key. */
 function listClaims({ operation, args, options, unroutedBucket }: WaitingCall): Claims {
-  if (unroutedBucket !== undefined)
+  if (unroutedBucket !== undefined) {
     return { held: [`unrouted ${unroutedBucket}`], needed: [`unrouted ${unroutedBucket}`] };
+  }
   const { traits } = operation;
   if (!traits) return NO_CLAIMS;
   const bucket = getBucket(options);

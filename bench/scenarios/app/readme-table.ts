@@ -35,8 +35,9 @@ function formatCell({ results, scenario }: Row, variant: Variant, figure: string
 
 function formatRow(row: Row): string[] {
   const embedded = formatCell(row, 'fsync', row.figure);
-  if (embedded === '')
+  if (embedded === '') {
     throw new Error(`the README needs '${row.title}': record the scenario ${row.scenario}`);
+  }
   const others = OTHERS.map((variant) => formatCell(row, variant, row.figure));
   return [row.title, embedded, formatCell(row, 'fsync', row.clientFigure), ...others];
 }

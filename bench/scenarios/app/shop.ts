@@ -99,8 +99,9 @@ export class ShopLoad {
       const body = await readPage(response);
       times.push(performance.now() - sentAt);
       if (body === expected) continue;
-      if (this.#mustBeRight)
+      if (this.#mustBeRight) {
         throw new Error(`${path} returned '${String(body)}' instead of '${String(expected)}'`);
+      }
       isRight = false;
     }
     return isRight;

@@ -100,7 +100,7 @@ export class BootstrapPoll {
     this.dueAt = turn.now + this.#timeoutMs;
   }
 
-  /** Saves the timeout if the query or its reply was lost with a link of this peer. */
+  /** Retries early if an awaited neighbour disconnects, because the query or its reply may be lost. */
   onLinkDown(turn: Turn, { hello }: Link): void {
     if (!hello || !this.#running?.awaited.has(hello.peer)) return;
     this.#retryLater(turn, `${hello.name} disconnected before it confirmed that the bucket is new`);

@@ -32,8 +32,8 @@ export type EventListeners = {
 
 /**
  * One mechanism of the replica, such as broadcast or repair. Components communicate through the shared
- * `ReplicaCore` and through events (`turn.emit`), and never call each other directly. The only exception is
- * `Flood`, which is passed to the constructors of the components that use it.
+ * `ReplicaCore` and through events (`turn.emit`), and never call each other directly. The exceptions are
+ * `Flood`, the broadcast strategy and queries such as `isSuspect`, which a component gets in its constructor.
  *
  * The handling of one `ReplicaInput` is called a *turn*. In each turn, the replica calls `begin`, then the
  * matching `handlers`, `inputs` or `wake`, then `end`, and finally `nextWakeAt`. Each phase calls the

@@ -82,7 +82,7 @@ export class Turn {
   readonly #view: StoreView;
   readonly #counters: ReplicaCounters;
   readonly #emit: Emit;
-  // Most `Replica.handle` calls change little or nothing, so these collections are created on first use.
+  // Most turns change little or nothing, so these collections are created on first use.
   /** The keys that the current `Replica.handle` call has changed, each with its entries. */
   #puts: Map<BucketName, UncommittedCells> | undefined;
   #vectors: Map<BucketState, Set<WriterId>> | undefined;
@@ -123,10 +123,7 @@ export class Turn {
    */
   #inserted = 0;
   #replaced = 0;
-  /**
-   * The number of changes not counted by `#inserted` or `#replaced`, including writes that lost to an
-   * existing entry.
-   */
+  /** The changes that `#inserted` and `#replaced` do not count, including writes that lost to an existing entry. */
   #otherChanges = 0;
   #flushMark: number | undefined;
   /** The source of the writes that are being applied. `undefined` for local writes. */

@@ -174,7 +174,8 @@ export class Flood implements Component {
 
   /**
    * Sends a response one link closer to the requester. Each peer on that path has received a later message of
-   * the requester, or the same message earlier, so the path has no cycle. A full or closed link may drop it.
+   * the requester, or the same message earlier, so the path has no cycle while those peers remember the
+   * requester. A full or closed link may drop the response.
    */
   respond(turn: Turn, response: Response): void {
     const route = this.#senders.get(response.to)?.route;
@@ -227,7 +228,7 @@ export class Flood implements Component {
     // A partial view forwards on all links, so a comparison would change nothing.
     if (this.#core.isPartialView || this.#compareAt < Infinity) return true;
     this.#compareAt = turn.now + COMPARE_MS;
-    // Another component has handled the message, so this one is idle.
+    // This component has no handler for the message, so the host would not ask for its new wake time.
     turn.concernsAll = true;
     return true;
   }

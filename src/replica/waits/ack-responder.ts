@@ -173,10 +173,13 @@ export class AckResponder implements Component {
       // One flush runs at a time, and the next one covers all that arrives meanwhile.
       if (needsFlush && this.#flush) continue;
       if (!requester.rows.some((row) => this.#hasNews(requester, row))) continue;
-      if (turn.now < requester.throttledUntil)
+      if (turn.now < requester.throttledUntil) {
         this.#nextAt = Math.min(this.#nextAt, requester.throttledUntil);
-      else if (needsFlush) afterFlush.push(this.#takeResponse(turn, requester));
-      else this.#send(turn, this.#takeResponse(turn, requester));
+      } else if (needsFlush) {
+        afterFlush.push(this.#takeResponse(turn, requester));
+      } else {
+        this.#send(turn, this.#takeResponse(turn, requester));
+      }
     }
     if (afterFlush.length === 0) return;
     const { vectorRollbacks } = this.#core.counters;

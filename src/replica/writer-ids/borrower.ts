@@ -57,8 +57,8 @@ export class Borrower {
     if (this.#mayBorrow && this.#isUnused()) this.#core.awaitsWriterId = true;
   }
 
-  /** Whether no write can have to wait: this peer borrows no id, and continues none. */
-  get isSettled(): boolean {
+  /** True if this peer borrows no id, and continues none. */
+  get neverDelaysWrites(): boolean {
     const { awaitsWriterId, writerHistory } = this.#core;
     return !this.#mayBorrow && !awaitsWriterId && !this.#catchUp && writerHistory.lastSeqs.size === 0;
   }

@@ -24,7 +24,7 @@ export class WriteGate {
 
   /** Returns the input to handle now. A delayed input later takes the place of a `wake`. */
   admit(input: ReplicaInput, now: number): ReplicaInput {
-    if (this.#delayed.length === 0 && this.#borrower.isSettled) return input;
+    if (this.#delayed.length === 0 && this.#borrower.neverDelaysWrites) return input;
     if (input.kind === 'wake') return this.#takeDue(now);
     if (input.kind !== 'writes' && input.kind !== 'changeBucket') return input;
     const needsWriterId = input.kind === 'changeBucket' || input.writes.some(({ ops }) => ops.length > 0);

@@ -109,21 +109,23 @@ export class SubjectStorage {
   #run<R>(call: SubjectCall, start: () => MaybePromise<R>, attempt: Attempt): MaybePromise<R> {
     // The writes of a subject share one wait, because each wait may cost a read barrier and a count.
     const waiting = this.#waiting.get(call.caller.auth.callerId);
-    if (waiting)
+    if (waiting) {
       return this.#runAfter(
         waiting.then(() => attempt),
         call,
         start,
       );
+    }
     const bucket = this.#engine.bucket(getBucket(call.options));
     // A count needs the keys in order. The peer sorts a bucket only once, in short steps.
     const sorting = this.#reads.whenOrdered(bucket.name);
-    if (sorting)
+    if (sorting) {
       return this.#runAfter(
         this.#share(call, sorting).then(() => attempt),
         call,
         start,
       );
+    }
     return this.#admit(call, bucket, start, attempt);
   }
 

@@ -16,7 +16,7 @@ import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
 import { catchUpAfterLag } from './catch-up-after-lag.js';
 
 /** Beyond this number of waiting calls, further calls run without their catch-up. */
-const MAX_LAGGED_CALLS = 50_000;
+export const MAX_LAGGED_CALLS = 50_000;
 /** A lag matters for this long. By then, the peer has had time to reconnect, and to catch up by itself. */
 const MAX_LAG_AGE_MS = MAX_LAG_WAIT_MS;
 
@@ -118,8 +118,7 @@ export class LagGuard implements EngineListener {
   /** Runs `next` once the call may start, synchronously if possible. */
   run<C extends GuardedCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
     const { operation, caller, options } = call;
-    const hasRoom = this.#heldCount < MAX_LAGGED_CALLS;
-    const needsCatchUp = hasRoom && this.#needsCatchUp(call);
+    const needsCatchUp = this.#needsCatchUp(call);
     if (!needsCatchUp && !this.#calls.blocks(call)) return next(call);
     if (needsCatchUp) this.#countLaggedRead();
     const round = needsCatchUp ? this.#requestRound() : NO_CATCH_UP;
@@ -127,9 +126,10 @@ export class LagGuard implements EngineListener {
     const connection = caller.disconnectSignal?.();
     const isWrite = operation.traits?.isWrite;
     const start = isWrite && connection ? refuseIfAbandoned(connection, maxWaitMs, () => next(call)) : next;
-    // An overdue call ends the waits of the reads before it.
-    if (!hasRoom) this.#calls.notify();
-    return this.#hold(call, round, hasRoom ? maxWaitMs : 0, start);
+    if (this.#heldCount < MAX_LAGGED_CALLS) return this.#hold(call, round, maxWaitMs, start);
+    // An overdue call ends the earlier waits of its connection, which makes room for the other connections.
+    this.#calls.notify();
+    return this.#hold(call, round, 0, start);
   }
 
   /** Waits as a plain read of the embedded peer does. */

@@ -301,7 +301,7 @@ export class SessionService implements EngineListener {
   }
 
   onClose(): void {
-    this.#waiters.rejectAll(this.#engine.closedError as RumeurError);
+    this.#waiters.close(this.#engine.closedError as RumeurError);
   }
 
   /** Like `parseSession`, but faster for a token that this peer has just issued. */

@@ -74,7 +74,8 @@ export class SessionWaiters {
     if (!this.isEmpty) this.#calls.notify();
   }
 
-  rejectAll(error: RumeurError): void {
+  /** Rejects the waiting calls, and each later one that must wait. */
+  close(error: RumeurError): void {
     this.#closedError = error;
     this.notify();
   }

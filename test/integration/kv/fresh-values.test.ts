@@ -1,5 +1,5 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import type { SessionData } from 'express-session';
+import { Cookie, type SessionData } from 'express-session';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
 import { SegmentFrameSource } from '../../../src/storage/log/segment-frame-source.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
@@ -18,7 +18,8 @@ test('a session that a peer has just written or received is not read back from t
   await receiver.whenSynced();
   const stores = [new RumeurStore(writer), new RumeurStore(receiver)] as const;
   for (const store of stores) await store.get('unknown');
-  const cookie = { originalMaxAge: HOUR_MS, expires: new Date(Date.now() + HOUR_MS) };
+  const cookie = new Cookie();
+  cookie.maxAge = HOUR_MS;
   const read = jest.spyOn(SegmentFrameSource.prototype, 'read');
 
   await stores[0].set('ada', { cookie, visits: 0 } as SessionData);

@@ -21,7 +21,7 @@ export const WORKLOADS = [
   'consumer',
   'connector',
 ] as const;
-export const ACTIONS = [
+const ACTIONS = [
   'wait',
   'join',
   'restart',
@@ -43,8 +43,8 @@ export const ACTIONS = [
 ] as const;
 /** The work and the actions that leave records behind. Only an ageing seed has them. */
 export const AGEING_WORKLOADS = ['reconnects', 'jwt'] as const;
-export const AGEING_ACTIONS = ['deploy', 'replace', 'churn-tokens', 'churn-buckets'] as const;
-export const FAULTS = [
+const AGEING_ACTIONS = ['deploy', 'replace', 'churn-tokens', 'churn-buckets'] as const;
+const FAULTS = [
   'kill',
   'freeze',
   'partition',
@@ -55,17 +55,17 @@ export const FAULTS = [
   'stop-connector',
 ] as const;
 /** The actions and faults in which nothing crashes. Only a load seed has them. */
-export const LOAD_ACTIONS = ['burst-calls', 'burst-messages', 'all-sizes'] as const;
-export const SLOW_FAULTS = ['thin-links', 'slow-disk', 'hung-disk', 'full-disk', 'outage'] as const;
+const LOAD_ACTIONS = ['burst-calls', 'burst-messages', 'all-sizes'] as const;
+const SLOW_FAULTS = ['thin-links', 'slow-disk', 'hung-disk', 'full-disk', 'outage'] as const;
 /** Only an availability seed has these faults. All but the last take 20 seconds. */
-export const AVAILABILITY_FAULTS = [
+const AVAILABILITY_FAULTS = [
   'isolate-all',
   'isolate-leader',
   'kill-leader',
   'freeze-leader',
   'late-holder',
 ] as const;
-export const AVAILABILITY_ACTIONS = ['restart-leader', 'race'] as const;
+const AVAILABILITY_ACTIONS = ['restart-leader', 'race'] as const;
 /** The bucket whose leader the disk faults and the long faults hit. */
 export const LEADER_BUCKET = { name: 'data-leader', policy: 'leader', layout: 'config' } as const;
 /** It precedes `LEADER_BUCKET` by name, and so stores the decision of a transaction in both. */
@@ -76,7 +76,7 @@ export const ONE_VOTER_BUCKET = {
   voterCount: 1,
 } as const;
 /** The ways in which the owner of a shared peer ends. */
-export const TAKEOVERS = ['kill-owner', 'stop-owner'] as const;
+const TAKEOVERS = ['kill-owner', 'stop-owner'] as const;
 /** Everything that a step can perform. */
 export const EVENTS = [
   ...ACTIONS,

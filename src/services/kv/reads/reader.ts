@@ -6,7 +6,7 @@ import type { StoredValue } from '../../../model/base/stored-value.js';
 import { FrameEntry } from '../../../protocol/frame/frame.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
-import type { Entry } from '../../../model/entry.js';
+import { type Entry, isSameWrite } from '../../../model/entry.js';
 import type { IndexRange } from '../../../model/base/key-range.js';
 import { EPHEMERAL_EXPIRY, getOwner, isRelease } from '../../../model/ephemeral-keys.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.js';
@@ -25,6 +25,7 @@ import {
   measureEntries,
   measureOversizedValue,
   measureRow,
+  measureValue,
   readVisibleValue,
   toRow,
   type VisibleValue,
@@ -39,7 +40,7 @@ import { SnapshotView } from '../snapshots/snapshot-view.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { RenewalCheck } from './partial-batches.js';
-import { MAX_CACHED_VALUE_BYTES, ValueCache } from './value-cache.js';
+import { ValueCache } from './value-cache.js';
 import type { Mutable } from '../../../contract/shared-arguments.js';
 
 /** When `readMany` reads sets, it yields to the event loop each time it has read this many bytes. */
@@ -47,10 +48,6 @@ const MAX_SET_BYTES_PER_TURN = 16 * 1024;
 
 /** By this clock, no value has expired. */
 const BEFORE_ALL_EXPIRIES: ReadClock = () => -Infinity;
-
-/** An ephemeral value disappears with its host, without a new write. */
-const isCacheable = (entry: Entry): boolean =>
-  entry instanceof FrameEntry && entry.valueBytes <= MAX_CACHED_VALUE_BYTES && !getOwner(entry);
 
 type FindError = (bucket?: BucketName) => RumeurError | undefined;
 
@@ -276,15 +273,15 @@ export class Reader {
   /** Caches the values of a commit while they are still in memory. A web session is usually read next. */
   cacheChanges({ name, policy }: BucketState, list: ChangeList): void {
     if (!this.#cache.acceptsWrites || policy.aggregate || policy.storesSetMembers) return;
-    for (const change of list.changes) {
-      const { key } = change.entry;
-      // A later change of the same commit may have replaced the entry, so the store supplies the current one.
-      const cell = this.#view.get(name, key);
-      const position = this.#view.findPosition?.(name, key);
-      if (position === undefined || !cell.every(isCacheable)) continue;
+    for (const { entry } of list.changes) {
+      const isAdmitted = this.#cache.admitWrite(measureValue(entry));
+      if (!isAdmitted || getOwner(entry)) continue;
+      const cell = this.#view.get(name, entry.key);
+      const position = this.#view.findPosition?.(name, entry.key);
+      // The change may have removed the entry, or a later one of the same commit may have replaced it.
+      if (position === undefined || !isSameWrite(cell[0] as Entry, entry)) continue;
       const visible = readVisibleValue(policy, cell, BEFORE_ALL_EXPIRIES);
-      if (visible) this.#cache.addWritten(position, visible.value, visible.expiresAt);
-      if (!this.#cache.acceptsWrites) return;
+      if (visible) this.#cache.insert(position, visible.value, visible.expiresAt);
     }
   }
 

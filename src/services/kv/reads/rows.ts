@@ -61,7 +61,7 @@ export function measureOversizedValue(
 
 type KeyAndValue = Pick<RawPutOp, 'key' | 'value'>;
 
-const measureValue = (entry: KeyAndValue): number =>
+export const measureValue = (entry: KeyAndValue): number =>
   entry instanceof FrameEntry ? entry.valueBytes : measureValueBytes(entry.value ?? '');
 
 /** Returns the size of the keys and values in bytes, without reading a value from the disk. */

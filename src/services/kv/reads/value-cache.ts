@@ -18,7 +18,7 @@ const BYTES_PER_ROW = 128;
 const INITIAL_BYTES = 2 ** 18;
 const GROWTH_FACTOR = 4;
 /** A larger value would evict many others, and decoding it costs much more than its system call. */
-export const MAX_CACHED_VALUE_BYTES = 2 ** 16;
+const MAX_CACHED_VALUE_BYTES = 2 ** 16;
 /** Parsed values may use this share of the cache, and this share of the heap. */
 const PARSED_CACHE_SHARE = 0.5;
 const PARSED_HEAP_SHARE = 0.01;
@@ -30,8 +30,10 @@ type Hit = ParsedValue | { readonly text: string; readonly expiresAt: number; re
 const ADMISSION_BURST = 1024;
 const MISSES_PER_ADMISSION = 16;
 
-/** Each hit pays for this many values of new writes, because a peer also receives those that others will read. */
+/** Each hit admits this many written values, because many of them are read only at other peers. */
 const WRITES_PER_HIT = 4;
+/** A written value also costs one credit for each of these, so that large ones cannot evict the whole cache. */
+const BYTES_PER_CREDIT = 1024;
 
 /** Limits insertions while they rarely lead to hits. Each hit pays for one insertion. */
 class AdmissionPolicy {
@@ -73,7 +75,7 @@ export class ValueCache {
   #lastHit: Hit | undefined;
   readonly #ringAdmission = new AdmissionPolicy();
   readonly #parsedAdmission = new AdmissionPolicy();
-  /** How many more values `addWritten` may insert. It is separate, so that writes cannot use up that of reads. */
+  /** It is separate from the credit of reads, so that writes cannot exhaust that. */
   #writeCredit = ADMISSION_BURST;
 
   /** @param maxBytes the limit on the values and their index together. 0 disables the cache. */
@@ -153,21 +155,23 @@ export class ValueCache {
   set(position: number, value: string, expiresAt: number): void {
     // The number of characters is a lower bound, which saves measuring a large value.
     if (value.length > MAX_CACHED_VALUE_BYTES) return;
-    if (this.#ringAdmission.admit()) this.#insert(position, value, expiresAt);
+    if (this.#ringAdmission.admit()) this.insert(position, value, expiresAt);
   }
 
-  /** Whether recent hits justify `addWritten`. A peer that only writes soon stops paying for the cache. */
+  /** Whether recent hits justify looking at new writes. A peer that only writes soon stops paying for the cache. */
   get acceptsWrites(): boolean {
     return this.#writeCredit > 0;
   }
 
-  /** Adds the value of a new write, so that its first read needs no disk. */
-  addWritten(position: number, value: string, expiresAt: number): void {
-    this.#writeCredit--;
-    this.#insert(position, value, expiresAt);
+  /** Charges a new write of this size, and returns whether the caller may `insert` its value. */
+  admitWrite(bytes: number): boolean {
+    if (!this.acceptsWrites) return false;
+    const isSmall = bytes <= MAX_CACHED_VALUE_BYTES;
+    this.#writeCredit -= isSmall ? 1 + Math.floor(bytes / BYTES_PER_CREDIT) : 1;
+    return isSmall;
   }
 
-  #insert(position: number, value: string, expiresAt: number): void {
+  insert(position: number, value: string, expiresAt: number): void {
     if (this.#maxBytes < BYTES_PER_ROW) return;
     const length = Buffer.byteLength(value);
     if (length > MAX_CACHED_VALUE_BYTES) return;

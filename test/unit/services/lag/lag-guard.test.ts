@@ -1,9 +1,10 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.js';
 import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 import type { Engine } from '../../../../src/runtime/engine.js';
 import { NO_LAG } from '../../../../src/runtime/lag-detector.js';
-import { LagGuard } from '../../../../src/services/lag/lag-guard.js';
+import { LagGuard, MAX_LAGGED_CALLS } from '../../../../src/services/lag/lag-guard.js';
 import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
 
 afterEach(() => void jest.restoreAllMocks());
@@ -32,7 +33,12 @@ function holdRead() {
       { operation: { traits: OPERATION_TABLE[name] }, caller, args: ['k'], options: { bucket } },
       () => name,
     );
-  return { call, read: call('get'), connection, endCatchUp };
+  const readElsewhere = () =>
+    guard.run(
+      { operation: { traits: OPERATION_TABLE.get }, caller: { auth: {} }, args: ['k'], options: {} },
+      () => 'get',
+    );
+  return { call, readElsewhere, read: call('get'), connection, endCatchUp };
 }
 
 test('a write waits behind a read of its key, but not behind one in another bucket', async () => {
@@ -56,3 +62,17 @@ test.each(['disconnected', 'timed out'])(
     expect(await read).toBe('get');
   },
 );
+
+test('a connection that fills the table loses its own waits, and the other connections keep theirs', async () => {
+  const { call, readElsewhere, endCatchUp } = holdRead();
+  const burst = Array.from({ length: MAX_LAGGED_CALLS }, () => Promise.resolve(call('get')));
+  await burst.at(-1);
+  let hasRun = false;
+  const other = Promise.resolve(readElsewhere()).then(() => {
+    hasRun = true;
+  });
+  await nextTurn();
+  expect(hasRun).toBe(false);
+  endCatchUp();
+  await other;
+});

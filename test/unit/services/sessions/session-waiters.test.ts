@@ -70,7 +70,7 @@ test('a call does not check the waiting calls of other callers', async () => {
   const isReady = jest.fn(() => false);
   const flood = call('flood', 1, { callerId: 'a', isReady });
   await call('other', 0, { callerId: 'b' });
-  waiters.rejectAll(new RumeurError('CLOSED', 'closed'));
+  waiters.close(new RumeurError('CLOSED', 'closed'));
   expect(await flood).toBe('CLOSED');
   expect(isReady.mock.calls.length).toBe(1);
 });
@@ -89,7 +89,7 @@ test('one caller can use only half of the waits', async () => {
   const flood = Array.from({ length: MAX_SESSION_WAITS }, () => call('flood', 1, { callerId: 'a' }));
   const other = call('other', 1, { callerId: 'b' });
   expect(tables.read()[0]?.size).toBe(MAX_SESSION_WAITS / 2 + 1);
-  waiters.rejectAll(new RumeurError('CLOSED', 'closed'));
+  waiters.close(new RumeurError('CLOSED', 'closed'));
   expect(await flood.at(-1)).toBe('SESSION_BEHIND');
   expect(await other).toBe('CLOSED');
 });
