@@ -65,7 +65,7 @@ test.each(['disconnected', 'timed out'])(
 
 test('a connection that fills the table loses its own waits, and the other connections keep theirs', async () => {
   const { call, readElsewhere, endCatchUp } = holdRead();
-  const burst = Array.from({ length: MAX_LAGGED_CALLS }, () => Promise.resolve(call('get')));
+  const burst = Array.from({ length: MAX_LAGGED_CALLS }, (_, i) => Promise.resolve(call('get', `b${i}`)));
   await burst.at(-1);
   let hasRun = false;
   const other = Promise.resolve(readElsewhere()).then(() => {
