@@ -35,7 +35,11 @@ export const MUTANTS: readonly TransactionMutant[] = [
     '',
   ]),
   mutant('shared locks: a write ignores them', ANOMALY, [LOCKS, 'this.#shared.has(key)', 'false']),
-  mutant('shared locks: they are never released', /locked/, [LOCKS, 'this.#shared.delete(key)', ';']),
+  mutant('shared locks: they are never released', /locked/, [
+    LOCKS,
+    'incrementCount(this.#shared, key, -1)',
+    ';',
+  ]),
   mutant('expiring checks: a value with a TTL gets a shared lock', ANOMALY, [
     EVALUATE,
     'getExpiry(current) < Infinity',
