@@ -19,6 +19,8 @@ export class RegisterModel {
   readonly #possible = new Set<ValueState>();
   /** Every state since the last checkpoint. A lagging peer may return any of them. */
   #recent = new Set<ValueState>([undefined]);
+  /** Every state between the last two checkpoints. */
+  #previous = new Set<ValueState>();
   /** Every state that a backup may hold. */
   readonly #all = new Set<ValueState>();
 
@@ -57,6 +59,11 @@ export class RegisterModel {
     for (const state of this.#all) this.write(state, 'unknown');
   }
 
+  /** Records that a peer restarts from a copy that precedes the last checkpoint. It serves that until it catches up. */
+  rollBackPeer(): void {
+    for (const state of this.#previous) this.#recent.add(state);
+  }
+
   allowsStaleRead(state: ValueState): boolean {
     return this.#recent.has(state);
   }
@@ -69,6 +76,7 @@ export class RegisterModel {
   settle(state: ValueState): void {
     this.#acknowledged = state;
     this.#possible.clear();
+    this.#previous = this.#recent;
     this.#recent = new Set([state]);
   }
 

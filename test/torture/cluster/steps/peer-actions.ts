@@ -102,6 +102,9 @@ export const restoreDirectory: OperatorAction = async (context) => {
   peer.wipe();
   renameSync(backup, directory);
   peer.configure({ ifCopied: 'restored' });
+  for (const { model } of deployment.buckets) {
+    for (const register of model.registers.values()) register.rollBackPeer();
+  }
   application.resume(choose);
   return { peers: [peer], run: () => peer.start() };
 };
