@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
 import { connect } from '../../../src/client/connect.js';
-import type { Database, Peer, TransactionOptions } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
+import type { Database, Peer, Transaction, TransactionOptions } from '../../../src/index.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 import { Proxy } from '../../tools/proxy.js';
 import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.js';
@@ -157,17 +157,36 @@ describe('while a transaction hangs in its turn', () => {
     await counter.add(leader);
     expect(await counter.read()).toBe(1);
   });
-
-  test('the number of waiting ones is limited', async () => {
-    const db = await openClient(leader.url);
-    const codes: string[] = [];
-    const write = () => db.transaction((tx) => tx.set('flood', 1));
-    const flood = repeat(10_010, async () => codes.push(await getOutcomeCode(write())));
-    await eventually('a transaction is refused', () => codes.includes('OVERLOADED'));
-    await db.close();
-    await Promise.all(flood);
-  }, 30_000);
 });
+
+test(
+  'a transaction is refused if 10,000 others wait for their turn',
+  async () => {
+    const count = 1 + 10_000 + 1;
+    const db = await openClient(leader.url);
+    const key = randomUUID();
+    // All callbacks end at once, so no commit can shorten the queue before it is full.
+    const barrier = new EventEmitter();
+    const allHaveRead = once(barrier, 'open');
+    let reads = 0;
+    const readAndWrite = async (tx: Transaction): Promise<void> => {
+      await tx.get(key);
+      reads++;
+      if (reads === count) barrier.emit('open');
+      await allHaveRead;
+      tx.set(key, 1);
+    };
+    const transactions = repeat(count, () => db.transaction(readAndWrite, { timeoutMs: PATIENT_MS }));
+    await expect(Promise.race(transactions)).rejects.toMatchObject({
+      code: 'OVERLOADED',
+      message: expect.stringContaining('10000 conflicting transactions'),
+    });
+    await db.close();
+    const codes = await Promise.all(transactions.map(getOutcomeCode));
+    expect(codes.filter((code) => code === 'OVERLOADED')).toHaveLength(1);
+  },
+  PATIENT_MS,
+);
 
 test('a transaction in its turn can await another one of the same key', async () => {
   const counter = new Counter();
