@@ -30,7 +30,7 @@ export const command: CommandModule = {
       and bucket, recent write latency and success rate, the peers that block tombstone collection, and gossip
       statistics. For a peer that is down, it shows the last known progress. Live peers
       without a link are only counted. Two peers with the same bucket
-      hash hold the same data. --bucket limits the report to one bucket.`,
+      hash hold the same values, apart from those with a TTL. --bucket limits the report to one bucket.`,
     examples: [
       'config1 status',
       'policies status --bucket orders',
@@ -48,7 +48,9 @@ export const command: CommandModule = {
     if (isCluster) {
       const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.js');
       const cluster = await fetchClusterStatus(client);
-      await printResult(cliSession, cluster, () => formatClusterStatus(cluster));
+      await printResult(cliSession, cluster, () =>
+        formatFix(formatClusterStatus(cluster), cliSession.command),
+      );
       return undefined;
     }
     const { value } = await client.call('status', cliSession.eventOptions());

@@ -38,7 +38,7 @@ export const GAUGES: readonly MetricDefinition[] = [
   },
   {
     name: 'in_sync',
-    help: '1 if all linked peers have the same writes.',
+    help: '1 if all linked peers have the same writes. 0 if the peer is unready or cut off.',
     read: ({ inSync }) => single(inSync),
   },
   {
@@ -95,7 +95,7 @@ export const GAUGES: readonly MetricDefinition[] = [
   },
   {
     name: 'tombstones',
-    help: 'Tombstones that have not been garbage-collected yet.',
+    help: 'Deletes and expired values that await garbage collection.',
     labelNames: ['bucket'],
     read: (scrape) => byBucket(scrape, ({ tombstones }) => tombstones),
   },

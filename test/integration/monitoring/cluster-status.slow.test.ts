@@ -105,6 +105,8 @@ test('reports a wrong clock, a mismatched policy and a stopped peer', async () =
   await d.close();
   await expectHeadline(a, /^d is down, for/);
   await expectHeadline(b, /^d is unreachable, for/);
+  const { stdout } = await cli(['--url', a.url, 'status', '--cluster']);
+  expect(stdout).toMatch(/--url\s+\S+\s+addPeer/);
 });
 
 const disk = SmallDisk.canMount() ? SmallDisk.mount(8) : undefined;
