@@ -15,8 +15,9 @@ beforeAll(() => cluster.open(), 60_000);
 afterAll(() => cluster.close());
 beforeEach(() => cluster.heal(), 60_000);
 
-const open = async (): Promise<ClusterDatabase> =>
-  track(await connect({ endpoints: cluster.endpoints, timeoutMs: 20_000 }));
+/** Discovery is off, because a discovered address bypasses the proxy by which `findPeer` identifies a peer. */
+const open = async (options?: { discover?: boolean; waitForReady?: boolean }): Promise<ClusterDatabase> =>
+  track(await connect({ endpoints: cluster.endpoints, discover: false, timeoutMs: 20_000, ...options }));
 
 const countDials = (): number => cluster.peers.reduce((sum, { front }) => sum + front.connections, 0);
 
@@ -80,7 +81,7 @@ test.each(['refuse', 'swallow'])(
       if (fault === 'refuse') front.partition();
       else front.hold('both');
     }
-    const db = track(await connect({ endpoints: cluster.endpoints, waitForReady: false }));
+    const db = await open({ waitForReady: false });
     await db.set('reachable', fault);
     expect((await findPeer(db)).url).toBe(cluster.endpoints[2]);
   },
@@ -88,7 +89,7 @@ test.each(['refuse', 'swallow'])(
 );
 
 test('backs off while all peers are gone, and finds the one that returns', async () => {
-  const db = await open();
+  const db = await open({ discover: true });
   const view = db.view({ prefix: 'offline' });
   await view.ready;
   await Promise.all(cluster.peers.map(({ process }) => process.kill()));
