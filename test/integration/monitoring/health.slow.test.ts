@@ -48,11 +48,13 @@ async function openAll(more: Partial<ConfigInput> = {}): Promise<[Peer, Peer, Pe
 const fetchText = (peer: Peer, path: string): Promise<string> =>
   fetch(peer.url + path).then(async (response) => `${response.status} ${await response.text()}`);
 
-/** Runs the first `rumeur` command that is suggested in the message. */
-async function runAdvice(peer: Peer, message: string, ...more: string[]): Promise<void> {
-  const command = /`rumeur <config> (.*?)`/.exec(message)?.[1];
-  const words = command?.split(' ') ?? [];
-  expect(await cli(['--url', peer.url, ...words, ...more])).toMatchObject({ code: 0, stderr: '' });
+/** Runs the first command that each line of the report suggests. */
+async function runAdvice(report: string): Promise<void> {
+  const commands = report.split('\n').flatMap((line) => /`[^`]* (--url [^`]*)`/.exec(line)?.[1] ?? []);
+  expect(commands).not.toEqual([]);
+  for (const command of commands) {
+    expect(await cli(command.split(' '))).toMatchObject({ code: 0, stderr: '' });
+  }
 }
 
 const waitUntilHealthy = (peer: Peer): Promise<boolean> =>
@@ -83,10 +85,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   expect(metrics).toContain('rumeur_replaced_members 1');
   const { stdout } = await cli(['--url', one.url, 'status', '--cluster']);
   expect(stdout).toContain('The bucket default is missing the voter node3: no more may fail');
-  const adviceLines = stdout.split('\n').filter((text) => text.includes('`rumeur'));
-  for (const line of adviceLines) {
-    await runAdvice(one, line);
-  }
+  await runAdvice(stdout);
   await waitUntilHealthy(one);
   await wiped.whenReady();
   expect((await one.voters()).failureTolerance).toBe(1);
