@@ -18,6 +18,8 @@ const MAX_RETRY_MS = 2_000;
 /** A poll is repeated after this long without a reply. The timeout then doubles, because a link may be slow. */
 const MIN_TIMEOUT_MS = 500;
 const MAX_TIMEOUT_MS = 60_000;
+/** The timeout also lasts this many round trips of the slowest link. */
+const ROUND_TRIPS_PER_TIMEOUT = 2;
 
 /** The state of one query. */
 interface Round {
@@ -84,7 +86,7 @@ export class BootstrapPoll {
   }
 
   onReply(turn: Turn, reply: BootstrapReply): void {
-    // The sender of a reply to an earlier query may have become a candidate since.
+    // Ignore a reply to an earlier query, because its sender may have become a candidate since.
     if (this.#running?.query !== reply.query) return;
     if (reply.objection !== null) {
       this.#retryLater(turn, reply.objection);
@@ -109,7 +111,9 @@ export class BootstrapPoll {
   #start(turn: Turn): void {
     const { core, flood, log } = this.#context;
     const hasTimedOut = this.#running !== undefined;
-    if (hasTimedOut) this.#timeoutMs = Math.min(2 * this.#timeoutMs, MAX_TIMEOUT_MS);
+    if (hasTimedOut) this.#timeoutMs *= 2;
+    const linkTimeouts = activeLinks(core).map(({ rtt }) => ROUND_TRIPS_PER_TIMEOUT * rtt.recentMinMs);
+    this.#timeoutMs = Math.min(Math.max(this.#timeoutMs, ...linkTimeouts), MAX_TIMEOUT_MS);
     const bucket = log.bucket.name;
     const query: BootstrapQuery = { type: 'bootstrapQuery', ...flood.nextHeader(), bucket, holders: [] };
     const ownReply = buildPollReply(core, query, undefined);

@@ -206,6 +206,16 @@ describe('a poll', () => {
     expect(getGroupId(candidate)).toBeDefined();
     expect(network.sent.get('bootstrapQuery')).toBe(relays);
   });
+
+  test('is not repeated on a link with a round trip of a second', () => {
+    addRelay();
+    const { network } = cluster.world;
+    network.getDistanceMs = () => 500;
+    const candidate = addSoleVoter(0);
+    cluster.within(2 * SETTLE_MS);
+    expect(getGroupId(candidate)).toBeDefined();
+    expect(network.sent.get('bootstrapQuery')).toBe(1);
+  });
 });
 
 describe('of two holders with disjoint voters, only one bootstraps', () => {
