@@ -1,6 +1,7 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { Cookie, type SessionData } from 'express-session';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
+import { FrameUpdate } from '../../../src/replica/core/frame-update.js';
 import { SegmentFrameSource } from '../../../src/storage/log/segment-frame-source.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
@@ -41,4 +42,19 @@ test('the cache serves the last of several writes of a key in one commit', async
   expect(await peer.get('key')).toBe(2);
   expect(await peer.get('gone')).toBeUndefined();
   expect((await peer.status()).counters['valueCacheHits']).toBe(1);
+});
+
+test('a cached read during a bulk load does not make the peer decode the next frame', async () => {
+  const peer = await fixture.open('one');
+  const writeBurst = (burst: number): Promise<unknown> =>
+    Promise.all(Array.from({ length: 500 }, (_, i) => peer.set(`${burst}:${i}`, i)));
+  await peer.get('hot');
+  await peer.set('hot', 1);
+  // These bursts use up the credit with which the cache starts.
+  for (let burst = 0; burst < 3; burst++) await writeBurst(burst);
+  const decode = jest.spyOn(FrameUpdate.prototype, 'entry');
+
+  expect(await peer.get('hot')).toBe(1);
+  await writeBurst(3);
+  expect(decode.mock.calls.length).toBe(0);
 });

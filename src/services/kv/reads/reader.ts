@@ -15,6 +15,7 @@ import { withoutRestoredCopies } from '../../../model/policies/without-restored-
 import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.js';
 import { parseSetMembers } from '../../../model/policies/leader.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
+import { FrameUpdate } from '../../../replica/core/frame-update.js';
 import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 import {
@@ -272,7 +273,10 @@ export class Reader {
 
   /** Caches the values of a commit while they are still in memory. A web session is usually read next. */
   cacheChanges({ name, policy }: BucketState, list: ChangeList): void {
-    if (!this.#cache.acceptsWrites || policy.aggregate || policy.storesSetMembers) return;
+    if (policy.aggregate || policy.storesSetMembers) return;
+    // Reading `changes` would decode the whole frame.
+    const count = list instanceof FrameUpdate ? list.changeCount : list.changes.length;
+    if (!this.#cache.acceptsWrites(count)) return;
     for (const { entry } of list.changes) {
       const isAdmitted = this.#cache.admitWrite(measureValue(entry));
       if (!isAdmitted || getOwner(entry)) continue;

@@ -32,7 +32,7 @@ const MISSES_PER_ADMISSION = 16;
 
 /** Each hit admits this many written values, because many of them are read only at other peers. */
 const WRITES_PER_HIT = 4;
-/** A written value also costs one credit for each of these, so that large ones cannot evict the whole cache. */
+/** A written value costs one more credit per this many bytes, so that large ones cannot evict the whole cache. */
 const BYTES_PER_CREDIT = 1024;
 
 /** Limits insertions while they rarely lead to hits. Each hit pays for one insertion. */
@@ -158,14 +158,14 @@ export class ValueCache {
     if (this.#ringAdmission.admit()) this.insert(position, value, expiresAt);
   }
 
-  /** Whether recent hits justify looking at new writes. A peer that only writes soon stops paying for the cache. */
-  get acceptsWrites(): boolean {
-    return this.#writeCredit > 0;
+  /** Whether recent hits justify decoding this many new writes. A peer that only writes soon stops paying. */
+  acceptsWrites(count: number): boolean {
+    return this.#writeCredit >= count;
   }
 
   /** Charges a new write of this size, and returns whether the caller may `insert` its value. */
   admitWrite(bytes: number): boolean {
-    if (!this.acceptsWrites) return false;
+    if (!this.acceptsWrites(1)) return false;
     const isSmall = bytes <= MAX_CACHED_VALUE_BYTES;
     this.#writeCredit -= isSmall ? 1 + Math.floor(bytes / BYTES_PER_CREDIT) : 1;
     return isSmall;
