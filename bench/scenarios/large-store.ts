@@ -114,8 +114,9 @@ async function measureStore(store: StoreSize): Promise<Figures> {
     await first.kill();
     await time('Restart, s', () => first.start());
     figures['Resident memory after the restart, MiB'] = readResidentMiB([first.process.pid as number]);
-    await time('Backup with verification, s', () => createBackup(first, fleet.folder));
     await time('Join of an empty peer, s', () => joinEmptyPeer(second, store));
+    // A peer that has never reached its seed is not ready, and refuses a backup.
+    await time('Backup with verification, s', () => createBackup(first, fleet.folder));
     await second.kill();
     const delays = await measureCompaction(first.db, store);
     return { ...figures, ...delays };
