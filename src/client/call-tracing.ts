@@ -94,7 +94,7 @@ function traceMethod(operation: string, method: Method, bucket?: string): Method
   // The closures are outside the method, so that a call that is not traced allocates none.
   const callTraced = (args: unknown[]): unknown => {
     const run = (): unknown => method(...args);
-    // A search for the options could mistake a stored value for them.
+    // Take the options by position, because a stored value can look like options.
     const call = {
       operation,
       bucket: optionsAt === undefined ? undefined : findBucket(args[optionsAt], bucket),

@@ -182,7 +182,7 @@ export class SourceFeeds {
     const read = async (): Promise<void> => {
       if (!bucketExists) return this.#copyDeletedBucket(bucket, position);
       await this.#read(bucket, position);
-      // The caller still needs `readable` after it has stopped the feeds.
+      // After a stop, keep the bucket in `readable`, because the runner still reads that set.
       if (!this.signal.aborted) this.readable.delete(bucket);
     };
     const prepareCopy = async (error: RumeurError): Promise<void> => {

@@ -10,7 +10,7 @@ import type { MaybePromise } from './maybe-promise.js';
 import { addJitter, isTokenFunctionError } from './retry.js';
 
 const BACKOFF = { firstMs: 100, maxMs: 2_000 };
-/** These errors are not retryable, because a write must not be repeated after them. Another peer may serve a stream. */
+/** A write must not be repeated after these errors, so they lack `retryable`. A stream can safely reopen. */
 const OUTAGE_CODES: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'READ_ONLY', 'TIMEOUT'];
 
 /** Whether a stream may open at the same position later, or at another peer. */
@@ -38,6 +38,7 @@ export async function resumeStream<Result>(
   };
   const isAborted = (): boolean => signal.aborted;
   while (!isAborted()) {
+    // An attempt counts as failed until it calls `onLive`.
     failedAttempts++;
     try {
       return await read(onLive);

@@ -277,7 +277,7 @@ export class Replica {
     if (version !== this.#placementVersion) turn.concernsAll = true;
     this.#placementVersion = version;
     this.#components.end(turn);
-    // An `end` may change it again. The components that this concerns then ask for a wake-up.
+    // If an `end` has changed the version again, every component must recompute its wake time.
     if (core.placement.version !== version) turn.concernsAll = true;
     const wakeAt = this.#components.scheduleWake(turn);
     core.pauses.afterInput(wakeAt);

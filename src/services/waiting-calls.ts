@@ -6,8 +6,8 @@
  * A call goes on when its wait is over, and no earlier call of its connection holds one of its keys. Calls of other
  * keys, buckets and connections do not wait for it.
  *
- * Lag and session waits have tables, and the limits on pending requests bound the other calls. The owner of a wait
- * calls `notify` when the wait may be over. A timer also checks all waits.
+ * The tables `lagged_calls` and `session_waits` limit those two kinds of wait, and the limits on pending requests
+ * bound the rest. The owner of a wait calls `notify` when the wait may be over. A timer also checks all waits.
  */
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.js';
@@ -42,7 +42,7 @@ export interface Wait {
    * this one has a wait that ends no earlier.
    */
   readonly holdsKeys: boolean;
-  /** After this much running time, the wait ends anyway. So do the earlier waits of the connection that have one. */
+  /** After this much running time, the wait ends anyway. It also ends the connection's earlier timed waits. */
   readonly maxWaitMs?: number;
   readonly onEnd?: () => void;
 }

@@ -59,7 +59,7 @@ export interface OperationTraits {
    * and that all subjects together cannot fill a table that it uses.
    */
   readonly allowsJwt: boolean;
-  /** The default of a bucket handle that a call takes. `visible` means the option `acks`, but only with that value. */
+  /** The default that a call takes from its bucket handle. With `visible`, it takes only `acks: 'visible'`. */
   readonly defaults?: 'consistency' | 'acks' | 'visible' | undefined;
   /** The position of the options among the arguments, if the trace of a call names its bucket. */
   readonly optionsAt?: number | undefined;

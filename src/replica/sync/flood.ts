@@ -42,7 +42,7 @@ interface Sender {
   /** The link that was the first to deliver the highest of `numbers`. */
   route: Link | undefined;
   /**
-   * The highest number among the messages that follow the subscriptions, and when it arrived.
+   * The highest number among the messages that are routed by subscription, and when it arrived.
    * `lastAtComparison` is that number when `seenSeqs` was last sent.
    */
   last: number;
@@ -165,7 +165,7 @@ export class Flood implements Component {
   request(turn: Turn, request: Request, from?: Link): void {
     const fixedTargets = FIXED_TARGETS[request.type]?.(this.#core).filter((link) => link !== from);
     const targets = fixedTargets ?? this.listTargets(turn, request, from);
-    // A local request has passed the limits of its component.
+    // Only relayed requests count towards the quota.
     const affordable = from
       ? targets.filter((link) => this.#relayQuotas.get(link).trySpend(turn.now))
       : targets;
@@ -173,9 +173,9 @@ export class Flood implements Component {
   }
 
   /**
-   * Sends a response one link closer to the requester. Each peer on that path has received a later message of
-   * the requester, or the same message earlier, so the path has no cycle while those peers remember the
-   * requester. A full or closed link may drop the response.
+   * Sends a response one link closer to the requester. A route points to the neighbour that first delivered the
+   * requester's newest message, so the routes form no cycle while the peers remember the requester. A full or
+   * closed link may drop the response.
    */
   respond(turn: Turn, response: Response): void {
     const route = this.#senders.get(response.to)?.route;
@@ -213,7 +213,7 @@ export class Flood implements Component {
     return true;
   }
 
-  /** Records a received message that follows the subscriptions, and adjusts them. Returns whether it is new. */
+  /** Records a message that is routed by subscription, and adjusts the subscriptions. Returns whether it is new. */
   accept(turn: Turn, link: Link, header: TransientHeader): boolean {
     const { peer, sender: id, n } = header;
     const isNew = this.#record(turn, link, header);

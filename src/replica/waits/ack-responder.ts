@@ -8,7 +8,7 @@ import type { Component, EventListeners, InputHandlers, MessageHandlers } from '
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { Flood } from '../sync/flood.js';
-import { getOwnZone, isSameZone, listLinkedHolders, onLinksChanged } from './linked-holders.js';
+import { getOwnZone, isSameZone, listLinkedHolders, listenToLinkChanges } from './linked-holders.js';
 
 /** The maximum number of rows of all requests together. Each request also counts as one row. */
 const MAX_REQUESTED_ROWS = 2 ** 16;
@@ -64,7 +64,7 @@ export class AckResponder implements Component {
   };
   readonly inputs: InputHandlers = { flushed: (turn, { mark }) => this.#onFlushed(turn, mark) };
   readonly on: EventListeners = {
-    ...onLinksChanged(() => this.#listHoldersAgain()),
+    ...listenToLinkChanges(() => this.#listHoldersAgain()),
     ownAckWanted: (turn, { request }) => this.#onRequest(turn, request),
     bucketClosed: (_turn, { bucket }) => this.#stopFlushedAcks(bucket.name),
     copyChanged: (_turn, { bucket }) => {

@@ -26,7 +26,7 @@ export function listLinkedHolders(
 }
 
 /** Returns listeners for the events after which `listLinkedHolders` may have another result. */
-export const onLinksChanged = (listener: () => void): EventListeners => ({
+export const listenToLinkChanges = (listener: () => void): EventListeners => ({
   linked: listener,
   unlinked: listener,
   resumed: listener,

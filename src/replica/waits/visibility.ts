@@ -15,7 +15,7 @@ import type { Turn } from '../core/turn.js';
 import type { Flood } from '../sync/flood.js';
 import { type AckTarget, AckTracker } from './ack-tracker.js';
 import { HolderLists } from './holder-lists.js';
-import { getOwnZone, listLinkedHolders, onLinksChanged } from './linked-holders.js';
+import { getOwnZone, listLinkedHolders, listenToLinkChanges } from './linked-holders.js';
 
 type Request = Extract<ReplicaInput, { kind: 'awaitVisible' }>;
 
@@ -55,7 +55,7 @@ export class Visibility implements Component {
     },
   };
   readonly inputs: InputHandlers = { awaitVisible: (turn, request) => this.#add(turn, request) };
-  readonly on: EventListeners = onLinksChanged(() => this.#onLinksChanged());
+  readonly on: EventListeners = listenToLinkChanges(() => this.#onLinksChanged());
 
   constructor(core: ReplicaCore, flood: Flood) {
     this.#core = core;

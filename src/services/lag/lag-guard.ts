@@ -127,7 +127,7 @@ export class LagGuard implements EngineListener {
     const isWrite = operation.traits?.isWrite;
     const start = isWrite && connection ? refuseIfAbandoned(connection, maxWaitMs, () => next(call)) : next;
     if (this.#heldCount < MAX_LAGGED_CALLS) return this.#hold(call, round, maxWaitMs, start);
-    // An overdue call ends the earlier waits of its connection, which makes room for the other connections.
+    // The table is full. A wait of 0 ms ends the earlier waits of this connection, which makes room for others.
     this.#calls.notify();
     return this.#hold(call, round, 0, start);
   }
