@@ -78,8 +78,14 @@ export const COMMIT_FLAGS = [
   ['--idempotency-key <key>', 'a retry with the same key within ten minutes returns the original result'],
 ] as const;
 
-/** The peer waits for only this part of the command's timeout, so that its reply arrives in time. */
-const PEER_TIMEOUT_FRACTION = 0.9;
+/** This part of the command's timeout is reserved for the peer's own flush and for the round trip. */
+const REPLY_RESERVE = { share: 0.1, minMs: 250 };
+
+/** Returns how long the peer may wait for a quorum, which is at least half of the command's timeout. */
+function getPeerTimeoutMs(timeoutMs: number): number {
+  const reserveMs = Math.max(REPLY_RESERVE.share * timeoutMs, REPLY_RESERVE.minMs);
+  return Math.ceil(Math.max(timeoutMs - reserveMs, timeoutMs / 2));
+}
 
 /** Converts `COMMIT_FLAGS` to the options of an operation. */
 export function parseCommitFlags(context: CommandContext): object {
@@ -91,7 +97,7 @@ export function parseCommitFlags(context: CommandContext): object {
   return {
     ...retryOptions,
     acks: isCount ? Number(acks) : acks,
-    timeoutMs: Math.ceil(PEER_TIMEOUT_FRACTION * context.cliSession.options.timeoutMs),
+    timeoutMs: getPeerTimeoutMs(context.cliSession.options.timeoutMs),
   };
 }
 
