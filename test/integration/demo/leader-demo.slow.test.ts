@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
+import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
 
 test('the leader demo reports the leader, stops and restarts a node, and exits on Ctrl-C', async () => {
@@ -16,8 +16,8 @@ test('the leader demo reports the leader, stops and restarts a node, and exits o
   const ended = once(demo, 'exit');
   let output = '';
   demo.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
-  const waitForOutput = (words: RegExp): Promise<boolean> =>
-    eventually(String(words), () => words.test(output));
+  const waitForOutput = (words: RegExp): Promise<unknown> =>
+    eventuallyPasses('the demo prints the words', () => expect(output).toMatch(words));
   const seat = (port?: string, init?: RequestInit): Promise<Response> =>
     fetch(`http://127.0.0.1:${port}/key/seat`, init);
   let ports: (string | undefined)[];
