@@ -61,6 +61,19 @@ test('the configured address of a temporary peer is not shared', () => {
   expect(listAddresses(first).sort()).toEqual([second.url, third.url]);
 });
 
+test('a temporary peer does not share its own address in a partial view', () => {
+  world = new World(1);
+  const settings = { fullMeshMaxPeers: 2, activeViewSize: 3 };
+  const seed = world.addPeer({ settings });
+  const others = Array.from({ length: 3 }, () => world.addPeer({ peers: [seed.url], settings }));
+  const permanent = [seed, ...others];
+  const peers = permanent.map(({ url }) => url);
+  const temporary = world.addPeer({ peers, settings: { ...settings, temporary: true } });
+  within(120_000);
+  expect(temporary.replica.core.isPartialView).toBe(true);
+  expect(permanent.flatMap(listAddresses)).not.toContain(temporary.url);
+});
+
 test('temporary peers cause no partial view, and leave links for permanent peers', () => {
   for (let i = 0; i < 9; i++) addTemporary();
   within(10_000);

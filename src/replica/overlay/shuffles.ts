@@ -15,7 +15,7 @@ const SHUFFLE_BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
 const HOPS = 4;
 /**
  * The number of addresses that a shuffle carries from the active view and from the passive view, as in
- * HyParView. A shuffle also carries the sender's own address.
+ * HyParView. A shuffle also carries the sender's own address, unless the sender is temporary.
  */
 const ACTIVE_SAMPLES = 3;
 const PASSIVE_SAMPLES = 4;
@@ -68,8 +68,10 @@ export class Shuffles {
     const link = this.#core.random.pick(gossipLinks(this.#core));
     if (!link) return this.#dueAt;
     const { options, self } = this.#core;
+    // Other peers would take the address of a temporary peer for that of a member, and wait for it.
+    const ownUrl = options.temporary ? null : options.url;
     const addresses = [
-      ...toAddresses(options.url, self.peer, options.name),
+      ...toAddresses(ownUrl, self.peer, options.name),
       ...this.#discovery.sampleNeighbours(ACTIVE_SAMPLES, link),
       ...this.#discovery.samplePassive(PASSIVE_SAMPLES),
     ];
