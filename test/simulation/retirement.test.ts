@@ -37,6 +37,21 @@ test.each([1, 2, 3])(
   },
 );
 
+test('a peer that refuses an evicted one is not advised to delete its own data', () => {
+  const world = new World(1);
+  const evicted = world.addPeer();
+  const member = world.addPeer({ peers: [evicted.url] });
+  world.run(2_000);
+  const logs: string[] = [];
+  world.observer.handled = (peer, _input, effects) => {
+    if (peer === member) logs.push(JSON.stringify(effects.logEvents));
+  };
+  member.request({ kind: 'evict', target: evicted.replica.peerId });
+  world.run(20_000);
+  expect(logs.join()).toContain('EVICTED');
+  expect(logs.join()).not.toContain('--accept-data-loss');
+});
+
 test('a peer on another machine with the same name and loopback address replaces no member', () => {
   const world = new World(1);
   const hub = world.addPeer();

@@ -25,7 +25,7 @@ const rejectRemoved = (name: string, command = 'addPeer'): LinkRejection => ({
 
 const EVICTED: LinkRejection = {
   code: 'EVICTED',
-  reason: "this peer's key was evicted from the cluster, or the key that admitted this peer was evicted",
+  reason: 'the key of the refused peer, or the key that admitted it, was evicted from the cluster',
 };
 /** The rejection for a link that was opened before security was enabled. */
 const UPGRADE_TO_TLS: LinkRejection = {

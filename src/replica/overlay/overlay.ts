@@ -324,7 +324,8 @@ export class Overlay implements Component {
     turn.send(link, { type: 'goodbye', code, reason });
     turn.close(link, reason);
     link.goodbye ??= code;
-    const advice = this.#recordGoodbye(link, code, reason);
+    // The fix for an eviction is meant for the evicted peer. Here, it would delete the data of a member.
+    const advice = code === 'EVICTED' ? undefined : this.#recordGoodbye(link, code, reason);
     const remote = link.url ?? link.remote;
     turn.log(
       level ?? this.#logThrottle.level(describeRemote(link), code, turn.now),
