@@ -12,6 +12,8 @@ import type { Edit, Meta, Page, Pages, State, StoredWrite } from './records.js';
 const FORMAT_VERSION = 1;
 const TABLES = ['pages', 'writes', 'meta'] as const;
 const META_KEY = 'meta';
+/** An eviction in Chromium fails two attempts: the running transaction, and the next opening of the database. */
+const MAX_ATTEMPTS = 5;
 
 interface Schema extends DBSchema {
   pages: { key: number; value: Page };
@@ -23,6 +25,8 @@ type Connection = IDBPDatabase<Schema> & { close(): void };
 type Transaction = IDBPTransaction<Schema, typeof TABLES, 'readwrite'>;
 /** `strict` flushes to the disk. `relaxed` can lose the latest commits in a power loss. */
 type Durability = 'strict' | 'relaxed';
+/** Returns `undefined` to change nothing. It runs again if its transaction is retried. */
+type BuildEdit = (state: State) => Edit | undefined;
 
 interface Commit {
   readonly previousRevision: string | undefined;
@@ -64,10 +68,9 @@ export class Store implements State {
 
   /**
    * Edits the newest state atomically. Commits run in the order of the calls.
-   * @param buildEdit returns `undefined` to change nothing
    * @throws `DISK_FULL`, `DISK_FAILED`, `CLOSED`, `INVALID_STATE` for a newer format, or the error of `buildEdit`
    */
-  commit(buildEdit: (state: State) => Edit | undefined, durability: Durability = 'relaxed'): Promise<void> {
+  commit(buildEdit: BuildEdit, durability: Durability = 'relaxed'): Promise<void> {
     return this.#enqueue(() => this.#transact(buildEdit, durability));
   }
 
@@ -81,8 +84,7 @@ export class Store implements State {
     this.#isClosed = true;
     await this.#queue;
     this.#channel.close();
-    const connection = await this.#connection?.catch(ignore);
-    connection?.close();
+    await this.#disconnect();
   }
 
   /** Empties the mirror. Call it after `close`. */
@@ -118,33 +120,49 @@ export class Store implements State {
     else await this.#transact(() => undefined, 'relaxed');
   }
 
-  async #transact(buildEdit: (state: State) => Edit | undefined, durability: Durability): Promise<void> {
-    const transaction = await this.#begin(durability);
+  async #transact(buildEdit: BuildEdit, durability: Durability): Promise<void> {
+    const commit = await this.#retry(() => this.#runTransaction(buildEdit, durability));
+    if (!commit) return;
+    this.#channel.postMessage(commit);
+    this.#apply(commit);
+  }
+
+  /**
+   * A browser may close the connection at any time, for example to evict the data. That aborts the running
+   * transaction, which then has stored nothing, so it is safe to run it again on a new connection.
+   */
+  async #retry<Result>(runTransaction: () => Promise<Result>): Promise<Result> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await runTransaction();
+      } catch (cause) {
+        await this.#disconnect();
+        const error = toStorageError(cause);
+        if (error.code !== 'DISK_FAILED' || attempt === MAX_ATTEMPTS) throw error;
+      }
+    }
+  }
+
+  /** Returns the stored commit, or `undefined` if there is nothing to change. */
+  async #runTransaction(buildEdit: BuildEdit, durability: Durability): Promise<Commit | undefined> {
+    this.#connection ??= openConnection(this.#name);
+    const connection = await this.#connection;
+    const transaction: Transaction = connection.transaction(TABLES, 'readwrite', { durability });
     // A failed request also rejects this promise, which is awaited only after the edits.
     transaction.done.catch(ignore);
     const stored = await transaction.objectStore('meta').get(META_KEY);
     if (stored?.revision !== this.#revision) await this.#load(transaction, stored);
     const edit = buildEdit(this);
-    if (!edit) return;
+    if (!edit) return undefined;
     const commit = { previousRevision: this.#revision, revision: crypto.randomUUID(), edit };
     await Promise.all([transaction.done, ...this.#write(transaction, commit)]);
-    this.#channel.postMessage(commit);
-    this.#apply(commit);
+    return commit;
   }
 
-  /** A browser may close the connection at any time, so a failure opens it once more. */
-  async #begin(durability: Durability): Promise<Transaction> {
-    const begin = async (): Promise<Transaction> => {
-      this.#connection ??= openConnection(this.#name);
-      const connection = await this.#connection;
-      return connection.transaction(TABLES, 'readwrite', { durability });
-    };
-    try {
-      return await begin();
-    } catch {
-      this.#connection = undefined;
-      return begin();
-    }
+  async #disconnect(): Promise<void> {
+    const connection = await this.#connection?.catch(ignore);
+    this.#connection = undefined;
+    connection?.close();
   }
 
   async #load(transaction: Transaction, stored: Schema['meta']['value'] | undefined): Promise<void> {
@@ -203,10 +221,14 @@ export const createClosedError = (): RumeurError =>
   new RumeurError('CLOSED', 'the local copy is closed', { hint: 'call openLocal again' });
 
 function rethrowStorageError(cause: unknown): never {
-  if (cause instanceof RumeurError) throw cause;
+  throw toStorageError(cause);
+}
+
+function toStorageError(cause: unknown): RumeurError {
+  if (cause instanceof RumeurError) return cause;
   const { name } = Object(cause) as Partial<Error>;
   if (name === 'VersionError') {
-    throw new RumeurError('INVALID_STATE', 'a newer version of Rumeur has stored the local data', {
+    return new RumeurError('INVALID_STATE', 'a newer version of Rumeur has stored the local data', {
       hint: 'reload the page to get that version. The data and its pending writes are unchanged',
       cause,
     });
@@ -216,9 +238,9 @@ function rethrowStorageError(cause: unknown): never {
     const error = new RumeurError('DISK_FULL', "the browser's storage is full", { hint, cause });
     // Code for browsers recognises a full storage by this name.
     error.name = name;
-    throw error;
+    return error;
   }
-  throw new RumeurError('DISK_FAILED', `the browser's storage has failed: ${String(cause)}`, {
+  return new RumeurError('DISK_FAILED', `the browser's storage has failed: ${String(cause)}`, {
     hint: 'allow this site to store data, and reload the page',
     cause,
   });

@@ -1,5 +1,11 @@
 /** Gives Node.js the globals that `rumeur/local` needs. The tests in test/system/browser use the real ones. */
+import { jest } from '@jest/globals';
 import 'fake-indexeddb/auto';
+
+interface ObjectStore {
+  readonly transaction: { readonly db: { close(): void }; abort(): void };
+  put(): unknown;
+}
 
 interface LockOptions {
   readonly steal?: true;
@@ -22,6 +28,19 @@ function requestLock(name: string, { steal }: LockOptions, hold: () => Promise<u
   });
   lastRequests.set(name, Promise.allSettled([request]));
   return request;
+}
+
+function closeConnection(this: ObjectStore): never {
+  this.transaction.abort();
+  this.transaction.db.close();
+  throw new DOMException('the connection was closed', 'AbortError');
+}
+
+/** Closes the connection in the middle of each of the next `count` transactions that write. */
+export function interruptWrites(count: number): void {
+  const { IDBObjectStore } = globalThis as unknown as { IDBObjectStore: { prototype: ObjectStore } };
+  const put = jest.spyOn(IDBObjectStore.prototype, 'put');
+  for (let i = 0; i < count; i++) put.mockImplementationOnce(closeConnection);
 }
 
 const navigator = { locks: { request: requestLock }, storage: { persist: () => Promise.resolve(true) } };

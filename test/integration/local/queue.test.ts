@@ -5,7 +5,7 @@ import { type Database, type Peer, RumeurError } from '../../../src/index.js';
 import { type LocalBucket, type LocalOptions, openLocal, type Resolve } from '../../../src/local/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
-import './fake-browser.js';
+import { interruptWrites } from './fake-browser.js';
 
 type Changes = readonly { readonly key: string; readonly ifVersion: unknown; readonly deleted?: true }[];
 type SendBatch = (changes: Changes, send: () => Promise<unknown>) => Promise<unknown>;
@@ -223,6 +223,21 @@ test('the data of a newer version is refused, and stays', async () => {
   await expect(local.set(toKey('b'), 1)).rejects.toMatchObject({ code: 'INVALID_STATE' });
   await expect(open()).rejects.toMatchObject({ code: 'INVALID_STATE' });
   expect(await newer.count('writes')).toBe(1);
+});
+
+test('a write is saved once if the browser closes the connection during its transaction', async () => {
+  const local = await openOffline();
+  interruptWrites(2);
+  await local.set(toKey('a'), 1);
+  expect((await openOffline()).getSnapshot()).toMatchObject({ entries: [{ value: 1 }], pending: 1 });
+});
+
+test('a write fails and disappears if the storage keeps failing, and a later write succeeds', async () => {
+  const local = await openOffline();
+  interruptWrites(5);
+  await expect(local.set(toKey('a'), 1)).rejects.toMatchObject({ code: 'DISK_FAILED' });
+  await local.set(toKey('b'), 2);
+  expect(local.getSnapshot()).toMatchObject({ entries: [{ value: 2 }], pending: 1 });
 });
 
 test('two tabs share their writes and status, and an erase closes both', async () => {

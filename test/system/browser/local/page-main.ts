@@ -100,6 +100,9 @@ const app = {
   },
 
   set: (key: string, value: Json) => local.set(prefix + key, value),
+  /** Starts one write for each value, without waiting in between. */
+  setEach: (values: Record<string, Json>): Promise<string[]> =>
+    Promise.all(Object.entries(values).map(([key, value]) => app.set(key, value))),
   edit: (key: string, fields: Record<string, Json>) =>
     local.set(prefix + key, { ...(local.get(prefix + key) as object), ...fields }),
   increment(key: string, by: number): Promise<string> {

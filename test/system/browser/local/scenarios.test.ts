@@ -318,6 +318,23 @@ describe('tabs and storage', () => {
     await expectEverywhere([first, second], { before: 1, after: 2 });
   });
 
+  test('an eviction in the middle of a burst fails no write', async () => {
+    await writeAtBackend({ before: 1 });
+    const first = await openSyncedTab();
+    const second = await openSyncedTab();
+    const session = await first.page.context().newCDPSession(first.page);
+    const burst = first.call('setEach', buildValues(200));
+    await first.waitUntil('the burst has begun', ({ values }) => 'key0' in values);
+    await session.send('Storage.clearDataForOrigin', { origin: site.origin, storageTypes: 'indexeddb' });
+    await burst;
+    await first.call('set', 'after', 2);
+    await first.waitUntilSynced();
+    // The eviction has lost the writes that were saved and still pending.
+    const { values } = await first.getState();
+    expect(values).toMatchObject({ before: 1, after: 2 });
+    await expectEverywhere([first, second], values);
+  });
+
   test('a sign-out erases the data in all tabs', async () => {
     await writeAtBackend({ todo: 1 });
     const first = await openSyncedTab();
