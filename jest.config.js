@@ -32,6 +32,11 @@ const GROUPS = {
  */
 const WORKERS = { simulations: 2, e2e: 5 };
 const DEFAULT_WORKERS = 3;
+/**
+ * A worker retains about 20 MB for each test file, so Jest replaces it above this heap size. A garbage collection
+ * pauses all peers in the worker, and its duration grows with the heap.
+ */
+const WORKER_HEAP_LIMITS = { e2e: '300MB' };
 
 /** @type {import('jest').Config} */
 export default {
@@ -53,6 +58,7 @@ export default {
     ],
   },
   maxWorkers: WORKERS[process.env.RUMEUR_TEST] ?? DEFAULT_WORKERS,
+  workerIdleMemoryLimit: WORKER_HEAP_LIMITS[process.env.RUMEUR_TEST],
   testSequencer: '<rootDir>/test/tools/jest-sequencer.mjs',
   testTimeout: 30000,
   // A worker with a large heap needs more than the default 500 ms to exit. A leaked handle still causes a warning.
