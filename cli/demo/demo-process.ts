@@ -82,7 +82,7 @@ export class DemoProcess {
   }
 
   /**
-   * Sends the signal, followed by SIGKILL if the process is still running after five seconds. Resolves with
+   * Sends the signal, followed by SIGKILL if the process is still running after ten seconds. Resolves with
    * `undefined` if the peer was never started.
    */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<ProcessExit | undefined> {

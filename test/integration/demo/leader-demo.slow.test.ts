@@ -22,10 +22,10 @@ test('the leader demo reports the leader, stops and restarts a node, and exits o
     fetch(`http://127.0.0.1:${port}/key/seat`, init);
   let ports: (string | undefined)[];
   try {
+    await eventually('all three nodes run', () => output.match(/running on port/g)?.length === 3);
     await waitForOutput(/node1 \| this peer is the leader[^]*curl/);
     // Comments and single quotes do not work in every shell.
     expect(output).not.toMatch(/curl.*[#']/);
-    await eventually('all three nodes run', () => output.match(/running on port/g)?.length === 3);
     ports = [1, 2, 3].map((n) => {
       const announcement = new RegExp(`node${n} \\| running on port (\\d+)`);
       return announcement.exec(output)?.[1];
