@@ -28,9 +28,9 @@ const GROUPS = {
 
 /**
  * These numbers keep two cores busy. A simulation never waits, and an end-to-end test spends about half of its time
- * waiting for timers and other processes.
+ * waiting for timers and other processes. More workers would only take CPU from calls that have a deadline.
  */
-const WORKERS = { simulations: 2, e2e: 5 };
+const WORKERS = { simulations: 2, e2e: 4 };
 const DEFAULT_WORKERS = 3;
 /**
  * A worker retains about 20 MB for each test file, so Jest replaces it above this heap size. A garbage collection
