@@ -6,10 +6,10 @@ import { decodeMessage } from '../../src/protocol/codec.js';
 const PADDING = 'x'.repeat(100_000);
 const BURST = Array.from({ length: 100 }, (_, number) => number);
 
-function loseSecondMessage(_from: SimPeer, _to: SimPeer, bytes: Uint8Array): Uint8Array | undefined {
+const loseMessage = (seq: number) => (_from: SimPeer, _to: SimPeer, bytes: Uint8Array) => {
   const message = decodeMessage(bytes);
-  return message.type === 'topic' && message.seq === 2 ? undefined : bytes;
-}
+  return message.type === 'topic' && message.seq === seq ? undefined : bytes;
+};
 
 /** Starts three peers. In a chain, the last one is linked only to the second. */
 function start(topology: 'mesh' | 'chain') {
@@ -110,7 +110,7 @@ test('a reconnection that loses nothing reports no gap', () => {
 
 test('a relayed message waits for a lost one for 2 seconds, and then follows a gap', () => {
   const { world, third, received, run, publish } = start('chain');
-  world.network.tamper = loseSecondMessage;
+  world.network.tamper = loseMessage(2);
   publish([0, 1, 2, 3]);
   run(1_900);
   expect(received.get(third)).toEqual([0]);
@@ -118,10 +118,23 @@ test('a relayed message waits for a lost one for 2 seconds, and then follows a g
   expect(received.get(third)).toEqual([0, 'gap', 2, 3]);
 });
 
+test('a new neighbour keeps its link while the first known message of a publisher waits', () => {
+  const { world, third, received, run, publish } = start('chain');
+  world.network.tamper = loseMessage(1);
+  publish([0, 1]);
+  run(100);
+  world.network.tamper = undefined;
+  const fourth = world.addPeer({ settings: { discovery: false }, peers: [third.url] });
+  received.set(fourth, []);
+  run(3_000);
+  expect(fourth.hasLogged('link-refused')).toBe(false);
+  expect(received.get(fourth)).toEqual(['gap']);
+});
+
 test('more than 16 MiB of messages do not wait for a lost one', () => {
   const { world, third, received, run, publish } = start('chain');
   const later = Array.from({ length: 180 }, (_, index) => 2 + index);
-  world.network.tamper = loseSecondMessage;
+  world.network.tamper = loseMessage(2);
   publish([0, 1, ...later]);
   run(1_900);
   expect(received.get(third)).toEqual([0, 'gap', ...later]);
@@ -129,7 +142,7 @@ test('more than 16 MiB of messages do not wait for a lost one', () => {
 
 test('a restarted publisher does not overtake its own waiting messages', () => {
   const { world, publisher, third, received, run, publish } = start('chain');
-  world.network.tamper = loseSecondMessage;
+  world.network.tamper = loseMessage(2);
   publish([0, 1, 2]);
   run(200);
   publisher.leave();

@@ -19,13 +19,20 @@ interface Publisher {
   deliveredSeq: number;
   /** Each message up to this one was delivered, or reported as lost. */
   settledSeq: number;
-  /** The last message that is known to exist, and roughly when it was published. */
+  /** The last message that was delivered or announced, and roughly when it was published. */
   lastSeq: number;
   lastAt: number;
   /** The number of links that the last delivered message has crossed. */
   hops?: number;
   /** The messages that wait for an earlier one, by `seq`. */
   readonly early: Map<number, Topic>;
+}
+
+/** Finds the last message that is known to exist. An early message has only just been published. */
+function findLastMessage({ lastSeq, lastAt, early }: Publisher, now: number): { seq: number; ageMs: number } {
+  let seq = lastSeq;
+  for (const earlySeq of early.keys()) seq = Math.max(seq, earlySeq);
+  return { seq, ageMs: seq > lastSeq ? 0 : Math.floor(now - lastAt) };
 }
 
 /**
@@ -129,10 +136,9 @@ export class TopicGaps {
   }
 
   listLastMessages({ now }: Turn): TopicSeqs['senders'] {
-    const rows = [...this.#publishers].map(([sender, { lastSeq, lastAt }]) => ({
+    const rows = [...this.#publishers].map(([sender, publisher]) => ({
       sender,
-      seq: lastSeq,
-      ageMs: Math.floor(now - lastAt),
+      ...findLastMessage(publisher, now),
     }));
     return rows.sort((a, b) => a.ageMs - b.ageMs).slice(0, MAX_ANNOUNCED_PUBLISHERS);
   }
