@@ -87,6 +87,8 @@ export class SimNetwork<Peer extends NetworkPeer> {
   /** One side of a two-way split. These peers are partitioned from all others in `drop` mode. */
   #half: ReadonlySet<Peer> | undefined;
   tamper: Tamper<Peer> | undefined;
+  /** Set it in a test that forges messages. Otherwise a malformed message is a bug, and `close` throws. */
+  allowsMalformed = false;
   /** Returns a one-way delay that is added to each message, such as the distance between two zones. */
   getDistanceMs: ((from: Peer, to: Peer) => number) | undefined;
   /** Returns the bandwidth of one direction of a link. By default it is unlimited. */
@@ -317,6 +319,9 @@ export class SimNetwork<Peer extends NetworkPeer> {
 
   /** Closes a link from one end. Messages already sent arrive first, as over TCP. */
   close(from: Peer, id: LinkId, reason: string): void {
+    if (reason.startsWith('malformed message') && !this.allowsMalformed) {
+      throw new Error(`${from.url} has received a ${reason}`);
+    }
     const pair = this.#links.ends(id);
     if (!pair) return;
     const [here, there] = pair;

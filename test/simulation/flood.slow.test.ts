@@ -151,7 +151,7 @@ describe('topics', () => {
     const traces = (): unknown =>
       world.peers.map(({ disk, bucket }) => [disk.files.size, bucket.vector.count()]);
     const before = traces();
-    publish(sender, 'gone');
+    publish(sender, '"gone"');
     world.run(world.now + 30_000);
     expect(traces()).toEqual(before);
     const { steps } = world;

@@ -143,6 +143,7 @@ export function fuzzLinks(seed: number, messages: number): OutcomeCounts {
 
 function fuzzWorld(world: SecureWorld): number {
   const { random } = world;
+  world.network.allowsMalformed = true;
   const captured: Uint8Array[] = [];
   world.observer.delivered = (_from, _to, _kind, bytes) => void captured.push(bytes);
   const victim = world.admit();
