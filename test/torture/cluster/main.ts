@@ -4,7 +4,7 @@ import { Command, Option } from 'commander';
 import { parsePositive } from '../../tools/parse-positive.js';
 import { getSeed } from '../../tools/seeds.js';
 import { createPlan, EVENTS, type PlannedStep } from './plan.js';
-import { formatCoverage, formatFailure, formatSteps, getKind } from './report.js';
+import { formatCoverage, formatFailure, formatSteps, formatViolations, getKind } from './report.js';
 import { type PlanResult, runPlan } from './run-plan.js';
 import { shorten } from './shorten.js';
 
@@ -66,7 +66,7 @@ function* generateSeeds(): Generator<number> {
 
 const coveredPairs = new Set<string>();
 const performed = new Set<string>();
-const failures: object[] = [];
+const failures: { seed: number; violations: string[]; steps: PlannedStep[]; folder: string }[] = [];
 let passed = 0;
 
 console.error(`Starting at seed ${firstSeed}. A seed takes one to four minutes.`);
@@ -94,8 +94,13 @@ for (const seed of options.cover ?? generateSeeds()) {
 const unperformed = options.cover ? EVENTS.filter((event) => !performed.has(event)) : [];
 if (unperformed.length > 0) console.error(`FAILED: no seed has performed ${unperformed.join(', ')}`);
 const hasPassed = failures.length === 0 && unperformed.length === 0;
+// The end of the output is what people read first, and what a truncated log keeps.
+const details =
+  failures.length === 0
+    ? [formatCoverage(coveredPairs)]
+    : failures.map(({ seed, violations }) => `seed ${seed} FAILED:\n${formatViolations(violations)}`);
 const summary = options.json
   ? JSON.stringify({ firstSeed, passed, failures, coveredPairs: [...coveredPairs].sort() })
-  : `${formatCoverage(coveredPairs)}\n${passed} passed, ${failures.length} failed`;
+  : [...details, `${passed} passed, ${failures.length} failed`].join('\n');
 // A call that hangs has failed its seed, and must not keep the process alive.
 process.stdout.write(`${summary}\n`, () => process.exit(hasPassed ? 0 : 1));

@@ -31,6 +31,9 @@ const MAX_EXAMPLES = 2;
 const MAX_HISTORY_LINES = 30;
 const MAX_LINE_LENGTH = 400;
 
+const joinLines = (lines: readonly string[]): string =>
+  lines.map((line) => line.slice(0, MAX_LINE_LENGTH)).join('\n');
+
 /** A violation begins with its kind, such as `wrong value`. */
 export const getKind = (violation: string): string => violation.slice(0, violation.indexOf(':'));
 
@@ -43,18 +46,18 @@ function selectHistory({ recorder }: PlanResult): string[] {
   return events.filter((line) => line.includes(' # ') || isOnKey(line)).slice(-MAX_HISTORY_LINES);
 }
 
-export function formatFailure(result: PlanResult): string {
-  const { violations } = result.recorder;
+/** Shows a few violations of each kind. */
+export function formatViolations(violations: readonly string[]): string {
   const kinds = [...new Set(violations.map(getKind))];
   const examples = kinds.flatMap((kind) =>
     violations.filter((each) => getKind(each) === kind).slice(0, MAX_EXAMPLES),
   );
-  const lines = [
-    ...examples.map((violation) => `  ! ${violation}`),
-    `  From ${result.folder}/history.txt:`,
-    ...selectHistory(result).map((line) => `    ${line}`),
-  ];
-  return lines.map((line) => line.slice(0, MAX_LINE_LENGTH)).join('\n');
+  return joinLines(examples.map((violation) => `  ! ${violation}`));
+}
+
+export function formatFailure(result: PlanResult): string {
+  const history = joinLines(selectHistory(result).map((line) => `    ${line}`));
+  return `${formatViolations(result.recorder.violations)}\n  From ${result.folder}/history.txt:\n${history}`;
 }
 
 export function formatSteps(seed: number, steps: readonly PlannedStep[]): string {

@@ -10,6 +10,7 @@ import {
   waitUntilStable,
 } from './checkpoint.js';
 import { Choices } from './choices.js';
+import { findLoggedBugs } from './logged-bugs.js';
 import { type OperatorActionName, type ClusterPlan, describeStep, type PlannedStep } from './plan.js';
 import { describeError, type HistoryRecorder } from './recorder.js';
 import * as backupActions from './steps/backup-actions.js';
@@ -160,6 +161,7 @@ export async function runPlan(plan: ClusterPlan): Promise<PlanResult> {
   recorder.isHealthy = false;
   await limitTime('the application', MAX_CLOSE_MS, application.stop()).catch(onError);
   await limitTime('the shutdown', MAX_CLOSE_MS, deployment.close()).catch(onError);
+  for (const bug of findLoggedBugs(folder)) recorder.fail(bug);
   if (recorder.violations.length === 0) rmSync(folder, { recursive: true, force: true });
   else writeFileSync(join(folder, 'history.txt'), `${recorder.history.join('\n')}\n`);
   return { plan, recorder, folder };
