@@ -65,6 +65,7 @@ export function rewriteMessages(
   change: (message: PeerMessage, from: SimPeer, to: SimPeer) => PeerMessage | undefined,
 ): (world: World) => void {
   return (world) => {
+    world.network.allowsMalformed = true;
     world.network.tamper = (from, to, bytes) => {
       const message = decodeMessage(bytes);
       const changed = change(message, from, to);
