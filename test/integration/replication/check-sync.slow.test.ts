@@ -70,6 +70,7 @@ async function openPair() {
   const proxy = fixture.track(await Proxy.to(Number(new URL(near.url).port)));
   const far = await fixture.openWith({ ...config, peers: [proxy.port] });
   await far.whenReady();
+  await near.whenReady();
   return { near, proxy, far };
 }
 
