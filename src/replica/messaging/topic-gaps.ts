@@ -28,7 +28,7 @@ interface Publisher {
   readonly early: Map<number, Topic>;
 }
 
-/** Finds the last message that is known to exist. An early message has only just been published. */
+/** Finds the last message that is known to exist. A message in `early` arrived recently, so its age is 0. */
 function findLastMessage({ lastSeq, lastAt, early }: Publisher, now: number): { seq: number; ageMs: number } {
   let seq = lastSeq;
   for (const earlySeq of early.keys()) seq = Math.max(seq, earlySeq);

@@ -31,7 +31,7 @@ const MAX_EXAMPLES = 2;
 const MAX_HISTORY_LINES = 30;
 const MAX_LINE_LENGTH = 400;
 
-const joinLines = (lines: readonly string[]): string =>
+const truncateAndJoin = (lines: readonly string[]): string =>
   lines.map((line) => line.slice(0, MAX_LINE_LENGTH)).join('\n');
 
 /** A violation begins with its kind, such as `wrong value`. */
@@ -52,11 +52,11 @@ export function formatViolations(violations: readonly string[]): string {
   const examples = kinds.flatMap((kind) =>
     violations.filter((each) => getKind(each) === kind).slice(0, MAX_EXAMPLES),
   );
-  return joinLines(examples.map((violation) => `  ! ${violation}`));
+  return truncateAndJoin(examples.map((violation) => `  ! ${violation}`));
 }
 
 export function formatFailure(result: PlanResult): string {
-  const history = joinLines(selectHistory(result).map((line) => `    ${line}`));
+  const history = truncateAndJoin(selectHistory(result).map((line) => `    ${line}`));
   return `${formatViolations(result.recorder.violations)}\n  From ${result.folder}/history.txt:\n${history}`;
 }
 
