@@ -25,7 +25,7 @@ const command = new Command('npm run torture -- deploy')
   )
   .option('--repeat <n>', 'number of runs of each setup', parsePositive, 1)
   .option('--users <n>', 'number of shoppers; the minimum rate changes in proportion', parsePositive)
-  .option('--allow-slow', 'report a low rate, but do not fail for it', false)
+  .option('--allow-slow', 'report a low rate on a busy CPU, but do not fail for it', false)
   .option('--checkout <folder>', 'take the build and the config of nginx from another checkout')
   .option('--keep', 'keep the logs and data of a passed run too', false)
   .parse();
@@ -50,7 +50,7 @@ if (!existsSync(join(checkout, 'dist/lib'))) {
 }
 
 function hasPassed({ problems }: Recorder): boolean {
-  return problems.every(({ kind }) => kind === 'low rates' && options.allowSlow);
+  return problems.every(({ kind }) => kind === 'low rates on a busy CPU' && options.allowSlow);
 }
 
 async function runAndReport(setup: SetupName, run: number): Promise<Recorder> {

@@ -12,6 +12,7 @@ const PROBLEM_KINDS = [
   'failed calls',
   'failed steps',
   'low rates',
+  'low rates on a busy CPU',
 ] as const;
 export type ProblemKind = (typeof PROBLEM_KINDS)[number];
 
@@ -48,8 +49,8 @@ export class Recorder {
     this.#log(step);
   }
 
-  endStep(rate: number): void {
-    this.#log(`  ${rate} carts per second`);
+  endStep(rate: number, idlePercent: number): void {
+    this.#log(`  ${rate} carts per second, CPU ${idlePercent}% idle`);
   }
 
   /** Returns a function that computes the checked carts per second since this call. */

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LOCK_TTL_MS } from '../../../src/contract/lock-retry.js';
 import { eventually } from '../../tools/eventually.js';
 import { Audience, type StepImpact } from './audience.js';
+import { measureIdleCpu } from './idle-cpu.js';
 import type { Recorder } from './recorder.js';
 import type { Service } from './service.js';
 import { type Host, type Pace, SEED_COUNT, Testbed, type TestbedOptions } from './testbed.js';
@@ -12,6 +13,8 @@ const STEP_PAUSE_MS = 1000;
 const PROXIED_SOCKETS = 3;
 /** The lock of a killed holder lasts for its TTL, and an election restarts that TTL. */
 const JOB_TIMEOUT_MS = 2 * LOCK_TTL_MS;
+/** With less idle time than this, a lack of CPU can explain a low rate. */
+const MIN_IDLE_PERCENT = 25;
 
 interface Step extends StepImpact {
   readonly name: string;
@@ -43,16 +46,20 @@ export async function runDeploy(profile: ProfileName, pace: Pace, options: Testb
       );
       recorder.beginStep(step.name);
       const getStepRate = recorder.measureRate();
+      const getIdlePercent = measureIdleCpu();
       await step.run();
       await sleep(STEP_PAUSE_MS);
       await waitForJob(recorder);
       await audience.check(step);
       const rate = getStepRate();
-      recorder.endStep(rate);
+      const idlePercent = getIdlePercent();
+      recorder.endStep(rate, idlePercent);
       recorder.rate = getRunRate();
       // The shoppers arrive during the warm-up.
       if (step !== warmUp && rate < pace.minRate) {
-        recorder.addProblem('low rates', `${rate} carts per second, expected at least ${pace.minRate}`);
+        const kind = idlePercent < MIN_IDLE_PERCENT ? 'low rates on a busy CPU' : 'low rates';
+        const detail = `${rate} carts per second, expected at least ${pace.minRate}, CPU ${idlePercent}% idle`;
+        recorder.addProblem(kind, detail);
       }
     }
   } catch (error) {
