@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { lstat, mkdir, readdir, readFile, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { Socket } from 'socket.io-client';
 import type { BucketPolicy } from '../../../src/index.js';
 import { extractRecords } from '../../tools/export-file.js';
 import { call, connect, callForValue } from '../../tools/socket-client.js';
@@ -244,43 +245,70 @@ describe('import and export', () => {
     expect(stderr).toBe('');
   });
 
-  test('raw text, counters, sets and siblings survive a round trip', async () => {
-    const socket = await connect(peer.url);
+  describe('a round trip preserves', () => {
+    let socket: Socket;
     const set = (...args: unknown[]) => callForValue(socket, 'set', ...args);
-    await set('pretty', '{\n  "a": 1.10\r\n}', { raw: true, bucket: 'raw' });
-    await set('twice', '{"a":1,"a":2}', { raw: true, bucket: 'raw' });
-    await callForValue(socket, 'incr', 'c', 12, { bucket: 'counter' });
-    await callForValue(socket, 'decr', 'below', 3, { bucket: 'counter' });
-    await callForValue(socket, 'sadd', 's', ['x', 'y\n'], { bucket: 'set' });
-    // Build a set that is too large for a single response.
-    for (let i = 0; i < 10; i++) {
-      await callForValue(socket, 'sadd', 'large', createSetMembers(i), { bucket: 'set' });
-    }
-    await set('f', 'first', { bucket: 'fww' });
-    await set('k', 'former', { bucket: 'siblings' });
-    const { context } = await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings' });
-    await set('k', 'a', { bucket: 'siblings', context });
-    await set('k', 'b', { bucket: 'siblings', context });
-    for (const bucket of ['raw', 'counter', 'set', 'fww', 'siblings']) {
+
+    /** Exports `bucket`, imports the file into `<bucket>2`, and expects the same records there. */
+    async function expectRoundTrip(bucket: string, { imports = 2 } = {}): Promise<void> {
       const file = path(`${bucket}.ndjson`);
       const targetBucket = `${bucket}2`;
       expect(await run('export', file, '--bucket', bucket)).toMatchObject({ code: 0 });
-      // Import twice, as a user would after an interrupted import.
-      const imports = bucket === 'set' ? 1 : 2;
+      // A user repeats an import after an interruption.
       for (let i = 0; i < imports; i++) {
         expect(await run('import', file, '--bucket', targetBucket)).toMatchObject({
           code: 0,
           stderr: expect.not.stringContaining('bad'),
         });
       }
-      const [before, after] = await Promise.all([bucket, targetBucket].map(exportRecords));
+      const before = extractBucketRecords(await readFile(file, 'utf8'), bucket);
+      const after = await exportRecords(targetBucket);
       expect(after).toBe(before);
       expect(after).not.toBe('');
     }
-    expect(await callForValue(socket, 'get', 'pretty', { bucket: 'raw2' })).toEqual({ a: 1.1 });
-    const siblings = await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings2' });
-    expect(siblings.value).toEqual(['a', 'b']);
-    socket.disconnect();
+
+    beforeAll(async () => {
+      socket = await connect(peer.url);
+    });
+    afterAll(() => {
+      socket.disconnect();
+    });
+
+    test('raw text', async () => {
+      await set('pretty', '{\n  "a": 1.10\r\n}', { raw: true, bucket: 'raw' });
+      await set('twice', '{"a":1,"a":2}', { raw: true, bucket: 'raw' });
+      await expectRoundTrip('raw');
+      expect(await callForValue(socket, 'get', 'pretty', { bucket: 'raw2' })).toEqual({ a: 1.1 });
+    });
+
+    test('counters', async () => {
+      await callForValue(socket, 'incr', 'c', 12, { bucket: 'counter' });
+      await callForValue(socket, 'decr', 'below', 3, { bucket: 'counter' });
+      await expectRoundTrip('counter');
+    });
+
+    test('sets, including one that is too large for a single response', async () => {
+      await callForValue(socket, 'sadd', 's', ['x', 'y\n'], { bucket: 'set' });
+      for (let i = 0; i < 10; i++) {
+        await callForValue(socket, 'sadd', 'large', createSetMembers(i), { bucket: 'set' });
+      }
+      await expectRoundTrip('set', { imports: 1 });
+    });
+
+    test('a first write', async () => {
+      await set('f', 'first', { bucket: 'fww' });
+      await expectRoundTrip('fww');
+    });
+
+    test('siblings', async () => {
+      await set('k', 'former', { bucket: 'siblings' });
+      const { context } = await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings' });
+      await set('k', 'a', { bucket: 'siblings', context });
+      await set('k', 'b', { bucket: 'siblings', context });
+      await expectRoundTrip('siblings');
+      const siblings = await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings2' });
+      expect(siblings.value).toEqual(['a', 'b']);
+    });
   });
 
   test('an export follows symlinks, and can write to a FIFO', async () => {
