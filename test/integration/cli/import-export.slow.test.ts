@@ -250,12 +250,12 @@ describe('import and export', () => {
     const set = (...args: unknown[]) => callForValue(socket, 'set', ...args);
 
     /** Exports `bucket`, imports the file into `<bucket>2`, and expects the same records there. */
-    async function expectRoundTrip(bucket: string, { imports = 2 } = {}): Promise<void> {
+    async function expectRoundTrip(bucket: string, { importCount = 2 } = {}): Promise<void> {
       const file = path(`${bucket}.ndjson`);
       const targetBucket = `${bucket}2`;
       expect(await run('export', file, '--bucket', bucket)).toMatchObject({ code: 0 });
-      // A user repeats an import after an interruption.
-      for (let i = 0; i < imports; i++) {
+      // A second import must change nothing, because users repeat an import that was interrupted.
+      for (let i = 0; i < importCount; i++) {
         expect(await run('import', file, '--bucket', targetBucket)).toMatchObject({
           code: 0,
           stderr: expect.not.stringContaining('bad'),
@@ -292,10 +292,13 @@ describe('import and export', () => {
       for (let i = 0; i < 10; i++) {
         await callForValue(socket, 'sadd', 'large', createSetMembers(i), { bucket: 'set' });
       }
-      await expectRoundTrip('set', { imports: 1 });
+      await expectRoundTrip('set', { importCount: 1 });
+      const exportedText = await readFile(path('set.ndjson'), 'utf8');
+      const largeMembers = exportedText.match(/x{900}/g);
+      expect(largeMembers?.length).toBe(10_000);
     });
 
-    test('a first write', async () => {
+    test('the values of a first-write-wins bucket', async () => {
       await set('f', 'first', { bucket: 'fww' });
       await expectRoundTrip('fww');
     });
