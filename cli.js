@@ -3,11 +3,10 @@
 // Node.js 12 must reach the version check, so this file uses no newer syntax, such as top-level `await`.
 import { existsSync } from 'node:fs';
 
-const [major, minor] = process.versions.node.split('.').map(Number);
-const isSupported = (major === 20 && minor >= 19) || (major === 22 && minor >= 12) || major > 22;
-if (!isSupported) {
+const [major] = process.versions.node.split('.').map(Number);
+if (major < 26) {
   console.error(
-    `Rumeur needs Node.js 20.19+ or 22.12+, but this is ${process.version}: install a newer one from https://nodejs.org.`,
+    `Rumeur needs Node.js 26 or later, but this is ${process.version}: install a newer one from https://nodejs.org.`,
   );
   process.exit(1);
 }

@@ -50,7 +50,7 @@ export default {
     '^.+\\.ts$': [
       '<rootDir>/test/tools/jest-transform.mjs',
       {
-        jsc: { target: 'es2023', parser: { syntax: 'typescript' } },
+        jsc: { target: 'esnext', parser: { syntax: 'typescript' } },
         module: { type: 'es6' },
         // The default is an inline map, which Node.js would scan again for every test file.
         sourceMaps: true,

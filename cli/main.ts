@@ -17,9 +17,6 @@ export async function main(argv: readonly string[]): Promise<void> {
   // Hide the invitation from the process list, where all users could read it. Setting the title overwrites
   // the arguments.
   if (argv.some(containsInvitation)) process.title = 'rumeur';
-  // On Node.js 20, a notice of the AWS SDK would put plain text into the JSON log. Unlike the library, the
-  // command line owns its process.
-  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
   exitOnOutputError();
   const code = await runCommandLine(argv);
   await flushOutput();

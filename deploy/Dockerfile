@@ -1,6 +1,6 @@
 # From the root of the repository: docker build --file deploy/Dockerfile --tag rumeur .
-# The base image needs Node.js 20.19+ or 22.12+, npm and a POSIX shell.
-ARG BASE_IMAGE=node:24-slim
+# The base image needs Node.js 26 or later, npm and a POSIX shell.
+ARG BASE_IMAGE=node:26-slim
 
 FROM $BASE_IMAGE AS build
 WORKDIR /rumeur

@@ -137,7 +137,7 @@ export function copyPublicTypes() {
   for (const module of modules) {
     const file = join(ROOT, 'dist/src', `${module}.d.ts`);
     const copy = join(ROOT, 'dist/types', `${module}.d.ts`);
-    // On Windows, `cpSync` of early Node.js 24 fails in a path with an accent (nodejs/node#61878).
+    // On Windows, `cpSync` of some Node.js versions fails in a path with an accent (nodejs/node#61878).
     mkdirSync(dirname(copy), { recursive: true });
     copyFileSync(file, copy);
     for (const [, path] of readFileSync(file, 'utf8').matchAll(

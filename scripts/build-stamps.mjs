@@ -46,7 +46,7 @@ export function isCurrent(stage, folders = stage.folders) {
   return hashSources(stage) === readFileSync(ROOT + stage.stamp, 'utf8');
 }
 
-/** On Windows, `rmSync` of early Node.js 24 skips a path with an accent (nodejs/node#65578). */
+/** On Windows, `rmSync` of some Node.js versions skips a path with an accent (nodejs/node#65578). */
 export function removeFile(path) {
   try {
     unlinkSync(path);

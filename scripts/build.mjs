@@ -23,6 +23,7 @@ const EXTERNAL_PACKAGES = PACKAGES.filter((name) => name !== 'zod');
 /** ESM-only dependencies, which `require` cannot load in every environment. */
 const ESM_ONLY_PACKAGES = [
   'asn1js',
+  'cookie',
   'jose',
   'nanoid',
   'quick-lru',
@@ -130,11 +131,6 @@ function isInstalled(name) {
   const folders = createRequire(import.meta.url).resolve.paths(name);
   return folders.some((folder) => existsSync(`${folder}/${name}`));
 }
-
-// npm 10 runs the script `prepare` even for `npm pack --ignore-scripts`. The tests pack in that way, and a build
-// would delete files that other tests are running.
-const { npm_command: npmCommand, npm_config_ignore_scripts: ignoresScripts } = process.env;
-if (npmCommand === 'pack' && ignoresScripts === 'true') process.exit(0);
 
 if (process.argv.includes('--bundles')) {
   if (!isInstalled('esbuild')) installBasicPackages();

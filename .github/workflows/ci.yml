@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
           cache: npm
       - run: .ci/run ${{ matrix.steps }}
 
@@ -47,7 +47,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
           cache: npm
       - run: npm test
 
@@ -67,7 +67,7 @@ jobs:
     timeout-minutes: 45
     # The step `programs` installs Debian packages as root.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init ${{ matrix.privileges }}
     steps:
       - uses: actions/checkout@v4

@@ -15,12 +15,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [slow, long, stacks, nodes, seeds, deploy, mutants]
+        steps: [slow, long, stacks, oldest_node, seeds, deploy, mutants]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     # The system tests create namespaces and mount file systems.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v4

@@ -13,7 +13,7 @@ process.on('message', (message) => {
   invoke(argument).then(
     (answer) => {
       send({ id, answer });
-      if (method === 'close') process.disconnect();
+      if (method === 'close') process.disconnect?.();
     },
     (error: unknown) => {
       const stack = error instanceof Error ? error.stack : undefined;

@@ -27,7 +27,7 @@ export interface TracedCall {
 
 type Method = (...args: unknown[]) => unknown;
 
-const channel = tracingChannel<unknown, TracedCall>('rumeur:call');
+const channel = tracingChannel<TracedCall>('rumeur:call');
 
 /** The key-value methods that are not operations. Each has the parameters of the operation that it names here. */
 const COMPOSED_METHODS: Readonly<Record<string, OperationName>> = {

@@ -178,8 +178,7 @@ function findCrossFieldProblems(input: unknown): ConfigProblem[] {
     problems.push(...checkAtLeast(gossip, 'pingTimeoutMs', 'pingMs'));
     problems.push(...checkAtLeast(gossip, 'evictAfterMs', 'durableWatermarkIntervalMs'));
   }
-  // Check reserved names here, because Zod silently skips a `__proto__` key in a record.
-  for (const name of ['__proto__', ...SYSTEM_BUCKETS]) {
+  for (const name of SYSTEM_BUCKETS) {
     if (isRecord(buckets) && Object.hasOwn(buckets, name)) {
       problems.push({
         path: ['buckets', name],

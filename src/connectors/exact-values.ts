@@ -2,7 +2,6 @@
  * Keeps values exact between a bucket and a target. A bucket stores JSON text, whose numbers can have more
  * digits than a JavaScript number. The runner therefore reads that text, and the built-in sinks pass it on.
  */
-import { randomUUID } from 'node:crypto';
 import { compareNumber, LosslessNumber, parse } from 'lossless-json';
 import { bytesFromJson, isBinaryText } from '../model/base/stored-value.js';
 import type { Bucket, Database } from '../contract/database.js';
@@ -14,6 +13,9 @@ import type { ExactJson, ExactNumber, SinkRecord } from '../contract/connectors/
 const RESULT_LIMITS = { valueBytes: 2 ** 23, valueDepth: 1024 };
 /** Matches 16 digits, or an exponent of three. A JavaScript number preserves anything shorter. */
 const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
+
+/** TypeScript 6, which ESLint uses, does not declare this function. */
+const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown };
 
 const STORED_TEXT: BucketSchema = {
   '~stored': (text, limits) => STORED_CODEC.encode(text, limits, {}),
@@ -47,15 +49,13 @@ function parseNumber(text: string): number | ExactNumber {
 export function encodeExact(value: unknown): string {
   const stored = encodeValue(value, RESULT_LIMITS);
   if (isBinaryText(stored) || !LONG_NUMBER.test(stored)) return stored;
-  // Node.js 20 lacks `JSON.rawJSON`, so a random mark identifies the strings that must lose their quotes.
-  const mark = randomUUID();
-  function markLongNumber(this: Record<string, unknown>, name: string, converted: unknown): unknown {
-    // A replacer receives the result of `toJSON`. The original is still in its parent object, `this`.
-    const original = this[name];
-    return original instanceof LongNumber ? `${mark}${original.toString()}${mark}` : converted;
-  }
-  const marked = JSON.stringify(value, markLongNumber);
-  return marked.replaceAll(`"${mark}`, '').replaceAll(`${mark}"`, '');
+  return JSON.stringify(value, keepLongNumber);
+}
+
+/** A replacer receives the result of `toJSON`. The original is still in its parent object, `this`. */
+function keepLongNumber(this: Record<string, unknown>, name: string, converted: unknown): unknown {
+  const original = this[name];
+  return original instanceof LongNumber ? rawJSON(original.toString()) : converted;
 }
 
 /** Returns the fields of a record for a stored text. @throws like `decodeExact` */

@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os';
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { measureMemory, runInNewContext } from 'node:vm';
 import { resourceLimits } from 'node:worker_threads';
@@ -38,7 +38,7 @@ export const processHeap: JsHeap = {
 
   onCollected(listener) {
     const observer = new PerformanceObserver((list) => {
-      const entries = list.getEntries() as { detail?: NodeGCPerformanceDetail }[];
+      const entries = list.getEntries() as { detail?: { kind: number } }[];
       if (entries.some(({ detail }) => detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR)) listener();
     });
     observer.observe({ entryTypes: ['gc'] });

@@ -49,9 +49,9 @@ afterEach(() => rmSync(clone, { recursive: true }));
 
 describe('the version of Node.js', () => {
   test.each(LAUNCHERS)('%s refuses an old one in one sentence, before the setup starts', (launcher) => {
-    for (const version of ['18.20.8', '20.18.3', '21.7.3', '22.11.0']) {
+    for (const version of ['18.20.8', '20.19.0', '24.21.0', '25.9.0']) {
       const { status, stderr } = runAsVersion(version, launcher);
-      expect(stderr).toMatch(/^Rumeur needs Node\.js 20\.19\+ or 22\.12\+, but .*\n$/);
+      expect(stderr).toMatch(/^Rumeur needs Node\.js 26 or later, but .*\n$/);
       expect(status).toBe(1);
     }
     expect(existsSync(join(clone, 'dist'))).toBe(false);
@@ -59,8 +59,8 @@ describe('the version of Node.js', () => {
 
   test.each(['cli.js', 'scripts/check-node.mjs'])('%s accepts the range of package.json', (file) => {
     fakeBuild();
-    expect(readSource('package.json')).toContain('"node": "^20.19 || >=22.12"');
-    for (const version of ['20.19.0', '22.12.0', '24.0.0']) {
+    expect(readSource('package.json')).toContain('"node": ">=26"');
+    for (const version of ['26.0.0', '27.0.0']) {
       expect(runAsVersion(version, file).status).toBe(0);
     }
   });
@@ -72,7 +72,7 @@ describe('the version of Node.js', () => {
   });
 });
 
-test('the build avoids cpSync, which early Node.js 24 breaks on Windows in a path with an accent', () => {
+test('the build avoids cpSync, which some Node.js versions break on Windows in a path with an accent', () => {
   expect(readSource('scripts/build-package.mjs')).not.toContain('cpSync(');
 });
 
@@ -102,12 +102,4 @@ describe('cli.js in a built clone', () => {
     write('dist/bin/main.js', 'export const main = () => new Promise(() => {});');
     expect(runNode('cli.js', 'get').status).not.toBe(0);
   });
-});
-
-test('npm pack --ignore-scripts builds nothing, although npm 10 runs the script prepare', () => {
-  const env = { ...process.env, npm_command: 'pack', npm_config_ignore_scripts: 'true' };
-  const options = { cwd: ROOT, env, encoding: 'utf8' } as const;
-  const { status, stderr } = spawnSync(process.execPath, ['scripts/build.mjs', '--package'], options);
-  expect(stderr).toBe('');
-  expect(status).toBe(0);
 });

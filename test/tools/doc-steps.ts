@@ -23,7 +23,6 @@ const OUTPUT_SENTENCE = /(?:\n\nThis prints ((?:`[^`]*`|[^.`])*))?/;
 const INTERRUPT = /<!-- Ctrl-C(?: (\w+))? -->/;
 const STEPS = new RegExp(`${CODE_BLOCK.source}${OUTPUT_SENTENCE.source}|${INTERRUPT.source}`, 'gms');
 const COMMENT = / +# /;
-const REGEXP_SYNTAX = /[\\^$.*+?()[\]{}|]/g;
 
 /** Returns the runnable instructions of a page, in order. */
 export function parseSteps(page: string): DocStep[] {
@@ -86,6 +85,6 @@ const extractExpectedOutput = (code: string): string =>
  * Returns whether the actual output matches the output shown in a page. A `…` in the page matches any text.
  */
 export function matchesDocumentedOutput(printed: string, shown: string): boolean {
-  const parts = shown.split('…').map((part) => part.replace(REGEXP_SYNTAX, '\\$&'));
+  const parts = shown.split('…').map((part) => RegExp.escape(part));
   return new RegExp(`^${parts.join('.*')}$`, 's').test(printed.trimEnd());
 }

@@ -17,7 +17,7 @@ export const CLI = ['../../cli.js', '../../../cli.js']
   .map((path) => fileURLToPath(new URL(path, import.meta.url)))
   .find((path) => existsSync(path)) as string;
 const COMMAND_THREAD = new URL('test/tools/command-thread.mjs', pathToFileURL(CLI));
-/** The Node.js binary that runs the peers. `.ci/run` overrides it to test other Node.js versions. */
+/** The Node.js binary that runs the peers. `RUMEUR_NODE` selects another version. */
 export const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
 
 export interface CliResult {

@@ -37,7 +37,7 @@ function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
   const { protocol } = new URL(url);
   const { Agent } = globalThis.process.getBuiltinModule(protocol === 'https:' ? 'https' : 'http');
   const inner = (userAgent ?? new Agent()) as AgentLike;
-  // Each socket has its own signal, because Node.js 20 never removes a socket's listener from a signal.
+  // Each socket has its own signal, because Node.js never removes a socket's listener from a signal.
   const open = new Set<AbortController>();
   let isReleased = false;
 

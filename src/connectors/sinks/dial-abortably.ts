@@ -8,12 +8,8 @@ const NEW_SOCKETS = 'net.client.socket';
 /**
  * Runs `dial`, and destroys its sockets if it fails or `parent` is aborted first. The NATS client never closes a
  * connection to a server that accepts it and then stays silent.
- * @param dial must pass its signal to `tls.connect`, whose sockets Node.js 20 does not publish
  */
-export async function dialAbortably<T>(
-  parent: AbortSignal,
-  dial: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
+export async function dialAbortably<T>(parent: AbortSignal, dial: () => Promise<T>): Promise<T> {
   parent.throwIfAborted();
   const dialing = new AbortController();
   const { signal } = dialing;
@@ -29,14 +25,12 @@ export async function dialAbortably<T>(
   };
   subscribe(NEW_SOCKETS, track);
   try {
-    return await isDialing.run(true, dial, signal);
+    return await isDialing.run(true, dial);
   } catch (thrown) {
     dialing.abort();
     throw thrown;
   } finally {
     cancel();
     unsubscribe(NEW_SOCKETS, track);
-    // In Node.js 20, an enabled storage slows down every promise.
-    isDialing.disable();
   }
 }

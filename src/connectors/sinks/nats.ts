@@ -104,8 +104,8 @@ async function connectPublisher(options: NatsSinkOptions, sinkSession: SinkSessi
     });
   }
   const { signal } = sinkSession;
-  const connect = (dialing: AbortSignal): ReturnType<typeof nats.connect> => {
-    const tlsOptions = tls ? { tls: { ...tls, handshakeFirst, signal: dialing } } : {};
+  const connect = (): ReturnType<typeof nats.connect> => {
+    const tlsOptions = tls ? { tls: { ...tls, handshakeFirst } } : {};
     return nats.connect({
       servers: url.host,
       name: `rumeur-${sinkSession.connector}`,

@@ -164,7 +164,7 @@ export class WebhookSink implements Sink {
       'webhook-timestamp': seconds,
       'webhook-signature': keys.map(sign).join(' '),
     };
-    // `AbortSignal.any` would leak: in Node.js 20, a long-lived signal keeps an entry for each derived one.
+    // `AbortSignal.any` would leak: in Node.js 26.0, a long-lived signal keeps an entry for each derived one.
     const request = new AbortController();
     const abort = (): void => request.abort();
     const timer = setTimeout(abort, Math.min(this.#options.requestTimeoutMs, sinkSession.timeoutMs));

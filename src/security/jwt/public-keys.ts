@@ -63,13 +63,13 @@ export function parsePemKeys(text: string): PublicKey[] {
 
 const keySet = z.object({ keys: z.array(z.unknown()) });
 const signatureKey = z.looseObject({
-  kid: z.string().optional(),
-  alg: z.string().optional(),
-  use: z.literal('sig').optional(),
+  kid: z.string().exactOptional(),
+  alg: z.string().exactOptional(),
+  use: z.literal('sig').exactOptional(),
   key_ops: z
     .array(z.string())
     .refine((operations) => operations.includes('verify'))
-    .optional(),
+    .exactOptional(),
   // A private key that was published proves nothing.
   d: z.never().exactOptional(),
 });

@@ -41,11 +41,6 @@ export class ClientEncoder extends Encoder {
 const BINARY_TYPE_OFFSET = 3;
 /** Captures the type and the attachment count at the start of a binary packet, such as `51-`. */
 const BINARY_HEADER = /^([56])(\d{1,9})-/;
-/**
- * The maximum number of arguments in one event. Socket.IO spreads the arguments onto the stack in a later
- * tick, where a stack overflow would crash the process. socket.io-parser has the same limit from 4.2.8.
- */
-const MAX_ARGUMENTS = 100;
 
 /**
  * Decodes packets like the default parser, except for attachments. The default parser buffers any number of
@@ -69,13 +64,6 @@ export class ClientDecoder extends EventEmitter {
     super();
     this.#maxBytes = maxBytes;
     this.#inner.on('decoded', (packet: Packet) => {
-      // socket.io-parser accepts such an event before 4.2.8, and refuses it since.
-      if (packet.type === PacketType.EVENT && packet.data === undefined) {
-        throw new Error('the event has no name');
-      }
-      if (Array.isArray(packet.data) && packet.data.length > MAX_ARGUMENTS) {
-        throw new Error('too many arguments');
-      }
       if (this.#waiting) packet.data = this.#insertAttachments(packet.data, this.#waiting.count);
       this.emit('decoded', packet);
     });

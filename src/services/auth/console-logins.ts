@@ -1,4 +1,4 @@
-import { parse, serialize } from 'cookie';
+import { parseCookie, stringifySetCookie } from 'cookie';
 import { incrementCount } from '../../model/base/collections.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
 import { CLIENTS_PATH } from '../../net/url-paths.js';
@@ -65,7 +65,7 @@ export class ConsoleLogins {
   findPrincipal(proof: unknown, cookies = ''): Principal | undefined {
     if (typeof proof !== 'string') return undefined;
     const login = this.#logins.get(computeDigest(proof));
-    const cookie = parse(cookies)[this.#cookieName] ?? '';
+    const cookie = parseCookie(cookies)[this.#cookieName] ?? '';
     return login?.cookie === computeDigest(cookie) ? login.principal : undefined;
   }
 
@@ -83,7 +83,9 @@ export class ConsoleLogins {
    */
   header(cookie: string, secure: boolean): string {
     const maxAge = cookie === '' ? 0 : LOGIN_MS / 1000;
-    return serialize(this.#cookieName, cookie, {
+    return stringifySetCookie({
+      name: this.#cookieName,
+      value: cookie,
       path: CLIENTS_PATH,
       httpOnly: true,
       sameSite: 'strict',

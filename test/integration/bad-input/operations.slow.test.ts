@@ -156,13 +156,13 @@ describe('a Socket.IO event', () => {
     '%s matches its response schema, and rejects a call with one invalid input',
     async (name, event) => {
       const before = await readState();
-      const refused = fc.asyncProperty(invalidCalls(event), async (args) =>
+      const refused = fc.property(invalidCalls(event), async (args) =>
         expect(await succeeds(name, args)).toBe(false),
       );
       await fc.assert(refused, { numRuns: scaleRuns(60) });
       expect(await readState()).toEqual(before);
       if (event.access !== 'admin') {
-        const accepted = fc.asyncProperty(validCalls(event), async (args) => {
+        const accepted = fc.property(validCalls(event), async (args) => {
           await succeeds(name, args);
         });
         await fc.assert(accepted, { numRuns: scaleRuns(30) });
@@ -302,13 +302,13 @@ describe('an HTTP request', () => {
     'for %s matches its response schema, and is rejected with one invalid input',
     async (_name, operation) => {
       const before = await readState();
-      const refused = fc.asyncProperty(invalidRequests(operation), async (request) =>
+      const refused = fc.property(invalidRequests(operation), async (request) =>
         expect(await succeeds(operation, request)).toBe(false),
       );
       await fc.assert(refused, { numRuns: scaleRuns(60) });
       expect(await readState()).toEqual(before);
       if (operation.access !== 'admin') {
-        const accepted = fc.asyncProperty(validRequests(operation), async (request) => {
+        const accepted = fc.property(validRequests(operation), async (request) => {
           await succeeds(operation, request);
         });
         await fc.assert(accepted, { numRuns: scaleRuns(30) });

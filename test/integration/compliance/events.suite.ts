@@ -196,7 +196,7 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
     test('any JSON value survives a round trip', async () => {
       const json = fc.jsonValue({ maxDepth: 6, stringUnit: anyCharacter });
       await fc.assert(
-        fc.asyncProperty(json, async (sent) => {
+        fc.property(json, async (sent) => {
           await value('set', 'any value', sent);
           const received = await value('get', 'any value');
           expect(JSON.stringify(received)).toBe(JSON.stringify(sent));
@@ -232,7 +232,8 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
         '\ufffe',
         '\u{10ffff}',
       ]);
-      const randomNames = fc.sample(fc.string({ unit: anyCharacter, minLength: 1, maxLength: 20 }), 200);
+      const anyName = fc.string({ unit: anyCharacter, minLength: 1, maxLength: 20 });
+      const randomNames = await fc.sample(anyName, { numRuns: 200 });
       for (const name of randomNames) {
         names.add(name);
       }

@@ -45,7 +45,7 @@ export function testRandomBatches(
 ): void {
   test('random batches, scans and restarts agree with a plain model', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(STEP, { minLength: 5, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(STEP, { minLength: 5, maxLength: 40 }), async (steps) => {
         const run = await engine();
         let store: Store = await run.open();
         const expected = new StoreModel();

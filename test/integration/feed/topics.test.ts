@@ -27,7 +27,7 @@ test('a published message reaches subscribers on all peers, via the library, Soc
   const socket = await connect(three.url);
   expect((await call(socket, 'subscribe', 'orders.*')).ok).toBe(true);
   const lines = await fetch(`${two.url}/topics/orders.*`);
-  const body = lines.body as ReadableStream<Uint8Array>;
+  const body = lines.body as ReadableStream<Uint8Array<ArrayBuffer>>;
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
   expect((await reader.read()).value).toBe('\n');
 

@@ -9,7 +9,6 @@ import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { toArray } from '../../tools/to-array.js';
 
 const BUCKETS = {
   default: {},
@@ -165,8 +164,8 @@ describe('in buckets without a leader', () => {
   test('idempotency records do not appear in reads, feeds or counts', async () => {
     const expected = { default: ['absent', 'y'], fww: ['k', 'l', 'm'], counter: ['n'], set: ['s'] };
     for (const [bucket, keys] of Object.entries(expected)) {
-      expect(await toArray(b.keys({ bucket }))).toEqual(keys);
-      expect(await toArray(b.keys({ bucket, reverse: true }))).toEqual(keys.toReversed());
+      expect(await Array.fromAsync(b.keys({ bucket }))).toEqual(keys);
+      expect(await Array.fromAsync(b.keys({ bucket, reverse: true }))).toEqual(keys.toReversed());
     }
     expect((await b.status()).buckets['fww']).toMatchObject({ keys: 3, tombstones: 0 });
     const seen: string[] = [];
@@ -259,7 +258,10 @@ describe('in a leader bucket', () => {
     await leader.delete('seat');
     await leader.set('absent', 1);
     for (const peer of peers) expect(await attempt(peer)).toEqual(first);
-    expect(await toArray(leader.keys({ consistency: 'linearizable' }))).toEqual(['absent', 'session']);
+    expect(await Array.fromAsync(leader.keys({ consistency: 'linearizable' }))).toEqual([
+      'absent',
+      'session',
+    ]);
   });
 });
 

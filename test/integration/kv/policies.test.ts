@@ -1,7 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import type { Peer, ConfigInput, PeerChange } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { toArray } from '../../tools/to-array.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const BUCKETS = {
@@ -67,7 +66,7 @@ describe('peers that write concurrently', () => {
       expect(siblings.values.map(({ value }) => value)).toEqual([['milk'], ['bread']]);
       expect(await peer.get('cart', carts)).toEqual(['bread']);
       expect(await peer.get('page', visits)).toBe(2);
-      expect(await toArray(peer.smembers('article', tags))).toEqual(['x', 'y', 'z']);
+      expect(await Array.fromAsync(peer.smembers('article', tags))).toEqual(['x', 'y', 'z']);
     }
     const { context } = await b.siblings<string[]>('cart', carts);
     await b.set('cart', ['milk', 'bread'], { ...carts, context });
@@ -128,7 +127,7 @@ describe('peers that write concurrently', () => {
       return writes[0]?.peer?.name === 'b';
     });
     const { writes, replaced } = await a.explain<string>('city');
-    const [row] = await toArray(a.entries({ prefix: 'city' }));
+    const [row] = await Array.fromAsync(a.entries({ prefix: 'city' }));
     const { version, timestamp } = row ?? { version: '', timestamp: '' };
     expect(writes).toEqual([
       {
@@ -229,12 +228,12 @@ describe('peers that write concurrently', () => {
     }
     await a.sadd('large', 'z', { bucket });
     expect((await a.status()).buckets[bucket]).toMatchObject({ keys: 1, tombstones: 5000 });
-    expect(await toArray(a.smembers('large', { bucket }))).toEqual(['z']);
-    expect(await toArray(a.keys({ bucket }))).toEqual(['large']);
-    expect(await toArray(a.entries({ bucket }))).toMatchObject([{ key: 'large', value: ['z'] }]);
+    expect(await Array.fromAsync(a.smembers('large', { bucket }))).toEqual(['z']);
+    expect(await Array.fromAsync(a.keys({ bucket }))).toEqual(['large']);
+    expect(await Array.fromAsync(a.entries({ bucket }))).toMatchObject([{ key: 'large', value: ['z'] }]);
     expect(await a.get('large', { bucket })).toEqual(['z']);
     expect(await a.delete('large', { bucket })).toMatchObject({ found: true });
-    expect(await toArray(a.keys({ bucket }))).toEqual([]);
+    expect(await Array.fromAsync(a.keys({ bucket }))).toEqual([]);
   });
 
   test('a bucket with mismatched policies is not replicated, and status reports it', async () => {

@@ -2,7 +2,6 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
-import { toArray } from '../../tools/to-array.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
@@ -23,7 +22,7 @@ test("the bucket's internal keys are hidden from all reads", async () => {
   await follower.set('a', 1, { idempotencyKey: 'own' });
   using snapshot = await first.snapshot();
   for (const reader of [first, snapshot]) {
-    expect(await toArray(reader.keys({ reverse: true }))).toEqual(['a']);
+    expect(await Array.fromAsync(reader.keys({ reverse: true }))).toEqual(['a']);
     expect(await reader.get('\0leader')).toBeUndefined();
   }
   for await (const { key, upToDate } of first.changes({ since: 'start' })) {
@@ -75,7 +74,7 @@ test('counters, sets, bytes, tags and TTLs are forwarded to the leader', async (
   expect(sums.toSorted()).toEqual([1, 2, 3, 4]);
   expect(await follower.sadd('s', ['c', 'b', 'a'])).toBe(3);
   expect(await outsider.srem('s', ['b', 'z'])).toBe(1);
-  expect(await toArray(follower.smembers('s', LINEARIZABLE))).toEqual(['a', 'c']);
+  expect(await Array.fromAsync(follower.smembers('s', LINEARIZABLE))).toEqual(['a', 'c']);
   await follower.set('bytes', Uint8Array.of(0, 255));
   const bytes = (await follower.get<Uint8Array>('bytes')) ?? [];
   expect([...bytes]).toEqual([0, 255]);

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
 import type { Peer, Bucket, StandardSchema } from '../../../src/index.js';
-import { toArray } from '../../tools/to-array.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const fixture = new PeerFixture();
@@ -61,12 +60,12 @@ describe('a bucket with a schema', () => {
     const invalid = { code: 'VALUE_INVALID', message: expect.stringContaining('the value of "odd"') };
     await expect(users.get('odd')).rejects.toMatchObject(invalid);
     await expect(users.entry('odd')).rejects.toMatchObject(invalid);
-    await expect(toArray(users.entries({ from: 'odd' }))).rejects.toMatchObject(invalid);
-    await expect(toArray(changes)).rejects.toMatchObject(invalid);
-    await expect(toArray(seen)).rejects.toMatchObject(invalid);
+    await expect(Array.fromAsync(users.entries({ from: 'odd' }))).rejects.toMatchObject(invalid);
+    await expect(Array.fromAsync(changes)).rejects.toMatchObject(invalid);
+    await expect(Array.fromAsync(seen)).rejects.toMatchObject(invalid);
     expect(await changes.next()).toEqual({ done: true, value: undefined });
     await users.delete('odd');
-    const remaining = await toArray(users.entries({ from: 'm' }));
+    const remaining = await Array.fromAsync(users.entries({ from: 'm' }));
     expect(remaining.map(({ value }) => value.name)).toEqual(['Max']);
   });
 });
@@ -104,14 +103,14 @@ test('a bucket without a schema uses its type argument', async () => {
     code: 'PRECONDITION_FAILED',
   });
   await seats.set('Eve', { row: 4 }, { ifVersion: version });
-  expect(await toArray(seats.keys({ prefix: 'E' }))).toEqual(['Eve']);
+  expect(await Array.fromAsync(seats.keys({ prefix: 'E' }))).toEqual(['Eve']);
   expect(await seats.clear({ prefix: 'E' })).toBe(1);
 });
 
 test('typed bucket handles also support sets and siblings', async () => {
   const tags = peer.bucket('tags');
   expect(await tags.sadd('article', ['b', 'a'])).toBe(2);
-  expect(await toArray(tags.smembers('article'))).toEqual(['a', 'b']);
+  expect(await Array.fromAsync(tags.smembers('article'))).toEqual(['a', 'b']);
   const carts = peer.bucket('carts', { schema: z.string() });
   await carts.set('ada', 'milk');
   expect((await carts.siblings('ada')).values).toMatchObject([{ value: 'milk' }]);

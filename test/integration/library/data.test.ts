@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Peer, ScanOptions } from '../../../src/index.js';
-import { toArray } from '../../tools/to-array.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const fixture = new PeerFixture();
@@ -117,7 +116,7 @@ describe('ranges', () => {
       else await peer.set(`r/${n}`, n);
     }
     for (const [range, keys] of ranges) {
-      const listed = await toArray(peer.keys({ ...range, bucket }));
+      const listed = await Array.fromAsync(peer.keys({ ...range, bucket }));
       expect({ range, keys: listed.join(' ') }).toEqual({ range, keys });
     }
   });
@@ -131,7 +130,7 @@ describe('ranges', () => {
     expect(await peer.clear({ prefix: 'clear/', from: 'clear/5', to: 'clear/6' })).toBe(222);
     expect(await peer.clear({ prefix: 'clear/' })).toBe(2000 - 222);
     expect(await peer.clear({ prefix: 'clear/' })).toBe(0);
-    expect(await toArray(peer.keys({ prefix: 'clear' }))).toEqual(['clearly']);
+    expect(await Array.fromAsync(peer.keys({ prefix: 'clear' }))).toEqual(['clearly']);
     expect(await peer.clear({ bucket: 'tags', prefix: 'r' })).toBe(5);
     await peer.set('o', 1, { bucket: 'orders' });
     await expect(peer.clear({ bucket: 'orders', all: true })).rejects.toMatchObject({
@@ -144,7 +143,9 @@ describe('ranges', () => {
       await expect(peer.clear(span as never)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     }
     for (const range of [{ limit: 0 }, { limit: 1.5 }, { reverse: 'yes' }, { form: 'a' }, { from: 7 }]) {
-      await expect(toArray(peer.keys(range as never))).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+      await expect(Array.fromAsync(peer.keys(range as never))).rejects.toMatchObject({
+        code: 'ARGUMENT_INVALID',
+      });
     }
   });
 });

@@ -6,7 +6,6 @@ import { KvService } from '../../../src/services/kv/kv-service.js';
 import { Replica } from '../../../src/replica/replica.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { toArray } from '../../tools/to-array.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const MIB = 2 ** 20;
@@ -155,8 +154,8 @@ describe('Peer', () => {
   });
 
   test.each<[what: string, act: (peer: Peer) => unknown, code: string]>([
-    ['after, too long', (peer) => toArray(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_INVALID'],
-    ['after, a number', (peer) => toArray(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
+    ['after, too long', (peer) => Array.fromAsync(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_INVALID'],
+    ['after, a number', (peer) => Array.fromAsync(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
     ['prefix of a watch, a number', (peer) => peer.watch({ prefix: 5 as never }).next(), 'ARGUMENT_INVALID'],
     ['addPeer, null', (peer) => peer.addPeer(null as never), 'ARGUMENT_INVALID'],
     ['removePeer, a fraction', (peer) => peer.removePeer(30.01 as never), 'ARGUMENT_INVALID'],
@@ -164,7 +163,7 @@ describe('Peer', () => {
     ['options of get, null', (peer) => peer.get('k', null as never), 'ARGUMENT_INVALID'],
     ['options of delete, null', (peer) => peer.delete('k', null as never), 'ARGUMENT_INVALID'],
     ['options of setMany, null', (peer) => peer.setMany([['k', 1]], null as never), 'ARGUMENT_INVALID'],
-    ['options of entries, null', (peer) => toArray(peer.entries(null as never)), 'ARGUMENT_INVALID'],
+    ['options of entries, null', (peer) => Array.fromAsync(peer.entries(null as never)), 'ARGUMENT_INVALID'],
     ['options of watch, null', (peer) => peer.watch(null as never).next(), 'ARGUMENT_INVALID'],
   ])('throws a RumeurError for an invalid argument: %s', async (_what, act, code) => {
     const peer = await embedded.open('one', { storage: 'memory' });

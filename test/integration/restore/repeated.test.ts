@@ -29,7 +29,7 @@ function start(size = 3) {
   };
 }
 
-test('after any history, a counter that all peers restore concurrently counts only later increments', () => {
+test('after any history, a counter that all peers restore concurrently counts only later increments', async () => {
   const peer = fc.nat(2);
   const amount = fc.integer({ min: -2, max: 2 });
   const step = fc.record({
@@ -39,7 +39,7 @@ test('after any history, a counter that all peers restore concurrently counts on
     amount,
   });
   const history = fc.array(step, { maxLength: 20, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(history, amount, (steps, later) => {
       const cluster = start();
       for (const { kind, at, to, amount: by } of steps) {

@@ -112,7 +112,7 @@ test.each(['default', 'leader', 'sharded'])(
   'random scenarios match connect-redis in the %s bucket',
   async (bucket) => {
     const { ours, theirs, listOurTtls, listTheirTtls } = createStores(bucket);
-    const property = fc.asyncProperty(scenarios, async (steps) => {
+    const property = fc.property(scenarios, async (steps) => {
       await ours.clear();
       await theirs.clear();
       for (const step of steps) {

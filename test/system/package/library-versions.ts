@@ -20,14 +20,14 @@ export const OLDEST: Readonly<Record<string, string>> = {
 };
 
 export const NEWEST: Readonly<Record<string, string>> = {
-  '@aws-sdk/client-s3': '3.1200.0',
-  '@fastify/rate-limit': '11.3.0',
+  '@aws-sdk/client-s3': '3.1203.0',
+  '@fastify/rate-limit': '11.3.1',
   '@fastify/session': '11.2.2',
-  '@nats-io/jetstream': '3.4.0',
+  '@nats-io/jetstream': '3.5.0',
   'abstract-level': '3.1.1',
   'express-rate-limit': '8.7.6',
   'express-session': '1.19.0',
-  keyv: '6.2.0',
+  keyv: '6.3.0',
   pg: '8.23.1',
   redis: '6.4.0',
   'socket.io': '4.8.4',

@@ -28,7 +28,7 @@ const PROGRAM = `async function main({ Peer }) {
 const fixture = new PeerFixture();
 let tools: UserProject;
 beforeAll(async () => {
-  tools = await createUserProject(['--ignore-scripts', 'pnpm@10.34.11', 'yarn@1.22.22']);
+  tools = await createUserProject(['--ignore-scripts', 'pnpm@12.31.0', 'yarn@1.22.22']);
 }, INSTALL_TIMEOUT_MS);
 afterAll(async () => {
   await tools.remove();

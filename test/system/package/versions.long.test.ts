@@ -45,9 +45,9 @@ function useProject(
 
 describe.each([
   ['oldest', OLDEST, ['express@4', '@keyv/redis@5.1.6', '@nats-io/transport-node@3.0.0']],
-  ['newest', NEWEST, ['express@5', '@keyv/redis@6.2.0', '@nats-io/transport-node@3.5.0']],
+  ['newest', NEWEST, ['express@5', '@keyv/redis@6.3.0', '@nats-io/transport-node@3.5.0']],
 ])('the %s supported version', (_name, versions, companions) => {
-  const probe = useProject(versions, [...companions, 'fastify@5', '@fastify/cookie@11.0.2', 'ioredis@5']);
+  const probe = useProject(versions, [...companions, 'fastify@5', '@fastify/cookie@11', 'ioredis@5']);
 
   test.each(Object.keys(versions))('of %s works', async (library) => {
     expect(await probe(library)).toBe('works\n');

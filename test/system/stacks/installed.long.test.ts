@@ -12,7 +12,7 @@ let project: UserProject;
 let tarball: string;
 
 beforeAll(async () => {
-  project = await createUserProject(['publint@0.3.25', '@arethetypeswrong/cli@0.18.5'], FIXTURE);
+  project = await createUserProject(['publint@0.3.25', '@arethetypeswrong/cli@0.18.6'], FIXTURE);
   tarball = readdirSync(project.directory).find((name) => name.endsWith('.tgz')) as string;
 }, INSTALL_TIMEOUT_MS);
 afterAll(() => project.remove());

@@ -103,7 +103,7 @@ async function expectNoLoss(): Promise<void> {
 }
 
 beforeAll(async () => {
-  project = await createUserProject(['pm2@7.0.4']);
+  project = await createUserProject(['pm2@7.1.5']);
   [appPort = 0, peerPort = 0] = await findFreePorts(2);
   await writeFile(join(project.directory, 'app.mjs'), readCode('javascript'));
   await writeConfig('before');

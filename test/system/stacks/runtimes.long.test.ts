@@ -32,7 +32,7 @@ let project: UserProject;
 let peer: InstalledPeer;
 
 beforeAll(async () => {
-  project = await createUserProject(['bun@1.5.0', 'deno@2.9.6'], FIXTURE);
+  project = await createUserProject(['bun@1.5.0', 'deno@2.9.10'], FIXTURE);
   for (const name of ['trusted', 'untrusted']) new CertificateAuthority(project.directory, name).issue();
   peer = await startSecurePeer(project.directory, ['https://app.example']);
 }, INSTALL_TIMEOUT_MS);

@@ -17,7 +17,7 @@ let project: UserProject;
 
 beforeAll(async () => {
   project = await createUserProject(
-    ['jest@30.5.2', 'vitest@4.1.12'],
+    ['jest@30.5.2', 'vitest@5.1.2'],
     join(ROOT, 'test/system/stacks/fake-timers'),
   );
   const blocks = parseCodeBlocks(readPage('docs/guides/testing.md'));

@@ -56,8 +56,8 @@ describe('LineSplitter', () => {
     ]);
   });
 
-  test('returns the same lines for any chunk boundaries', () => {
-    fc.assert(
+  test('returns the same lines for any chunk boundaries', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string({ unit: 'grapheme' })), fc.array(fc.nat(40)), (parts, cuts) => {
         const bytes = Buffer.from(parts.join('\n'));
         const chunks: Uint8Array[] = [];

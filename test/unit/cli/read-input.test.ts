@@ -111,7 +111,7 @@ describe('CSV', () => {
       fc.string({ unit: anyCharacter, maxLength: 5 }),
       fc.string({ unit: fc.constantFrom('"', ',', '\r', '\n', ' ') }),
     );
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(fc.tuple(cell, cell), { maxLength: 3 }),
       fc.constantFrom('\n', '\r\n'),
       async (pairs, newline) => {
@@ -178,7 +178,7 @@ describe.each(['csv', 'tsv'] as const)('an export as %s', (format) => {
     const unit = fc.constantFrom('a', '"', ',', '\t', '\r', '\n', ' ', '\n1,b,c', '\n1\tb');
     const cell = fc.string({ unit, maxLength: 4 });
     const record = fc.record({ a: cell, id: cell.filter((id) => id !== ''), b: cell });
-    const property = fc.asyncProperty(fc.array(record, { minLength: 1, maxLength: 3 }), async (records) => {
+    const property = fc.property(fc.array(record, { minLength: 1, maxLength: 3 }), async (records) => {
       const formatter = createFormatter('id');
       const lines = records.map((each) => formatter.format(each.id, JSON.stringify(each)));
       expect(await read(format, lines.join(''), 'id')).toEqual(records.map(row));

@@ -56,9 +56,9 @@ describe('parseLine', () => {
     });
   });
 
-  test('round-trips any key and value', () => {
+  test('round-trips any key and value', async () => {
     const limits = { valueBytes: 1e6, valueDepth: 256 };
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string({ unit: anyCharacter, minLength: 1 }),
         fc.json(),

@@ -191,7 +191,7 @@ const INVALID_FIELDS: readonly [string, unknown, string, RegExp][] = [
     /found "last", expected one of "lww", "fww", "siblings", "counter", "set"/,
   ],
   ['buckets', { stock: { polcy: 'lww' } }, 'buckets.stock.polcy', /did you mean policy\?/],
-  ['buckets', JSON.parse('{"__proto__": {}}'), 'buckets.__proto__', /which is reserved/],
+  ['buckets', JSON.parse('{"__proto__": {}}'), 'buckets.__proto__', /expected 1 to 64 characters/],
   ['gossip', true, 'gossip', /found true, expected an object/],
   ['gossip', { discovery: 1 }, 'gossip.discovery', /true or false/],
   ['gossip', { antiEntropyMs: 5 }, 'gossip.antiEntropyMs', /a list of two integers/],

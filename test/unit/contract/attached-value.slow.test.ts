@@ -39,25 +39,25 @@ function getOutcome(check: () => string): string {
 }
 
 describe('isCompactJson', () => {
-  test('agrees with JSON.parse on text without white space', () => {
+  test('agrees with JSON.parse on text without white space', async () => {
     const property = fc.property(anyText, (spaced) => {
       const text = spaced.replaceAll(' ', '');
       const isValid = isJson(text) && measureDepth(text) <= limits.valueDepth;
       return isCompactJson(Buffer.from(text), limits.valueDepth) === isValid;
     });
-    fc.assert(property, { numRuns: 20_000 });
+    await fc.assert(property, { numRuns: 20_000 });
   });
 });
 
 describe('checkValueBytes', () => {
-  test('gives the same value or error as for the text', () => {
+  test('gives the same value or error as for the text', async () => {
     const padding = fc.constantFrom('', ' ', '\n', '\ufeff');
     const property = fc.property(padding, anyText, padding, (before, json, after) => {
       const text = before + json + after;
       const ofBytes = getOutcome(() => toValueText(checkValueBytes(Buffer.from(text), limits)));
       expect(ofBytes).toBe(getOutcome(() => encodeRaw(text, limits)));
     });
-    fc.assert(property, { numRuns: 2000 });
+    await fc.assert(property, { numRuns: 2000 });
   });
 
   test('returns valid bytes without decoding them', () => {
@@ -81,12 +81,12 @@ describe('checkValueBytes', () => {
   });
 });
 
-test('the two forms of a value convert into each other', () => {
+test('the two forms of a value convert into each other', async () => {
   const text = fc.oneof(fc.json({ stringUnit: 'binary' }), fc.uint8Array().map(bytesToJson));
   const property = fc.property(text, (stored) => {
     const bytes = toValueBytes(stored);
     expect(toValueText(bytes)).toBe(stored);
     expect(measureValueBytes(stored)).toBe(bytes.length);
   });
-  fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });

@@ -62,8 +62,8 @@ describe('scanning JSON text', () => {
     }
   });
 
-  test('matches JSON.stringify for any JSON and any spacing', () => {
-    fc.assert(
+  test('matches JSON.stringify for any JSON and any spacing', async () => {
+    await fc.assert(
       fc.property(fc.json(), fc.constantFrom(0, 1, '\t'), (text, space) => {
         const value: unknown = JSON.parse(text);
         const spaced = JSON.stringify(value, null, space);

@@ -54,8 +54,8 @@ class Point {
 }
 
 describe('encodeValue', () => {
-  test('round-trips any JSON value', () => {
-    fc.assert(
+  test('round-trips any JSON value', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ stringUnit: anyCharacter, maxDepth: 8 }), (value) => {
         const text = JSON.stringify(value);
         expect(encodeValue(value, limits)).toBe(text);
@@ -150,7 +150,9 @@ describe('encodeValue', () => {
 
   test('rejects a value that overflows the stack when the depth limit is very high', () => {
     const generous = { ...limits, valueBytes: 10_000_000, valueDepth: 2_000_000 };
-    const error = catchError(() => encodeValue(nestedArrays(1_000_000), generous));
+    // V8 serialises plain data without recursion. A `toJSON` method makes it recurse.
+    const value = { toJSON: () => nestedArrays(1_000_000) };
+    const error = catchError(() => encodeValue(value, generous));
     expect(error).toMatchObject({ code: 'VALUE_INVALID', cause: expect.any(RangeError) });
   });
 
@@ -212,8 +214,8 @@ describe('encodeRaw', () => {
     expect(error.message).toMatch(message);
   });
 
-  test('accepts any output of encodeValue', () => {
-    fc.assert(
+  test('accepts any output of encodeValue', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ stringUnit: anyCharacter }), (value) => {
         const bytes = encodeValue(value, limits);
         expect(encodeRaw(bytes, limits)).toEqual(bytes);

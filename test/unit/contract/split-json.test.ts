@@ -5,8 +5,8 @@ import { getPropertyText, splitJson } from '../../../src/contract/json-text.js';
 /** JSON text with a space after every comma and colon. */
 const anyJson = fc.json({ maxDepth: 4 }).map((text) => text.replace(/([,:])/g, '$1 '));
 
-test('splits an array into the unchanged texts of its items', () => {
-  fc.assert(
+test('splits an array into the unchanged texts of its items', async () => {
+  await fc.assert(
     fc.property(fc.array(anyJson), (items) => {
       expect(splitJson(`[${items.join(',')}]`)).toEqual(items);
     }),

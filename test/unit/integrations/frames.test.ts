@@ -19,14 +19,14 @@ function read(frames: readonly Frame[]): string[] {
   return lines;
 }
 
-test('lines of any length arrive whole', () => {
+test('lines of any length arrive whole', async () => {
   // Lines that are much shorter than a frame, about as long, and several frames long.
   const lengths = fc.array(fc.constantFrom(0, 5, 16_382, 16_383, 40_000), { maxLength: 12 });
   const property = fc.property(lengths, (sizes) => {
     const lines = sizes.map((size, i) => i.toString(36) + 'x'.repeat(size));
     return read(write(lines)).join() === lines.join();
   });
-  fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });
 
 test.each([

@@ -59,7 +59,7 @@ describe('merge', () => {
     );
   });
 
-  test('never loses a change of either side, unless it reports a conflict', () => {
+  test('never loses a change of either side, unless it reports a conflict', async () => {
     const names = ['a', 'b', 'c'];
     const record = fc.dictionary(fc.constantFrom(...names), fc.nat(2), { noNullPrototype: true });
     const property = fc.property(record, record, record, (base, mine, theirs) => {
@@ -73,7 +73,7 @@ describe('merge', () => {
         expect((merged as Record<string, unknown>)[name]).toBe(expected);
       }
     });
-    fc.assert(property, { numRuns: 1000 });
+    await fc.assert(property, { numRuns: 1000 });
   });
 });
 

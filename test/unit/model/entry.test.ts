@@ -35,8 +35,8 @@ const entry = fc
 const same = (a: Entry, b: Entry): boolean => isSameDot(a, b) && isSameWrite(a, b);
 
 describe('the order of writes', () => {
-  test('is total and antisymmetric', () => {
-    fc.assert(
+  test('is total and antisymmetric', async () => {
+    await fc.assert(
       fc.property(entry, entry, (a, b) => {
         const forward = Math.sign(compareEntries(a, b));
         const backward = Math.sign(compareEntries(b, a));
@@ -47,8 +47,8 @@ describe('the order of writes', () => {
     );
   });
 
-  test('is transitive', () => {
-    fc.assert(
+  test('is transitive', async () => {
+    await fc.assert(
       fc.property(entry, entry, entry, (a, b, c) => {
         const [x, y, z] = [a, b, c].sort(compareEntries) as [Entry, Entry, Entry];
         expect(compareEntries(x, y)).toBeLessThanOrEqual(0);
@@ -74,8 +74,8 @@ describe('the order of writes', () => {
     expect(compareEntries(vary({ value: '1' }), base)).not.toBe(0);
   });
 
-  test('makes exactly one of two different writes win under lww', () => {
-    fc.assert(
+  test('makes exactly one of two different writes win under lww', async () => {
+    await fc.assert(
       fc.property(entry, entry, (a, b) => {
         expect(getPolicy('lww')).toBe(lww);
         const admitted = [lww.admit([b], a), lww.admit([a], b)].filter(Boolean);
@@ -109,8 +109,8 @@ describe('the checksum of an entry', () => {
     expect(highBits(getChecksum({ value: null, context }))).toBe(highBits(crc32(context.hash())));
   });
 
-  test('distinguishes a value from a tombstone, for any value and context', () => {
-    fc.assert(
+  test('distinguishes a value from a tombstone, for any value and context', async () => {
+    await fc.assert(
       fc.property(fc.json(), fc.option(fc.nat()), (json, seq) => {
         const fields = { ...base };
         if (seq !== null) fields.context = new VersionVector([[base.writerId, [1, seq + 1]]]);

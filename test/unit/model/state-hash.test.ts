@@ -41,8 +41,8 @@ function hashToBytes(summand: Summand): Uint8Array {
 }
 
 describe('SetHash', () => {
-  test('is the sum of its members modulo 2^128, in any order', () => {
-    fc.assert(
+  test('is the sum of its members modulo 2^128, in any order', async () => {
+    await fc.assert(
       fc.property(digests, (list) => {
         expect(toBigInt(sum(list).toBytes())).toBe(model(list));
         expect(sum([...list].reverse()).toText()).toBe(sum(list).toText());
@@ -50,8 +50,8 @@ describe('SetHash', () => {
     );
   });
 
-  test('remove() undoes add()', () => {
-    fc.assert(
+  test('remove() undoes add()', async () => {
+    await fc.assert(
       fc.property(digests, digests, (kept, removed) => {
         const setHash = sum([...removed, ...kept]);
         for (const item of removed) setHash.remove(readHash128(Buffer.from(item)));
@@ -60,8 +60,8 @@ describe('SetHash', () => {
     );
   });
 
-  test('adds and removes the hash of an entry', () => {
-    fc.assert(
+  test('adds and removes the hash of an entry', async () => {
+    await fc.assert(
       fc.property(fc.array(entry), entry, (others, added) => {
         const setHash = sum(others.map(hashToBytes));
         const before = setHash.toText();

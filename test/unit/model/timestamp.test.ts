@@ -14,8 +14,8 @@ const STAMP_MAX = 2n ** 64n - 1n;
 const anyStamp = fc.bigInt({ min: 0n, max: STAMP_MAX }).map((n) => n as Stamp);
 
 describe('stamps', () => {
-  test('the text form round-trips and sorts like the stamp', () => {
-    fc.assert(
+  test('the text form round-trips and sorts like the stamp', async () => {
+    await fc.assert(
       fc.property(anyStamp, anyStamp, (a, b) => {
         expect(stampToText(a) < stampToText(b)).toBe(a < b);
         expect(stampFromText(stampToText(a))).toBe(a);
@@ -26,8 +26,8 @@ describe('stamps', () => {
     }
   });
 
-  test('the next stamp is greater than the last stamp and not behind the clock', () => {
-    fc.assert(
+  test('the next stamp is greater than the last stamp and not behind the clock', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: STAMP_MAX - 1n }), fc.nat(2 ** 31), (last, now) => {
         const next = nextStamp(last as Stamp, now);
         expect(next).toBeGreaterThan(last);

@@ -187,7 +187,7 @@ test('rejects a request with too many headers, because further headers may have 
   expect(checkOrigin(['Host', 'localhost', ...filler(MAX_HEADERS)]).ok).toBe(false);
 });
 
-test('never throws and never accepts an unknown origin, for any headers', () => {
+test('never throws and never accepts an unknown origin, for any headers', async () => {
   const name = fc.constantFrom('Host', 'Origin', 'Sec-Fetch-Site', 'Referer', 'X');
   const value = fc.oneof(
     fc.string({ unit: anyCharacter }),
@@ -195,7 +195,7 @@ test('never throws and never accepts an unknown origin, for any headers', () => 
     fc.domain(),
     fc.constant('localhost'),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(name, value)), (headers) => {
       const origins = headers.filter(([key]) => key === 'Origin');
       const result = checkOrigin(headers.flat());

@@ -23,8 +23,8 @@ const TYPE = {
 const O = 'o'.repeat(21) as WriterId;
 
 describe('messages', () => {
-  test.each(Object.entries(MESSAGES))('%s round-trips', (type, arbitrary) => {
-    fc.assert(
+  test.each(Object.entries(MESSAGES))('%s round-trips', async (type, arbitrary) => {
+    await fc.assert(
       fc.property(arbitrary, (sent) => {
         const bytes = encodeMessage(sent);
         const read = decodeMessage(bytes);
@@ -47,8 +47,8 @@ describe('messages', () => {
 });
 
 describe('text fields', () => {
-  test('rejects a name with control characters, which could forge log lines', () => {
-    const [hello] = fc.sample(MESSAGES.hello, 1);
+  test('rejects a name with control characters, which could forge log lines', async () => {
+    const [hello] = await fc.sample(MESSAGES.hello, { numRuns: 1 });
     const forged = { ...hello, name: 'x\u001b[2J\nready' };
     const bytes = encodeMessage(forged as Parameters<typeof encodeMessage>[0]);
     expect(() => decodeMessage(bytes)).toThrow(/control characters/);
@@ -71,15 +71,17 @@ function decodeOrRefuse(bytes: Uint8Array): void {
 }
 
 describe('hostile bytes', () => {
-  test('random bytes decode or throw MalformedMessage', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), decodeOrRefuse), { numRuns: scaleRuns(2000) });
+  test('random bytes decode or throw MalformedMessage', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), decodeOrRefuse), {
+      numRuns: scaleRuns(2000),
+    });
   });
 
-  test('random bytes after a valid prefix decode or throw MalformedMessage', () => {
+  test('random bytes after a valid prefix decode or throw MalformedMessage', async () => {
     const listHeader = fc.constantFrom(0x92, 0x95, 0x98, 0x9a, 0xdc);
     const typeNumber = fc.integer({ min: 1, max: 21 });
     const head = fc.tuple(listHeader, typeNumber);
-    fc.assert(
+    await fc.assert(
       fc.property(head, fc.uint8Array({ maxLength: 100 }), (start, rest) =>
         decodeOrRefuse(new Uint8Array([...start, ...rest])),
       ),
@@ -87,8 +89,8 @@ describe('hostile bytes', () => {
     );
   });
 
-  test('rejects a truncated or extended message', () => {
-    fc.assert(
+  test('rejects a truncated or extended message', async () => {
+    await fc.assert(
       fc.property(message, (sent) => {
         const bytes = encodeMessage(sent);
         // The step grows with the length, so that long messages stay cheap.
@@ -100,8 +102,8 @@ describe('hostile bytes', () => {
     );
   });
 
-  test('a message with flipped bits decodes or throws MalformedMessage', () => {
-    fc.assert(
+  test('a message with flipped bits decodes or throws MalformedMessage', async () => {
+    await fc.assert(
       fc.property(message, fc.array(fc.nat(), { minLength: 1, maxLength: 4 }), (sent, flips) => {
         const bytes = Uint8Array.from(encodeMessage(sent));
         for (const flip of flips) {

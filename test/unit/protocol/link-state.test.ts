@@ -52,9 +52,9 @@ function findKeptLinks(self: PeerId, links: readonly Link[]): Link[] {
 }
 
 describe('two links to one peer', () => {
-  test('both peers keep the same link, in any order of handshakes', () => {
+  test('both peers keep the same link, in any order of handshakes', async () => {
     const age = fc.constantFrom(0, 1, 40, 4_999, 5_001, 60_000);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.boolean(),
         fc.boolean(),

@@ -39,8 +39,8 @@ const base: MemberRecord = {
 };
 
 describe('merging records of a member', () => {
-  test('is commutative, associative and idempotent', () => {
-    fc.assert(
+  test('is commutative, associative and idempotent', async () => {
+    await fc.assert(
       fc.property(sameMemberRecord, sameMemberRecord, sameMemberRecord, (a, b, c) => {
         expect(toPlainData(mergeRecord(a, b))).toEqual(toPlainData(mergeRecord(b, a)));
         const leftFirst = mergeRecord(mergeRecord(a, b), c);

@@ -84,11 +84,11 @@ describe('ClientDecoder', () => {
     ]);
   });
 
-  test('decodes deep nesting with an attachment, which overflows the stack of the default parser', () => {
+  test('decodes deep nesting with an attachment, which the default parser refuses', () => {
     const frame = `51-["set",[{"_placeholder":true,"num":0},${deepText}]]`;
     const reference = new Decoder();
     reference.add(frame);
-    expect(() => reference.add(Buffer.from('x'))).toThrow(RangeError);
+    expect(() => reference.add(Buffer.from('x'))).toThrow('nesting depth');
     expect(decode(frame, Buffer.from('x'))).toMatchObject([{ data: ['set', new Attachments(1)] }]);
   });
 

@@ -91,7 +91,7 @@ export async function runScenario(
   };
 
   const log: string[] = [];
-  for (const { action, actor, to, except, ...values } of drawSteps(domain, seed)) {
+  for (const { action, actor, to, except, ...values } of await drawSteps(domain, seed)) {
     const client = clients[actor] as TestClient;
     const io = client.socket.nsp.server;
     const result: unknown = await ACTIONS[action]({

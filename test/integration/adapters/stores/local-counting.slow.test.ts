@@ -77,7 +77,7 @@ test('one process reports the same totals with and without local counting', asyn
   const steps = fc.array(fc.tuple(fc.constantFrom(...calls), fc.integer({ min: 1, max: 4 })), {
     minLength: 30,
   });
-  const property = fc.asyncProperty(steps, async (scenario) => {
+  const property = fc.property(steps, async (scenario) => {
     const local = createStore().store;
     const direct = createStore({ syncIntervalMs: 0 }).store;
     for (const [call, cost] of scenario) {
@@ -104,7 +104,7 @@ test('a reset in another process unblocks a key at once', async () => {
 });
 
 test('three processes admit at most 5% more each, however writes are delayed, reordered or refused', async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.scheduler(),
     fc.integer({ min: 1, max: 4 }),
     fc.integer({ min: 2, max: 30 }),

@@ -60,7 +60,7 @@ const scenarios = fc.subarray(KEYS, { minLength: 1, maxLength: 3 }).chain((keys)
 });
 
 test.each(['counter', 'leader'])('random scenarios match the MemoryStore in a %s bucket', async (bucket) => {
-  const property = fc.asyncProperty(scenarios, async (steps) => {
+  const property = fc.property(scenarios, async (steps) => {
     const { ours, theirs } = createStores(bucket);
     for (const { call, key, concurrency } of steps) {
       if (call === 'wait') {
@@ -157,7 +157,7 @@ describe('@fastify/rate-limit', () => {
       const even = await serve({ ...options, store });
       const odd = await serve({ ...options, store });
       const theirs = await serve(options);
-      const paths = fc.sample(fc.constantFrom(...PATHS, 'wait'), { seed: SEED, numRuns: 200 });
+      const paths = await fc.sample(fc.constantFrom(...PATHS, 'wait'), { seed: SEED, numRuns: 200 });
       for (const [index, path] of paths.entries()) {
         const ours = index % 2 === 0 ? even : odd;
         if (path === 'wait') clock.advance(STEP_MS);

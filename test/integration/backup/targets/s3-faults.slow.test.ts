@@ -198,8 +198,3 @@ test.each([
   expect(error).toMatchObject({ hint: expect.stringContaining(hint) });
   expect(inspect(error)).not.toContain('the-token');
 });
-
-test('a client leaves the environment of the application unchanged', async () => {
-  await serve(() => undefined);
-  expect(Object.keys(process.env)).not.toContain('AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED');
-});

@@ -22,7 +22,7 @@ test('keys with one hash tag share a shard, and other keys spread evenly', () =>
   expect(counts.filter((count) => Math.abs(count - 1000) > 120)).toEqual([]);
 });
 
-test('merged pages return every key once and in order, whatever the size of each page', () => {
+test('merged pages return every key once and in order, whatever the size of each page', async () => {
   const keyLists = fc.uniqueArray(fc.string({ minLength: 1 }), { maxLength: 40 });
   const size = fc.integer({ min: 1, max: 6 });
   const property = fc.property(keyLists, size, size, fc.boolean(), (keys, limit, shardLimit, reverse) => {
@@ -46,7 +46,7 @@ test('merged pages return every key once and in order, whatever the size of each
     } while (after !== undefined);
     expect(found).toEqual(sorted);
   });
-  fc.assert(property, { numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
 });
 
 test('a read that finds the link of its shard congested is repeated, but a write is not', async () => {

@@ -9,7 +9,6 @@ import { JWT_CLAIMS } from '../../../tools/jwt-signer.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { Proxy } from '../../../tools/proxy.js';
 import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
-import { toArray } from '../../../tools/to-array.js';
 import type { Site } from './site.js';
 
 export const LEADER_BUCKET = 'todos';
@@ -58,7 +57,7 @@ export class SecurePeer {
   /** Returns what this peer has of a user, without the prefix and the receipts. */
   async readValues(user: string, bucket: string): Promise<Record<string, Json>> {
     const prefix = `${user}/`;
-    const entries = await toArray(this.admin.entries({ bucket, prefix }));
+    const entries = await Array.fromAsync(this.admin.entries({ bucket, prefix }));
     const pairs = entries.map(({ key, value }) => [key.slice(prefix.length), value] as const);
     return Object.fromEntries(pairs.filter(([key]) => !key.startsWith('~receipt/')));
   }

@@ -2,9 +2,9 @@ import { expect, test } from '@jest/globals';
 import fc from '../../../tools/properties.js';
 import { RecencyMap } from '../../../../src/client/cache/recency-map.js';
 
-test('knows the least recently used key after any sequence of calls', () => {
+test('knows the least recently used key after any sequence of calls', async () => {
   const call = fc.tuple(fc.constantFrom('get', 'set', 'delete'), fc.constantFrom('a', 'b', 'c', 'd'));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call, { minLength: 20 }), (calls) => {
       const map = new RecencyMap<number>();
       const oldestFirst = new Set<string>();

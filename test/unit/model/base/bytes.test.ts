@@ -13,8 +13,8 @@ const text = fc.oneof(
 );
 
 describe('bytes', () => {
-  test('compareUtf8 orders strings by their UTF-8 bytes', () => {
-    fc.assert(
+  test('compareUtf8 orders strings by their UTF-8 bytes', async () => {
+    await fc.assert(
       fc.property(text, text, (a, b) => {
         const byteOrder = Buffer.compare(Buffer.from(a), Buffer.from(b));
         expect(Math.sign(compareUtf8(a, b))).toBe(Math.sign(byteOrder));

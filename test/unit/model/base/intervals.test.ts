@@ -34,8 +34,8 @@ function expectSame(set: Intervals, model: Iterable<number>): void {
 }
 
 describe('intervals', () => {
-  test('within and overlaps agree with a Set', () => {
-    fc.assert(
+  test('within and overlaps agree with a Set', async () => {
+    await fc.assert(
       fc.property(ranges.map(build), ranges.map(build), (a, b) => {
         const common = [...a.model].filter((n) => b.model.has(n));
         expect(intervals.within(a.set, b.set)).toBe(common.length === a.model.size);
@@ -45,8 +45,8 @@ describe('intervals', () => {
     );
   });
 
-  test('add, has, count, highest and prefix agree with a Set', () => {
-    fc.assert(
+  test('add, has, count, highest and prefix agree with a Set', async () => {
+    await fc.assert(
       fc.property(ranges, (list) => {
         const { set, model } = build(list);
         expectSame(set, model);
@@ -60,8 +60,8 @@ describe('intervals', () => {
     );
   });
 
-  test('union, subtract and atLeast agree with a Set', () => {
-    fc.assert(
+  test('union, subtract and atLeast agree with a Set', async () => {
+    await fc.assert(
       fc.property(ranges, ranges, fc.integer({ min: 0, max: 70 }), (listA, listB, from) => {
         const a = build(listA);
         const b = build(listB);

@@ -75,8 +75,8 @@ describe('a call needs the rows', () => {
 });
 
 describe('a session token', () => {
-  test('round-trips, and needs no escaping in a cookie or a URL', () => {
-    fc.assert(
+  test('round-trips, and needs no escaping in a cookie or a URL', async () => {
+    await fc.assert(
       fc.property(anyRows, fc.boolean(), (rows, hasDroppedWrites) => {
         const session = addRows({ ...EMPTY, hasDroppedWrites }, rows);
         const token = toToken(session);
@@ -86,8 +86,8 @@ describe('a session token', () => {
     );
   });
 
-  test('is rejected if it is truncated or one character differs', () => {
-    fc.assert(
+  test('is rejected if it is truncated or one character differs', async () => {
+    await fc.assert(
       fc.property(anyToken, fc.nat(), (token, n) => {
         const at = n % token.length;
         const replacement = token[at] === '1' ? '2' : '1';

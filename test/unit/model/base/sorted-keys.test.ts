@@ -42,19 +42,19 @@ function play(steps: readonly Step[]): void {
 
 const keyIndex = fc.integer({ min: 0, max: KEYS.length - 1 });
 
-test('returns keys in UTF-8 byte order after additions and removals', () => {
+test('returns keys in UTF-8 byte order after additions and removals', async () => {
   const few = fc.tuple(fc.constantFrom('put', 'remove', 'read'), fc.integer({ min: 0, max: 9 }));
-  fc.assert(fc.property(fc.array(few, { maxLength: 60 }), (steps) => play(steps as Step[])));
+  await fc.assert(fc.property(fc.array(few, { maxLength: 60 }), (steps) => play(steps as Step[])));
 });
 
-test('keeps the order across several blocks', () => {
+test('keeps the order across several blocks', async () => {
   const run = fc.record({
     what: fc.constantFrom('put', 'remove'),
     from: keyIndex,
     count: fc.integer({ min: 1, max: 1_500 }),
     read: keyIndex,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(run, { maxLength: 8 }), (runs) => {
       const steps = runs.flatMap(({ what, from, count, read }): Step[] => [
         ...Array.from({ length: count }, (_, i) => [what, (from + i) % KEYS.length] as Step),

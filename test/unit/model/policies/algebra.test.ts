@@ -47,8 +47,8 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
     return survivors.join() === dotToText(a);
   };
 
-  test('is commutative and idempotent', () => {
-    fc.assert(
+  test('is commutative and idempotent', async () => {
+    await fc.assert(
       fc.property(
         entries.chain((list) => fc.tuple(fc.constant(list), shuffledTwice(list))),
         ([list, shuffled]) => {
@@ -62,8 +62,8 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
     );
   });
 
-  test('is associative: merging partial states equals applying all writes', () => {
-    fc.assert(
+  test('is associative: merging partial states equals applying all writes', async () => {
+    await fc.assert(
       fc.property(entries, fc.nat(), fc.nat(), (list, x, y) => {
         // A random suffix and a random prefix of the writes, which may overlap.
         const a = list.slice(x % (list.length + 1));
@@ -77,8 +77,8 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
     );
   });
 
-  test(`a superseding write is always ${policy.superseder}`, () => {
-    fc.assert(
+  test(`a superseding write is always ${policy.superseder}`, async () => {
+    await fc.assert(
       fc.property(entry, entry, (a, b) => {
         fc.pre(dotToText(a) !== dotToText(b) && isSuperseder(a, b));
         const expectedOrder = policy.superseder === 'newer' ? 1 : -1;
@@ -89,8 +89,8 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
     );
   });
 
-  test('picks the same winner among two writes that share a dot, whichever arrives first', () => {
-    fc.assert(
+  test('picks the same winner among two writes that share a dot, whichever arrives first', async () => {
+    await fc.assert(
       fc.property(entry, entry, (a, b) => {
         const twin = sealEntry({ ...b, writerId: a.writerId, seq: a.seq });
         const cell = fold(policy, [a, twin]);
@@ -101,8 +101,8 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
     );
   });
 
-  test('does not modify the cell that it is given', () => {
-    fc.assert(
+  test('does not modify the cell that it is given', async () => {
+    await fc.assert(
       fc.property(entries, entry, (list, next) => {
         const cell = Object.freeze([...fold(policy, list)]);
         const before = listDots(cell);

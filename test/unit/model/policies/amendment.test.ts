@@ -24,7 +24,7 @@ const write = (seq: number, value: string | null, amends?: number): Entry =>
 const admitAll = (entries: readonly Entry[]): Cell =>
   entries.reduce<Cell>((cell, entry) => lww.admit(cell, entry) ?? cell, []);
 
-test('sets, deletes, renewals and invalidations converge in any order, even if they refer to forged versions', () => {
+test('sets, deletes, renewals and invalidations converge in any order, even if they refer to forged versions', async () => {
   const drawn = fc.tuple(
     fc.constantFrom('1', null),
     fc.option(fc.integer({ min: 1, max: 9 }), { nil: undefined }),
@@ -36,7 +36,7 @@ test('sets, deletes, renewals and invalidations converge in any order, even if t
     const shuffled = fc.shuffledSubarray(entries, { minLength: entries.length });
     return fc.tuple(fc.constant(entries), shuffled);
   });
-  fc.assert(
+  await fc.assert(
     fc.property(historiesWithShuffle, ([entries, shuffled]) => {
       expect(admitAll([...shuffled, ...shuffled])).toEqual(admitAll(entries));
     }),

@@ -21,8 +21,8 @@ const writes = fc.array(write.map(sealEntry));
 const admitAll = (cell: Cell, entries: readonly Entry[]): Cell =>
   entries.reduce((current, entry) => counter.admit(current, entry) ?? current, cell);
 
-test('adding concurrent totals in one step equals admitting each of them', () => {
-  fc.assert(
+test('adding concurrent totals in one step equals admitting each of them', async () => {
+  await fc.assert(
     fc.property(writes, writes, (stored, incoming) => {
       const cell = admitAll([], stored);
       const concurrent = counter.findConcurrent?.(cell, incoming) ?? [];

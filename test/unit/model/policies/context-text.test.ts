@@ -24,8 +24,8 @@ const context = fc
 const invalid = expect.objectContaining({ code: 'ARGUMENT_INVALID' }) as object;
 
 describe('the text of a context', () => {
-  test('round-trips and is URL-safe', () => {
-    fc.assert(
+  test('round-trips and is URL-safe', async () => {
+    await fc.assert(
       fc.property(context, (written) => {
         const text = contextToText(written);
         expect(encodeURIComponent(text)).toBe(text);
@@ -36,8 +36,8 @@ describe('the text of a context', () => {
     );
   });
 
-  test('is rejected if it is truncated or modified', () => {
-    fc.assert(
+  test('is rejected if it is truncated or modified', async () => {
+    await fc.assert(
       fc.property(
         context,
         fc.nat(),
@@ -61,8 +61,8 @@ describe('the text of a context', () => {
     },
   );
 
-  test('is rejected if it is a random string, even valid base64url', () => {
-    fc.assert(
+  test('is rejected if it is a random string, even valid base64url', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),

@@ -120,7 +120,7 @@ describe('a counter', () => {
     expect(counter.prepare([largest], incrementBy(-1), STATE)).toBeDefined();
   });
 
-  test('a malformed total is treated as 0 and does not block increments', () => {
+  test('a malformed total is treated as 0 and does not block increments', async () => {
     const hostile = [
       '',
       '1',
@@ -144,14 +144,14 @@ describe('a counter', () => {
       const next = counter.prepare([total(text)], incrementBy(1), STATE)?.value ?? '';
       expect(parseTotal(next)).toMatchObject({ total: 1, base: 0, takenOver: [] });
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         expect(Number.isSafeInteger(parseTotalValue(text))).toBe(true);
       }),
     );
   });
 
-  test('a total round-trips through its JSON form', () => {
+  test('a total round-trips through its JSON form', async () => {
     const former = fc.record({
       writerId: fc.constantFrom(WRITER_ID, OTHER),
       seq: fc.maxSafeNat(),
@@ -162,7 +162,7 @@ describe('a counter', () => {
       base: fc.maxSafeInteger(),
       takenOver: fc.array(former),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, (value) => {
         expect(parseTotal(formatTotal(value))).toEqual(value);
       }),

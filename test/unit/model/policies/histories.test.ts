@@ -23,8 +23,8 @@ const unique = (entries: readonly Entry[]): Entry[] => [...new Set(entries)];
 describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (name) => {
   const policy = getPolicy(name);
 
-  test('keeps exactly the writes that no other writer had seen, regardless of order and duplicates', () => {
-    fc.assert(
+  test('keeps exactly the writes that no other writer had seen, regardless of order and duplicates', async () => {
+    await fc.assert(
       fc.property(commands(), picks, (list, order) => {
         const world = play(policy, list);
         for (const index of KEYS) {
@@ -41,8 +41,8 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
     );
   });
 
-  test('merging two partial states equals applying all their writes', () => {
-    fc.assert(
+  test('merging two partial states equals applying all their writes', async () => {
+    await fc.assert(
       fc.property(commands(), picks, picks, (list, x, y) => {
         const all = underKey(play(policy, list), 0);
         const a = pickWrites(all, x);
@@ -56,8 +56,8 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
     );
   });
 
-  test('a write never supersedes a newer write', () => {
-    fc.assert(
+  test('a write never supersedes a newer write', async () => {
+    await fc.assert(
       fc.property(commands(), (list) => {
         const world = play(policy, list);
         for (const entry of world.log) {
@@ -68,11 +68,11 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
     );
   });
 
-  test('every covered write is current, superseded by a current write, or within the GC watermark', () => {
+  test('every covered write is current, superseded by a current write, or within the GC watermark', async () => {
     const check = (world: ModelCluster): void => {
       for (const replica of world.replicas) expect(world.lost(replica)).toEqual([]);
     };
-    fc.assert(
+    await fc.assert(
       fc.property(commands(), (list) => {
         play(policy, list, { drops: true, check });
       }),
@@ -80,8 +80,8 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
     );
   });
 
-  test('collecting tombstones revives nothing, and all replicas converge', () => {
-    fc.assert(
+  test('collecting tombstones revives nothing, and all replicas converge', async () => {
+    await fc.assert(
       fc.property(commands(), (list) => {
         const world = play(policy, list, { drops: true });
         world.heal();
@@ -100,8 +100,8 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
 });
 
 describe.each(['siblings', 'set'] as const)('contexts under %s', (name) => {
-  test('cover exactly the writes of their key that the writer had seen', () => {
-    fc.assert(
+  test('cover exactly the writes of their key that the writer had seen', async () => {
+    await fc.assert(
       fc.property(commands(), (list) => {
         const world = play(getPolicy(name), list);
         for (const entry of world.log) {
@@ -116,8 +116,8 @@ describe.each(['siblings', 'set'] as const)('contexts under %s', (name) => {
   });
 });
 
-test('without deletes the value of a counter is the sum of all increments', () => {
-  fc.assert(
+test('without deletes the value of a counter is the sum of all increments', async () => {
+  await fc.assert(
     fc.property(commands(), (list) => {
       const world = play(getPolicy('counter'), list, { deletes: false });
       const sums = KEYS.map((index) =>
@@ -135,10 +135,10 @@ test('without deletes the value of a counter is the sum of all increments', () =
   );
 });
 
-test('the value of a counter is the sum of the increments that no delete has seen', () => {
+test('the value of a counter is the sum of the increments that no delete has seen', async () => {
   const kind = fc.constantFrom('increment', 'increment', 'delete', 'receive', 'receive');
   const step = fc.record({ kind, at: fc.nat(2), pick: fc.nat(999) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const world = new ModelCluster(getPolicy('counter'), 3);
       for (const { kind: action, at, pick } of steps) {

@@ -41,9 +41,9 @@ describe('a set', () => {
     );
   });
 
-  test('a member key encodes the set and the member', () => {
+  test('a member key encodes the set and the member', async () => {
     const key = fc.string({ unit: anyCharacter }).filter((text) => !text.includes('\u0000'));
-    fc.assert(
+    await fc.assert(
       fc.property(key, fc.string({ unit: anyCharacter }), (k, member) => {
         expect(splitSetMemberKey(toSetMemberKey(k, member))).toEqual({ key: k, member });
       }),

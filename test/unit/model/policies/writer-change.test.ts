@@ -130,8 +130,8 @@ const liveWriterIds = (world: ModelCluster, index: number): string[] => {
 };
 
 describe('a store that is restored from an old copy', () => {
-  test('no increment is lost or counted twice', () => {
-    fc.assert(
+  test('no increment is lost or counted twice', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const { world, writes } = play('counter', list, { deletes: false });
         for (const index of [0, 1]) {
@@ -147,8 +147,8 @@ describe('a store that is restored from an old copy', () => {
     );
   });
 
-  test.each(['counter', 'siblings', 'set'] as const)('under %s, all replicas converge', (name) => {
-    fc.assert(
+  test.each(['counter', 'siblings', 'set'] as const)('under %s, all replicas converge', async (name) => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const { world } = play(name, list, { deletes: true });
         for (const index of [0, 1]) {
@@ -167,8 +167,8 @@ describe('a store that is restored from an old copy', () => {
 
   test.each(['siblings', 'set'] as const)(
     'under %s, no concurrent write is lost and no superseded write reappears',
-    (name) => {
-      fc.assert(
+    async (name) => {
+      await fc.assert(
         fc.property(steps, (list) => {
           const { world } = play(name, list, { deletes: true });
           for (const index of [0, 1]) {

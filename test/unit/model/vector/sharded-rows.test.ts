@@ -49,8 +49,8 @@ function compare(a: Modelled, b: Modelled): void {
 }
 
 describe('large version vectors', () => {
-  test('behave like sets of dots, although copies share their shards', () => {
-    fc.assert(
+  test('behave like sets of dots, although copies share their shards', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 20, maxLength: 40 }), (changes) => {
         const all = [0, 1, 2].map((): Modelled => {
           const vector = new VersionVector(Array.from({ length: WRITERS }, (_, n) => [writer(n), [1, 1]]));

@@ -26,8 +26,8 @@ const all = WRITER_IDS.flatMap((writerId) =>
 );
 
 describe('a version vector', () => {
-  test('merge is commutative, associative and idempotent', () => {
-    fc.assert(
+  test('merge is commutative, associative and idempotent', async () => {
+    await fc.assert(
       fc.property(dots, dots, dots, (x, y, z) => {
         const a = buildVector(x);
         const b = buildVector(y);
@@ -40,8 +40,8 @@ describe('a version vector', () => {
     );
   });
 
-  test('covers, minus, within and count agree with a Set', () => {
-    fc.assert(
+  test('covers, minus, within and count agree with a Set', async () => {
+    await fc.assert(
       fc.property(dots, dots, (x, y) => {
         const a = buildVector(x);
         const b = buildVector(y);
@@ -60,8 +60,8 @@ describe('a version vector', () => {
     );
   });
 
-  test('equals another vector exactly when both cover the same dots', () => {
-    fc.assert(
+  test('equals another vector exactly when both cover the same dots', async () => {
+    await fc.assert(
       fc.property(dots, dots, (x, y) => {
         const a = buildVector(x);
         const b = buildVector(y);
@@ -72,8 +72,8 @@ describe('a version vector', () => {
     );
   });
 
-  test('has the same hash regardless of insertion order', () => {
-    fc.assert(
+  test('has the same hash regardless of insertion order', async () => {
+    await fc.assert(
       fc.property(dots, fc.integer(), (x, turn) => {
         const cut = turn % Math.max(x.length, 1);
         const shifted = [...x.slice(cut), ...x.slice(0, cut)].reverse();
@@ -105,8 +105,8 @@ describe('a version vector', () => {
     expect(copy.toText()).toBe(`${'a'.repeat(21)}:1-1;`);
   });
 
-  test('can be built from dots in any order, with duplicates', () => {
-    fc.assert(
+  test('can be built from dots in any order, with duplicates', async () => {
+    await fc.assert(
       fc.property(dots, (x) => {
         expect(VersionVector.fromDots(x).toText()).toBe(buildVector(x).toText());
       }),

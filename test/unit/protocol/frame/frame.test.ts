@@ -37,9 +37,9 @@ describe('a frame', () => {
     },
   );
 
-  test('is built from the writes of other frames by copying the bytes of their values', () => {
-    fc.assert(
-      fc.property(ops, fc.infiniteStream(fc.boolean()), (list, isKept) => {
+  test('is built from the writes of other frames by copying the bytes of their values', async () => {
+    await fc.assert(
+      fc.property(ops, fc.iterator(fc.boolean()), (list, isKept) => {
         const sources: Frame[] = [];
         for (let i = 0; i < list.length; i += 3) {
           const group = list.slice(i, i + 3).map(sealEntry);
@@ -59,8 +59,8 @@ describe('a frame', () => {
     );
   });
 
-  test('returns its writes, both before and after it is parsed from bytes', () => {
-    fc.assert(
+  test('returns its writes, both before and after it is parsed from bytes', async () => {
+    await fc.assert(
       fc.property(ops, (list) => {
         const frames = buildFrames(DEFAULT_BUCKET, list.map(sealEntry));
         const opened = frames.map(({ bytes }) => Frame.open(bytes));
@@ -76,8 +76,8 @@ describe('a frame', () => {
     );
   });
 
-  test('reads the same writes from its source after it is unloaded', () => {
-    fc.assert(
+  test('reads the same writes from its source after it is unloaded', async () => {
+    await fc.assert(
       fc.property(frame, fc.nat(50), (built, at) => {
         const file = Buffer.concat([Buffer.alloc(at, 7), built.bytes]);
         const source: FrameSource = {
@@ -129,8 +129,8 @@ describe('a frame', () => {
     expect(twice.length - named.length).toBe(ROW_BYTES + ',"k"'.length + secondContextBytes);
   });
 
-  test('takes at most three times the estimated size of its writes, plus fixed overhead', () => {
-    fc.assert(
+  test('takes at most three times the estimated size of its writes, plus fixed overhead', async () => {
+    await fc.assert(
       fc.property(ops, (list) => {
         const countEscapeCharacters = (key: string): number => JSON.stringify(key).length - `"${key}"`.length;
         const escapes = list.reduce((sum, { key }) => sum + countEscapeCharacters(key), 0);

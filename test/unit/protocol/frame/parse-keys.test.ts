@@ -2,9 +2,9 @@ import { expect, test } from '@jest/globals';
 import fc from '../../../tools/properties.js';
 import { parseKeys } from '../../../../src/protocol/frame/parse-keys.js';
 
-test('parses keys that resemble the syntax of their list', () => {
+test('parses keys that resemble the syntax of their list', async () => {
   const key = fc.constantFrom('a', ',', ',,', '[', ']', '"', '","', '\\', 'é', '\n', '', 'a'.repeat(13));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(key, { maxLength: 4 }), (keys) => {
       expect(parseKeys(JSON.stringify(keys))).toEqual(keys);
     }),

@@ -43,20 +43,23 @@ describe('MissingEntries', () => {
   const write = fc.record({ writer: fc.nat(4), seq: fc.integer({ min: 1, max: 6 }) });
   const rounds = fc.array(fc.record({ writes: fc.array(write), size: fc.nat(4) }));
 
-  test.each(['newer', 'older'] as const)('sees the writes between two scans, %s first', (superseder) => {
-    fc.assert(
-      fc.property(rounds, (list) => {
-        const store = new ScannedStore(superseder);
-        for (const { writes, size } of list) {
-          for (const { writer, seq } of writes) store.write(writer, seq, `k${writer + 2 * seq}`);
-          const current = [...store.index.all(DEFAULT_BUCKET)].flat().sort(compareWrites);
-          const missing = current.filter((entry) => !store.covered.covers(entry));
-          if (superseder === 'newer') missing.reverse();
-          expect(store.readChunk(size)).toEqual(missing.slice(0, size).map(dotToText));
-        }
-      }),
-    );
-  });
+  test.each(['newer', 'older'] as const)(
+    'sees the writes between two scans, %s first',
+    async (superseder) => {
+      await fc.assert(
+        fc.property(rounds, (list) => {
+          const store = new ScannedStore(superseder);
+          for (const { writes, size } of list) {
+            for (const { writer, seq } of writes) store.write(writer, seq, `k${writer + 2 * seq}`);
+            const current = [...store.index.all(DEFAULT_BUCKET)].flat().sort(compareWrites);
+            const missing = current.filter((entry) => !store.covered.covers(entry));
+            if (superseder === 'newer') missing.reverse();
+            expect(store.readChunk(size)).toEqual(missing.slice(0, size).map(dotToText));
+          }
+        }),
+      );
+    },
+  );
 
   test('does not visit every past writer for every chunk', () => {
     const writers = 200;

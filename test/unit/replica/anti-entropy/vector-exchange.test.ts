@@ -77,9 +77,9 @@ describe('vector patches', () => {
     expect(receive(message)).toBe('b:1-5');
   });
 
-  test('always reconstruct the vector of the sender, after any changes', () => {
+  test('always reconstruct the vector of the sender, after any changes', async () => {
     const act = fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.integer({ min: 1, max: 9 }), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(act, { maxLength: 4 }), { maxLength: 6 }), (rounds) => {
         const { own, send, receive } = createExchange('');
         for (const acts of rounds) {

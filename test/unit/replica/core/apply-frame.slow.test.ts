@@ -123,7 +123,7 @@ function appendWrites(policy: PolicyName, { writer, writes }: RemoteFrame, histo
 describe('a received frame', () => {
   const policies = POLICIES.filter((policy) => policy !== 'leader');
 
-  test.each(policies)('has the same effects as its single writes, under the policy %s', (policy) => {
+  test.each(policies)('has the same effects as its single writes, under the policy %s', async (policy) => {
     const run = (turns: RemoteFrame[][]): unknown => {
       const subject = new TestReplica({ buckets: { [BUCKET]: { policy } } });
       const link = subject.connect('A');
@@ -135,7 +135,7 @@ describe('a received frame', () => {
       expect(subject.closes).toEqual([]);
       return [effects, describeState(subject)];
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(remoteFrame, { maxLength: 3 }), { maxLength: 4 }), (turns) => {
         const byFrame = run(turns);
         const spy = jest
@@ -194,8 +194,8 @@ describe('blind local writes', () => {
     { remote: null, ops: [put, put], skew: -60_500 as const },
   ];
 
-  test('have the same effects as writes that the policy prepares', () => {
-    fc.assert(
+  test('have the same effects as writes that the policy prepares', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 4 }), (steps) => {
         const run = ({ hasBlindWrites }: { hasBlindWrites: boolean }): unknown => {
           const subject = new TestReplica();

@@ -7,9 +7,9 @@ import { computeMedianOffset } from '../../../../src/replica/core/clock-offset.j
 const DRIFT = 60_000;
 
 describe('HybridClock', () => {
-  test('never goes back, however the wall clock jumps', () => {
+  test('never goes back, however the wall clock jumps', async () => {
     const jumps = fc.array(fc.integer({ min: 0, max: 2 ** 42 }), { minLength: 1, maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(jumps, (walls) => {
         const clock = new HybridClock(STAMP_ZERO, DRIFT);
         let last = STAMP_ZERO;
@@ -73,9 +73,9 @@ describe('computeMedianOffset', () => {
     expect(computeMedianOffset(neighbours)).toBe(expected);
   });
 
-  test('never exceeds the offset that half of the neighbours report', () => {
+  test('never exceeds the offset that half of the neighbours report', async () => {
     const offset = fc.integer({ min: -1e6, max: 1e6 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(offset, { minLength: 1, maxLength: 9 }), (neighbours) => {
         const own = computeMedianOffset(neighbours);
         if (own === 0) return;

@@ -41,7 +41,7 @@ const applyPuts = ({ puts }: StoreBatch, before: ReadonlyMap<string, string>): M
 };
 
 describe('the store batch of a turn', () => {
-  test('includes frames only when they are equivalent to its puts', () => {
+  test('includes frames only when they are equivalent to its puts', async () => {
     // Counts the batches with frames, to prove that the check has examined some.
     let framed = 0;
     const check = (policy: 'lww' | 'siblings', turns: readonly TurnAction[][]): void => {
@@ -78,7 +78,7 @@ describe('the store batch of a turn', () => {
         held = next;
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom('lww', 'siblings'),
         fc.array(fc.array(turnAction, { maxLength: 3 }), { maxLength: 6 }),

@@ -103,8 +103,8 @@ function createSide(
 }
 
 describe.each(POLICIES)('%s', (policy) => {
-  test('two sides with equal vectors converge, whichever writes they lost', () => {
-    fc.assert(
+  test('two sides with equal vectors converge, whichever writes they lost', async () => {
+    await fc.assert(
       fc.property(
         fc.array(event, { minLength: 1, maxLength: MAX_EVENTS }),
         storedFlags,

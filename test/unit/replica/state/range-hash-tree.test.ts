@@ -28,10 +28,10 @@ const seq = fc.oneof(
 const dot = fc.tuple(fc.constantFrom('a', 'b'), seq);
 
 describe('RangeHashTree', () => {
-  test('hashes exactly the current entries, in total and in every block of every level', () => {
+  test('hashes exactly the current entries, in total and in every block of every level', async () => {
     const bound = dot.map(([, seqOfDot]) => seqOfDot);
     const steps = fc.array(dot, { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, bound, bound, (dots, firstBound, secondBound) => {
         const sums = new RangeHashTree();
         const held = new Map<string, Entry>();

@@ -13,8 +13,8 @@ const step = fc.record({
   cutoffMinute: fc.nat(12),
 });
 
-test('the TTL hash covers exactly the stored values that expire after the cutoff', () => {
-  fc.assert(
+test('the TTL hash covers exactly the stored values that expire after the cutoff', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const hash = new TtlHash();
       const stored: Entry[] = [];

@@ -36,14 +36,14 @@ class Pair {
   }
 }
 
-test('a range read equals a sorted array, whichever writes happen between the steps of the build', () => {
+test('a range read equals a sorted array, whichever writes happen between the steps of the build', async () => {
   const round = fc.record({
     change: fc.constantFrom('insert', 'remove'),
     from: fc.nat(POOL_SIZE),
     count: fc.nat(1_000),
     read: fc.option(fc.constantFrom(...PREFIXES), { freq: 2 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(round, { minLength: 2, maxLength: 8 }), (rounds) => {
       const pair = new Pair().insert(POOL_SIZE / 8, (3 * POOL_SIZE) / 4);
       for (const { change, from, count, read } of rounds) {
@@ -53,7 +53,7 @@ test('a range read equals a sorted array, whichever writes happen between the st
       }
       pair.compare('');
     }),
-    { numRuns: scaleRuns(60), unbiased: true },
+    { numRuns: scaleRuns(60), plugins: [fc.unbiased()] },
   );
 });
 

@@ -2,12 +2,12 @@ import { expect, test } from '@jest/globals';
 import fc, { scaleRuns } from '../../../tools/properties.js';
 import { SlotTable } from '../../../../src/storage/index/slot-table.js';
 
-test('a SlotTable returns the fields of every write that has not been forgotten', () => {
+test('a SlotTable returns the fields of every write that has not been forgotten', async () => {
   const step = fc.record({
     push: fc.integer({ min: 0, max: 9_000 }),
     forget: fc.double({ min: 0, max: 1, noNaN: true }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
       const table = new SlotTable();
       // Derive the fields of a slot from its number, with a multiplicative hash that uses all 32 bits.

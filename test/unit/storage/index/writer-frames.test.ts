@@ -19,9 +19,9 @@ const frameSpec = fc.record({
 const location = ({ first, length, segment }: FrameSpec): FrameLocation =>
   ({ frame: { first, last: first + length, stamp: () => 0n }, segment }) as unknown as FrameLocation;
 
-test('yields the entries of a range in order, even from overlapping frames', () => {
+test('yields the entries of a range in order, even from overlapping frames', async () => {
   const range = fc.tuple(fc.integer({ min: 1, max: 75 }), fc.integer({ min: 0, max: 30 }));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(frameSpec, { minLength: 1, maxLength: 30 }),
       fc.integer({ min: 0, max: 4 }),

@@ -152,8 +152,9 @@ test('isStillLinked is false for a file that was moved or replaced', async () =>
 
 testOnLinux('an unreadable block is returned as zeros', async () => {
   // Reading unmapped memory through /proc/self/mem fails like reading a bad sector. The read below starts in
-  // unmapped memory and ends in the first mapping, which is the executable.
-  const start = parseInt(readFileSync('/proc/self/maps', 'latin1'), 16);
+  // unmapped memory and ends in the first mapping of the executable.
+  const mappings = readFileSync('/proc/self/maps', 'utf8').split('\n');
+  const start = parseInt(mappings.find((line) => line.endsWith(process.execPath)) ?? '', 16);
   const memory = new DiskFileSystem('/proc/self');
   try {
     const bytes = memory.read('mem', start - 5000, 5004);
