@@ -3,13 +3,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { isWildcardHost, isLoopbackHost } from '../../model/base/address-checks.js';
 import { RumeurError } from '../../model/base/errors.js';
-import {
-  type ListenAddress,
-  HttpMux,
-  type HttpMuxOptions,
-  ignoreUpgradeOffer,
-  rejectUpgrade,
-} from './http-mux.js';
+import { type ListenAddress, HttpMux, type HttpMuxOptions } from './http-mux.js';
 import { createOriginCheck, type OriginCheckOptions, type RequestCheckResult } from './origin-check.js';
 import { PEERS_PATH, ATTACHED_PREFIX } from '../url-paths.js';
 import { normalizeTarget } from './request-target.js';
@@ -19,6 +13,11 @@ import { unmapIPv4 } from '../../model/base/host-formats.js';
 export interface AttachedHttpServerOptions extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {
   /** Whether to accept unauthenticated requests from other machines. */
   readonly allowsUnauthenticated: boolean;
+}
+
+/** A server keeps this option of `createServer` as a property, which the types of Node.js omit. */
+interface UpgradeSelector {
+  shouldUpgradeCallback: (request: IncomingMessage) => boolean;
 }
 
 /** How long `close` waits for requests to finish. */
@@ -88,17 +87,10 @@ export class AttachedHttpServer extends HttpMux {
       return emit(event, ...args);
     };
     server.emit = interceptingEmit;
-    // Register an `upgrade` listener. Without one, Node.js treats upgrades as ordinary requests.
-    const onUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
-      const isOnlyListener = server.listenerCount('upgrade') === 1;
-      if (!isOnlyListener) return;
-      const isIgnored = ignoreUpgradeOffer(server, request, socket, head);
-      if (!isIgnored) rejectUpgrade(request, socket);
-    };
-    server.on('upgrade', onUpgrade);
+    const restoreUpgrades = this.#selectUpgrades();
     this.#detach = () => {
       isOpen = false;
-      server.off('upgrade', onUpgrade);
+      restoreUpgrades();
       ATTACHED_SERVERS.delete(server);
       // If other code has wrapped `emit` in the meantime, its wrapper still calls `interceptingEmit`. Leave
       // both in place, because restoring the original would remove that wrapper.
@@ -108,22 +100,38 @@ export class AttachedHttpServer extends HttpMux {
     };
   }
 
+  /** Lets the peer decide on upgrades of its own paths. Returns a function that undoes this. */
+  #selectUpgrades(): () => void {
+    const server = this.#server as Server & UpgradeSelector;
+    const applicationCallback = server.shouldUpgradeCallback;
+    // Node.js destroys an upgraded socket if the server has no listener. `#intercept` does the actual work.
+    const placeholder = (): void => undefined;
+    server.on('upgrade', placeholder);
+    server.shouldUpgradeCallback = (request) => {
+      if (isForPeer(request)) return this.acceptsUpgrade(request);
+      const hasApplicationListener = server.listenerCount('upgrade') > 1;
+      return hasApplicationListener && applicationCallback.call(server, request);
+    };
+    return () => {
+      server.off('upgrade', placeholder);
+      server.shouldUpgradeCallback = applicationCallback;
+    };
+  }
+
   /** Handles an event of the server if it is meant for the peer. Returns whether it was. */
   #intercept(event: string, args: unknown[]): boolean {
     if (event !== 'request' && event !== 'upgrade') return false;
     const [request, response, head] = args as [IncomingMessage, ServerResponse | Duplex, Buffer];
-    const { url = '' } = request;
-    if (!url.startsWith(PEERS_PATH)) return false;
+    if (!isForPeer(request)) return false;
     if (event === 'upgrade') {
       const socket = response as Duplex;
-      const isTakenOver = this.upgrade(this.#server, request, socket, head);
-      if (isTakenOver) {
-        // An error event without a listener would crash the process.
-        socket.on('error', () => undefined);
-        this.#track(socket);
-      }
+      // An error event without a listener would crash the process.
+      socket.on('error', () => undefined);
+      this.#track(socket);
+      this.upgrade(request, socket, head);
       return true;
     }
+    const { url = '' } = request;
     // Set `baseUrl` as Express does, so that handlers know the mount path.
     Object.assign(request, { baseUrl: ATTACHED_PREFIX, url: url.slice(ATTACHED_PREFIX.length) });
     normalizeTarget(request);
@@ -152,6 +160,8 @@ export class AttachedHttpServer extends HttpMux {
     clearTimeout(timer);
   }
 }
+
+const isForPeer = ({ url = '' }: IncomingMessage): boolean => url.startsWith(PEERS_PATH);
 
 const getScheme = (server: object): ListenAddress['scheme'] =>
   'setSecureContext' in server ? 'https' : 'http';

@@ -9,6 +9,7 @@ import type { Duplex } from 'node:stream';
 import { toRumeurError, type ErrorBody, type RumeurError } from '../../model/base/errors.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
 import type { RequestCheckResult } from './origin-check.js';
+import { hasBody } from './has-body.js';
 import { lingerAfterResponse } from './linger-after-response.js';
 import { CLIENTS_PATH, MEMBERSHIP_PATH, PEERS_PATH, ATTACHED_PREFIX, TLS_UPGRADE } from '../url-paths.js';
 import type { SecureChannelProvider } from '../secure-channel-provider.js';
@@ -93,6 +94,8 @@ export abstract class HttpMux {
     const { connectionFilter } = this.options;
     const { url = '' } = request;
     const isFromClient = url.startsWith(CLIENTS_PATH);
+    // Handlers must not mistake an ignored offer for an upgrade.
+    delete request.headers.upgrade;
     stripClientPrefix(request);
     lingerAfterResponse(request, response, connectionFilter);
     if (connectionFilter && isPeerRequest(request)) {
@@ -133,21 +136,26 @@ export abstract class HttpMux {
   }
 
   /**
-   * Handles an upgrade request.
-   * @param server if the upgrade is ignored, this server parses the request again as plain HTTP
-   * @returns whether the connection was taken over from `server`
+   * Returns whether the peer switches protocols for a request. It serves any other offer as plain HTTP (RFC 9110,
+   * 7.8). For example, `curl --http2` and Java's HTTP client offer an upgrade to HTTP/2.
    */
-  protected upgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): boolean {
+  protected acceptsUpgrade(request: IncomingMessage): boolean {
+    // With a body, Node.js would pass a stream instead of the socket.
+    if (hasBody(request)) return false;
+    const isTlsUpgrade = request.url === PEERS_PATH && request.headers.upgrade === TLS_UPGRADE;
+    return isWebSocket(request) || (isTlsUpgrade && this.options.secureChannels !== undefined);
+  }
+
+  /** Handles a request that `acceptsUpgrade` has accepted. */
+  protected upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const { secureChannels } = this.options;
     // Skip the origin check for the TLS upgrade. A web page cannot request this upgrade, and a cluster member
     // may use any host name.
-    const isTlsUpgrade = request.url === PEERS_PATH && request.headers.upgrade === TLS_UPGRADE;
-    if (secureChannels && isTlsUpgrade) {
+    if (secureChannels && request.headers.upgrade === TLS_UPGRADE) {
       const isAccepted = secureChannels.acceptUpgrade(request);
       if (!isAccepted) endUpgrade(socket, HTTP_STATUS.tooManyRequests, TOO_MANY_FAILURES);
-      return true;
+      return;
     }
-    if (ignoreUpgradeOffer(server, request, socket, head)) return false;
     stripClientPrefix(request);
     const rejection = this.#findRejection(request);
     const requiresTls = secureChannels !== undefined && !secureChannels.isOptional;
@@ -158,7 +166,6 @@ export abstract class HttpMux {
     } else {
       this.#forwardUpgrade(request, socket, head);
     }
-    return true;
   }
 
   #reject(response: ServerResponse, status: number, error: ErrorBody, page?: string): void {
@@ -261,37 +268,8 @@ function rejectAsNotReady(request: IncomingMessage, response: ServerResponse): v
 
 const isWebSocket = ({ headers }: IncomingMessage): boolean => /^websocket$/i.test(headers.upgrade ?? '');
 
-const UPGRADE_HEADERS: ReadonlySet<string> = new Set(['upgrade', 'connection', 'http2-settings']);
-
-/**
- * Ignores an upgrade to any protocol other than WebSocket (RFC 9110, 7.8). For example, `curl --http2` and
- * Java's HTTP client offer an upgrade to HTTP/2. The request is fed back to the server without its upgrade
- * headers.
- * @returns whether the upgrade was ignored
- */
-export function ignoreUpgradeOffer(
-  server: Server,
-  request: IncomingMessage,
-  socket: Duplex,
-  head: Uint8Array,
-): boolean {
-  if (isWebSocket(request)) return false;
-  const { method = '', url = '', rawHeaders } = request;
-  let text = `${method} ${url} HTTP/1.1\r\n`;
-  for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
-    const name = rawHeaders[i] ?? '';
-    if (!UPGRADE_HEADERS.has(name.toLowerCase())) text += `${name}: ${rawHeaders[i + 1]}\r\n`;
-  }
-  const plainRequest = Buffer.from(`${text}\r\n`, 'latin1');
-  socket.unshift(Buffer.concat([plainRequest, head]));
-  const isHttps = 'setSecureContext' in server;
-  const connectionEvent = isHttps ? 'secureConnection' : 'connection';
-  server.emit(connectionEvent, socket);
-  return true;
-}
-
 /** Rejects an upgrade that has no handler. */
-export const rejectUpgrade = (request: IncomingMessage, socket: Duplex): void =>
+const rejectUpgrade = (request: IncomingMessage, socket: Duplex): void =>
   endUpgrade(socket, HTTP_STATUS.notFound, notFoundError(request));
 
 /** Rejects an upgrade with 503, which lets a load balancer try another peer. */

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { ConnectionFilter } from './connection-filter.js';
+import { hasBody } from './has-body.js';
 
 /** The maximum number of bytes to read and discard from an unwanted request body. */
 const MAX_DISCARDED_BYTES = 64 * 2 ** 20;
@@ -28,8 +29,8 @@ export function lingerAfterResponse(
   response: ServerResponse,
   connectionFilter: ConnectionFilter | undefined,
 ): void {
-  const { socket, headers } = request;
-  if (headers['content-length'] === undefined && headers['transfer-encoding'] === undefined) return;
+  if (!hasBody(request)) return;
+  const { socket } = request;
   // Prepend the listener so that it runs before Node.js's own `finish` listener, which closes the socket.
   response.prependListener('finish', () => {
     if (request.complete || socket.destroyed) return;

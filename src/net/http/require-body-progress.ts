@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { hasBody } from './has-body.js';
 
 const BODY_INTERVAL_MS = 30_000;
 /** About a quarter of what the thinnest supported link carries in one interval. */
@@ -9,9 +10,8 @@ const MIN_BODY_PROGRESS_BYTES = 65_536;
  * Node.js would also end a large upload that is moving.
  */
 export function requireBodyProgress(request: IncomingMessage, intervalMs = BODY_INTERVAL_MS): void {
-  const { headers, socket } = request;
-  const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined;
-  if (!hasBody) return;
+  if (!hasBody(request)) return;
+  const { socket } = request;
   let { bytesRead } = socket;
   const timer = setTimeout(() => {
     if (request.complete) return;

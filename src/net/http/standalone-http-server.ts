@@ -68,8 +68,12 @@ export class StandaloneHttpServer extends HttpMux {
       requestTimeout: REQUEST_TIMEOUT_MS,
       keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES + (options.tokenBytes ?? 0),
+      shouldUpgradeCallback: (request) => {
+        normalizeTarget(request);
+        return this.acceptsUpgrade(request);
+      },
     });
-    // Node.js silently drops headers beyond this count. Allow one more than the limit, so that the origin
+    // Node.js 26.0 silently drops headers beyond this count. Allow one more than the limit, so that the origin
     // check can detect and reject a request with too many.
     this.#server.maxHeadersCount = MAX_HEADERS + 1;
     if (options.connectionFilter) this.#installFilter(options.connectionFilter);
@@ -91,12 +95,10 @@ export class StandaloneHttpServer extends HttpMux {
     });
     this.#server.on('upgrade', (request, socket, head) => {
       this.#idle.delete(request.socket);
-      normalizeTarget(request);
-      const isTakenOver = this.upgrade(this.#server, request, socket, head);
+      this.upgrade(request, socket, head);
       // Remove the connection from `#silent`, so that it is not closed to make room for a new connection.
       // This is safe for a peer connection, because the peer handshake has its own timeout.
-      const isPeerConnection = isTakenOver && isPeerRequest(request);
-      if (!options.connectionFilter || isPeerConnection) this.#silent.delete(request.socket);
+      if (!options.connectionFilter || isPeerRequest(request)) this.#silent.delete(request.socket);
     });
   }
 
@@ -175,11 +177,6 @@ export class StandaloneHttpServer extends HttpMux {
     };
     this.#server.removeAllListeners('connection');
     this.#server.on('connection', (plain: Socket) => {
-      // An ignored upgrade request is parsed again. Its connection has already passed the filter.
-      if (this.#sockets.has(plain)) {
-        parse(plain);
-        return;
-      }
       const isAccepted = connectionFilter.accept(plain, (socket) => {
         const isWrappedInTls = socket !== plain;
         if (isWrappedInTls) {
@@ -213,9 +210,6 @@ export class StandaloneHttpServer extends HttpMux {
   }
 
   #track(socket: Socket): void {
-    // The connection may already be tracked. This happens when an ignored upgrade request is parsed again as
-    // plain HTTP.
-    if (this.#sockets.has(socket)) return;
     // An error on an upgraded socket would crash the process if it had no listener. The error can be ignored,
     // because a `close` event always follows.
     socket.on('error', () => undefined);

@@ -1,8 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { once } from 'node:events';
-import { createServer, type Server } from 'node:http';
+import { createServer, type IncomingMessage, request as httpRequest, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { text } from 'node:stream/consumers';
 import { Server as SocketIoServer } from 'socket.io';
 import { io } from 'socket.io-client';
 import { WebSocket, WebSocketServer } from 'ws';
@@ -184,13 +185,46 @@ describe("a peer that shares an application's HTTP server", () => {
   });
 });
 
-test('an unhandled upgrade gets 404 when the application has no upgrade listener', async () => {
-  sockets.close();
-  server.removeAllListeners('upgrade');
-  const host = await listen();
-  await share();
-  const socket = new WebSocket(`ws://${host}/nowhere`);
-  const [, response] = (await once(socket, 'unexpected-response')) as [unknown, { statusCode: number }];
-  expect(response.statusCode).toBe(404);
-  await eventually('the socket is closed', () => socket.readyState !== WebSocket.OPEN);
+describe('an offer to upgrade', () => {
+  /** Sends a body together with the offer, and returns the body of the response. */
+  async function putWithOffer(url: string, upgrade: string): Promise<string> {
+    const headers = { connection: 'Upgrade', upgrade, 'content-type': 'text/plain' };
+    const request = httpRequest(`http://${url}`, { method: 'PUT', headers }).end('Lyon');
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    return text(response);
+  }
+
+  test.each(['h2c', 'websocket'])(
+    'to %s is ignored by the peer if the request has a body',
+    async (protocol) => {
+      const host = await listen();
+      const peer = await share();
+      await putWithOffer(`${host}/rumeur/key/city`, protocol);
+      expect(await peer.get('city')).toBe('Lyon');
+    },
+  );
+
+  test('reaches an application without an upgrade listener as a request, as it does without a peer', async () => {
+    sockets.close();
+    server.removeAllListeners('upgrade');
+    const host = await listen();
+    await share();
+    expect(await putWithOffer(`${host}/page`, 'h2c')).toBe('the app at /page');
+    const socket = new WebSocket(`ws://${host}/nowhere`);
+    const [, response] = (await once(socket, 'unexpected-response')) as [unknown, IncomingMessage];
+    expect(await text(response)).toBe('the app at /nowhere');
+  });
+
+  test("is left to the application's own callback, except on the paths of the peer", async () => {
+    const refuse = (): boolean => false;
+    Object.assign(server, { shouldUpgradeCallback: refuse });
+    const host = await listen();
+    const peer = await share();
+    expect(await putWithOffer(`${host}/page`, 'websocket')).toBe('the app at /page');
+    const client = io(`http://${host}`, { path: '/rumeur/socket.io/', transports: ['websocket'] });
+    expect(await client.emitWithAck('get', 'city')).toMatchObject({ ok: true });
+    client.disconnect();
+    await peer.close();
+    expect(server).toHaveProperty('shouldUpgradeCallback', refuse);
+  });
 });

@@ -175,7 +175,8 @@ describe('StandaloneHttpServer', () => {
       Origin: 'http://evil.example',
     };
     const withHiddenOrigin = await request(port, '/', { Connection: 'close', ...hidden });
-    expect(withHiddenOrigin.status).toBe(403);
+    // On Node.js 26.0 the origin check refuses the request. Later versions refuse it themselves, with 431.
+    expect([403, 431]).toContain(withHiddenOrigin.status);
     expect((await request(port, BUNDLE, local)).status).toBe(200);
   });
 
