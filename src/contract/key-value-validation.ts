@@ -127,10 +127,10 @@ export function encodeValue(value: unknown, limits: ValueLimits): string {
   if (isByteArray(value)) return encodeBytes(value, limits);
   try {
     checkJson(value, limits);
-    return checkSize(stringify(value), limits);
+    return checkSize(JSON.stringify(value), limits);
   } catch (cause) {
     if (cause instanceof RumeurError) throw cause;
-    // The value's own `toJSON` or one of its getters threw.
+    // The value's own `toJSON` or one of its getters threw, or the stack overflowed.
     throw invalidValue(`the value cannot be read: ${String(cause)}`, { cause });
   }
 }
@@ -198,16 +198,6 @@ function checkSyntax(json: string, limits: ValueLimits): void {
     JSON.parse(json);
   } catch (cause) {
     throw invalidValue(`the text is not JSON: ${toRumeurError(cause).message}`, { cause });
-  }
-}
-
-function stringify(value: unknown): string {
-  try {
-    return JSON.stringify(value);
-  } catch (cause) {
-    // V8 serialises JSON recursively, so a very high `limits.valueDepth` can overflow the stack.
-    if (!(cause instanceof RangeError)) throw cause;
-    throw invalidValue('the value is nested too deeply for JSON.stringify', { cause });
   }
 }
 
