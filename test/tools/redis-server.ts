@@ -11,7 +11,8 @@ export class RedisServer extends RestartableServer {
 
   /** Runs one command on a new connection. */
   async command<T = unknown>(...args: string[]): Promise<T> {
-    const client = createClient({ url: this.url, socket: { reconnectStrategy: false } });
+    // In RESP 2, a reply is a flat array instead of a map.
+    const client = createClient({ url: this.url, RESP: 2, socket: { reconnectStrategy: false } });
     // The pending call rejects with the same error.
     await client.on('error', () => undefined).connect();
     try {

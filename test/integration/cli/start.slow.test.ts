@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { eventually } from '../../tools/eventually.js';
@@ -51,14 +51,15 @@ function spawnInGroup(
   return { child, output: () => output, end };
 }
 
-/** The position of `stime` in a `stat` file. It counts ticks of 10 ms; see proc(5). */
-const KERNEL_TICKS_FIELD = 14;
-
-/** Whether a thread has spent a quarter of a second in the kernel. */
-function isBusyInKernel(statPath: string): boolean {
-  const fields = readFileSync(statPath, 'utf8').split(' ');
-  return Number(fields[KERNEL_TICKS_FIELD]) > 25;
-}
+/** A module that makes the creation of a folder hang, as on a network file system without its server. */
+const HUNG_FILE_SYSTEM = `
+  import fs from 'node:fs/promises';
+  import { syncBuiltinESMExports } from 'node:module';
+  fs.mkdir = () => new Promise(() => {
+    console.error('mkdir hangs');
+    setInterval(() => {}, 1000);
+  });
+  syncBuiltinESMExports();`;
 
 describe('start', () => {
   test('ignores unrelated RUMEUR_ variables, and warns about a typo', async () => {
@@ -96,14 +97,10 @@ describe('start', () => {
   });
 
   test('exits on SIGTERM even if the file system hangs', async () => {
-    // Creating a folder in /proc always fails, and Node.js retries forever. This simulates a hung file
-    // system.
-    const peer = cluster.configure('one', { port: 0, dataDir: '/proc/rumeur' });
-    const { child, end } = spawnInGroup(['cli.js', peer.config, 'start']);
-    const tasksFolder = `/proc/${String(child.pid)}/task`;
-    await eventually('the peer is stuck creating the folder', () =>
-      readdirSync(tasksFolder).some((task) => isBusyInKernel(`${tasksFolder}/${task}/stat`)),
-    );
+    const peer = cluster.configure('one', { port: 0 });
+    const preload = `--import=data:text/javascript,${encodeURIComponent(HUNG_FILE_SYSTEM)}`;
+    const { child, end, output } = spawnInGroup([preload, 'cli.js', peer.config, 'start']);
+    await eventually('the peer is stuck creating the folder', () => output().includes('mkdir hangs'));
     child.kill('SIGTERM');
     expect(await end).toEqual({ code: 4, signal: null });
   });
