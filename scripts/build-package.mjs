@@ -25,10 +25,10 @@ const EDGE_ENTRY_POINT = { in: 'scripts/edge-runtime.mjs', out: 'edge-runtime' }
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
 
 /**
- * Minifies the two further copies of the engine, for CommonJS and for the CLI.
+ * Minifies the two further copies of the engine, for CommonJS and for the CLI. Their licences are in LICENSES.txt.
  * Names stay, so that stack traces are readable. The ES modules in dist/lib keep their formatting.
  */
-export const COMPACT = { minifyWhitespace: true, minifySyntax: true, lineLimit: 500 };
+export const COMPACT = { minifyWhitespace: true, minifySyntax: true, lineLimit: 1000, legalComments: 'none' };
 
 /** Replaces the global timers in the library, so that the fake timers of a user's tests do not stop it. */
 const REAL_TIMERS = ['scripts/real-timers.mjs'];
@@ -69,16 +69,17 @@ export async function bundleModules(external) {
   });
   const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
   for (const file of readdirSync(LIB)) {
-    if (current.has(file)) removeDocComments(join(LIB, file));
+    if (current.has(file)) removeMemberComments(join(LIB, file));
     else if (file.endsWith('.js')) rmSync(join(LIB, file));
   }
   return metafile;
 }
 
-/** esbuild keeps the doc comments of members, which add a tenth. Editors read them from dist/types. */
-function removeDocComments(file) {
+/** esbuild keeps the comments of members, which add a tenth. Editors read the doc comments from dist/types. */
+function removeMemberComments(file) {
   const source = readFileSync(file, 'utf8');
-  writeFileSync(file, source.replaceAll(/^ +\/\*\*\s.*?\*\/\n?/gms, ''));
+  const withoutDocComments = source.replaceAll(/^ +\/\*\*\s.*?\*\/\n?/gms, '');
+  writeFileSync(file, withoutDocComments.replaceAll(/^ +\/\/ .*\n/gm, ''));
 }
 
 /** esbuild cannot split CommonJS. All bundles require one errors.cjs, so that `instanceof` works. */
