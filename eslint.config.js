@@ -22,6 +22,8 @@ export default tseslint.config(
       '@typescript-eslint/no-unnecessary-condition': ['error', { allowConstantLoopConditions: true }],
       // This rule requires `!`, which no-non-null-assertion forbids.
       '@typescript-eslint/non-nullable-type-assertion-style': 'off',
+      // This rule reports `return yield* refuse()`, and the invalid arguments that tests cast to `never`.
+      '@typescript-eslint/no-unsafe-never': 'off',
       '@typescript-eslint/switch-exhaustiveness-check': 'error',
       '@typescript-eslint/consistent-type-imports': 'error',
       'max-lines': ['error', 600],
@@ -45,6 +47,11 @@ export default tseslint.config(
         { object: 'Peer', property: 'open', message: 'Use PeerFixture, which also closes the peer.' },
       ],
     },
+  },
+  {
+    // These files pass invalid values on purpose, to check that the compiler refuses them.
+    files: ['test/types/**'],
+    rules: { '@typescript-eslint/no-base-to-string': 'off' },
   },
   {
     files: ['**/*.cjs'],

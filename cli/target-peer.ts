@@ -30,7 +30,7 @@ export interface TargetPeer {
  * The directory that contains `cli.js`. It is one level up when this code runs from `cli/`, and two levels up
  * when it runs from `dist/cli/` or `dist/bin/`.
  */
-export const PACKAGE_ROOT: string = findPackageRoot();
+export const PACKAGE_ROOT = findPackageRoot();
 
 function findPackageRoot(): string {
   const folder = dirname(fileURLToPath(import.meta.url));
@@ -43,7 +43,7 @@ function findPackageRoot(): string {
  * `.json` extension is optional.
  * @throws RumeurError `CONFIG_INVALID`, listing the paths that were tried
  */
-export function findConfig(name: string, cwd: string = process.cwd(), root: string = PACKAGE_ROOT): string {
+export function findConfig(name: string, cwd = process.cwd(), root = PACKAGE_ROOT): string {
   checkPath(name, 'the path of the config', 'CONFIG_INVALID');
   const tried = listCandidatePaths(name, cwd, root);
   const found = tried.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
@@ -55,7 +55,7 @@ export function findConfig(name: string, cwd: string = process.cwd(), root: stri
 }
 
 /** Lists the folders in which a config is looked up by name. */
-export function listConfigFolders(cwd: string = process.cwd(), root: string = PACKAGE_ROOT): string[] {
+export function listConfigFolders(cwd = process.cwd(), root = PACKAGE_ROOT): string[] {
   return [cwd, join(cwd, 'configs'), join(root, 'configs')];
 }
 

@@ -63,7 +63,7 @@ async function* download(client: Connection, id: string): AsyncIterable<Uint8Arr
   };
   let next = request();
   for (;;) {
-    const { data, done }: BackupPage = await next;
+    const { data, done } = await next;
     if (!done) next = request();
     yield Buffer.from(data, 'base64');
     if (done) return;

@@ -57,7 +57,7 @@ export class KeySorter {
         if (!isUndeletable(error)) throw error;
       }
     }
-    const start: number = this.#fileBytes;
+    const start = this.#fileBytes;
     const sizes: number[] = [];
     for (let i = 0; i < keys.length; i += KEYS_PER_PAGE) {
       const page = Buffer.from(JSON.stringify(keys.slice(i, i + KEYS_PER_PAGE)));

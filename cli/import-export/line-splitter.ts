@@ -26,7 +26,7 @@ export class LineSplitter {
   #partialBytes = 0;
   #number = 0;
 
-  constructor(maxBytes: number = MAX_LINE_BYTES) {
+  constructor(maxBytes = MAX_LINE_BYTES) {
     this.#maxBytes = maxBytes;
   }
 

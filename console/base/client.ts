@@ -57,7 +57,7 @@ export class ConsoleClient {
     args: ArgsOf<N>,
     options?: OptionsOf<N>,
   ): Promise<ValueOf<N, 'stored'>> {
-    const reply: ReplyOf<N, 'stored'> = await this.request<N>(name, args, options);
+    const reply = await this.request<N>(name, args, options);
     return reply.value;
   }
 

@@ -27,7 +27,7 @@ type JoinLoad = (
 ) => Promise<string | undefined>;
 
 const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? value : undefined);
-const toFirstText = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => rows[0]?.value ?? undefined;
+const toFirstText = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => rows[0]?.value;
 
 /** `encode` and `decode` convert between the values of a bucket and their stored text. */
 export function createGetOrSet(

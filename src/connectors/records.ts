@@ -190,7 +190,9 @@ async function applyTransform(transform: ConnectorTransform, state: SourceState)
     let text = encodeExact(record.value);
     // A filter returns the value unchanged, which then keeps its spelling, such as 1.10.
     if (record.value === value && isRespelling(text, stored)) text = stored;
-    return { bucket, key, value: text, version, timestamp, expiresAt: record.expiresAt ?? undefined, tags };
+    // A transform in JavaScript may return `null`.
+    const deadline = typeof record.expiresAt === 'number' ? record.expiresAt : undefined;
+    return { bucket, key, value: text, version, timestamp, expiresAt: deadline, tags };
   } catch (thrown) {
     return failTransform(state, `failed: ${toRumeurError(thrown).message}`);
   }

@@ -29,7 +29,7 @@ export class KeyPair implements Signer {
   readonly #publicKeyCache = new QuickLRU<string, KeyObject>({ maxSize: 512 });
 
   /** @param pem a PKCS #8 private key @throws if it is not a P-256 key */
-  constructor(pem: string = generateKey()) {
+  constructor(pem = generateKey()) {
     this.#privateKey = createPrivateKey(pem);
     this.publicKey = encodePublicKey(createPublicKey(this.#privateKey));
     if (!PUBLIC_KEY.test(this.publicKey)) throw new Error('the key must use the curve P-256');

@@ -2,7 +2,6 @@ import { describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { BucketName } from '../../src/model/base/ids.js';
 import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.js';
 import type { MemoryState } from '../../src/model/memory-state.js';
 import type { LocalOp } from '../../src/model/write-op.js';
@@ -23,7 +22,7 @@ const makeKeys = (prefix: string, count: number): string[] =>
 const advance = (world: World, ms: number): void => void world.run(world.now + ms);
 
 /** Commits the ops at the peer, and returns `ok` or the error code. */
-function commit(world: World, peer: SimPeer, ops: LocalOp[], bucket: BucketName = BUCKET): string {
+function commit(world: World, peer: SimPeer, ops: LocalOp[], bucket = BUCKET): string {
   let outcome = 'unanswered';
   world.observer.handled = (_peer, _input, { writeOutcomes = [] }) => {
     const [result] = writeOutcomes;

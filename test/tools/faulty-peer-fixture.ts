@@ -140,7 +140,7 @@ export class FaultyPeerFixture {
   }
 
   /** Waits until the victim has processed all messages sent so far, or has closed the link. */
-  async drain(raw: RawPeer = this.raw): Promise<void> {
+  async drain(raw = this.raw): Promise<void> {
     const id = raw.received.length + 1_000_000;
     raw.send({ type: 'ping', id, clock: Date.now() });
     await eventually(

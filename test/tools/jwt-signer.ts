@@ -15,7 +15,7 @@ const encode = (part: object): string => Buffer.from(JSON.stringify(part)).toStr
 /** Signs JWTs as an application does. It uses no JWT library, so it can also sign invalid ones. */
 export class JwtSigner {
   readonly #pair = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  readonly pem = String(this.#pair.publicKey.export({ type: 'spki', format: 'pem' }));
+  readonly pem = this.#pair.publicKey.export({ type: 'spki', format: 'pem' });
   readonly jwk = { ...this.#pair.publicKey.export({ format: 'jwk' }), kid: randomUUID() };
 
   sign(subject: string, { ttlMs = 600_000, claims, header }: SignOptions = {}): string {

@@ -38,7 +38,7 @@ export class RawPeer {
    * Opens a link without sending HELLO.
    * @param within an existing connection to use
    */
-  static async dial(url: string, id: PeerId = nanoid<PeerId>(), within?: Socket): Promise<RawPeer> {
+  static async dial(url: string, id = nanoid<PeerId>(), within?: Socket): Promise<RawPeer> {
     const ws = new WebSocket(
       `${url.replace('http', 'ws')}/rumeur/?EIO=4&transport=websocket`,
       within && { createConnection: () => within },

@@ -1,5 +1,4 @@
 // Entry point of a playground peer: a normal peer whose links the controller can cut and delay.
-import { once } from 'node:events';
 import { PeerNode } from '../../../src/node/peer-node.js';
 import { parseConfig } from '../../../src/config/config.js';
 import { waitForShutdown } from '../../shutdown.js';
@@ -38,6 +37,6 @@ const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls
 
 // Shut down when the controller exits. The operating system closes the IPC channel even if the controller is
 // killed with SIGKILL.
-if (process.connected) await waitForShutdown(once(process, 'disconnect'));
+if (process.connected) await waitForShutdown(new Promise((resolve) => process.once('disconnect', resolve)));
 await node?.close();
 process.exit();

@@ -2,7 +2,7 @@
  * Reads and validates backups. The reader detects a defect only when it reaches the affected block, so a
  * caller that writes the data must run `verifyBackup` first.
  */
-import { type Buffer, isUtf8 } from 'node:buffer';
+import { isUtf8 } from 'node:buffer';
 import { isCompactJson } from '../../contract/compact-json.js';
 import { isJson } from '../../model/base/is-json.js';
 import { BINARY_MARK } from '../../model/base/stored-value.js';
@@ -124,7 +124,7 @@ function decodeFrames({ kind, content }: BackupBlock): Frame[] {
   if (kind !== BLOCK_KINDS.entries) throw createInvalidError('corrupt', `unexpected block of kind ${kind}`);
   const frames: Frame[] = [];
   try {
-    let rest: Buffer = content;
+    let rest = content;
     let entries = 0;
     while (rest.length > 0) {
       if (readHeaderSize(rest) === undefined) throw malformed('a wrong length');

@@ -7,7 +7,7 @@ import type { Keyring } from '../../security/keyring.js';
 import type { SecureListener } from '../../security/secure-listener.js';
 import type { AuditLog } from './audit-log.js';
 import { Authorizer, toEndError, unauthenticatedError } from './authorizer.js';
-import { type Principal, PrincipalStore } from './principal-store.js';
+import { PrincipalStore } from './principal-store.js';
 import { MAX_PAUSE_MS } from './caller-quota.js';
 import type { JwtPrincipals } from './jwt-principals.js';
 import { ConsoleLogins } from './console-logins.js';
@@ -158,10 +158,7 @@ export class Authenticator {
     return { auth: this.createAuthorizer(address), failure: toEndError(endReason) };
   }
 
-  createAuthorizer(
-    address: string,
-    principal: Principal = this.#principals.getAnonymous(address),
-  ): Authorizer {
+  createAuthorizer(address: string, principal = this.#principals.getAnonymous(address)): Authorizer {
     return new Authorizer(principal, address, this.#audit, this.throttled, this.loginLinks);
   }
 

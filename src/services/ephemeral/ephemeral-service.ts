@@ -4,7 +4,7 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
-import { type Cell, EMPTY_CELL } from '../../model/cell.js';
+import { EMPTY_CELL } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { isExpiringChecksum } from '../../model/entry-checksum.js';
 import type { Owner } from '../../model/entry-metadata.js';
@@ -307,7 +307,7 @@ export class EphemeralService implements EngineListener {
    * Updates the index after a key has changed.
    * @param entry the entry that now decides the key's value, or `undefined` if the value has expired
    */
-  #update(bucket: BucketName, key: string, entry: Entry | undefined, before: Cell = EMPTY_CELL): void {
+  #update(bucket: BucketName, key: string, entry: Entry | undefined, before = EMPTY_CELL): void {
     const previous = this.#index.inBucket(bucket)?.get(key);
     if (previous) this.#remove(previous, entry, before[0]);
     const owner = getOwner(entry);

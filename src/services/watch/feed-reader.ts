@@ -140,7 +140,7 @@ export class FeedReader {
   }
 
   /** @throws `CURSOR_EXPIRED` */
-  read(state: FeedState, buffered: BufferedChanges = UNKNOWN_CHANGES): FeedPage {
+  read(state: FeedState, buffered = UNKNOWN_CHANGES): FeedPage {
     const { view, bucket, vectorRollbacks } = state;
     const progress = this.#progress;
     progress.resume(view, bucket);

@@ -1,7 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import type { Store } from '../../../src/storage/store-types.js';
 import { BUCKETS, expectSame, KEYS } from './store.checks.js';
 import { comparable, WRITER_IDS, StoreModel } from './store.model.js';
 import type { StoreUnderTest } from './store.suite.js';
@@ -47,7 +46,7 @@ export function testRandomBatches(
     await fc.assert(
       fc.property(fc.array(STEP, { minLength: 5, maxLength: 40 }), async (steps) => {
         const run = await engine();
-        let store: Store = await run.open();
+        let store = await run.open();
         const expected = new StoreModel();
         try {
           for (const step of steps) {

@@ -328,8 +328,8 @@ describe('peers that write concurrently', () => {
     ]);
     expect(await a.get('visits')).toEqual([{ at: '1970-01-01T00:00:00.000Z' }]);
     const refused = { code: 'VALUE_INVALID' };
-    // @ts-expect-error JSON would serialize a Map as {}
-    await expect(a.set('city', new Map())).rejects.toMatchObject(refused);
+    // JSON would serialize a Map as {}.
+    await expect(a.set('city', new Map() as never)).rejects.toMatchObject(refused);
     // @ts-expect-error JSON would serialize undefined as null
     await expect(a.set('city', [undefined])).rejects.toMatchObject(refused);
     // @ts-expect-error setMany checks its values in the same way

@@ -27,7 +27,7 @@ describe('a bucket with a schema', () => {
       born: '1815-12-10T00:00:00.000Z',
     });
     const ada = await users.get('ada');
-    const born: Date | undefined = ada?.born;
+    const born = ada?.born satisfies Date | undefined;
     expect(ada?.name).toBe('Ada');
     expect(born?.getFullYear()).toBe(1815);
     expect(await users.get('missing')).toBeUndefined();
@@ -86,7 +86,7 @@ test('supports asynchronous schemas from any Standard Schema library', async () 
   };
   const seats = peer.bucket('seats', { schema: seat });
   await seats.set('Ada', 2);
-  const taken: number | undefined = await seats.get('Ada');
+  const taken = (await seats.get('Ada')) satisfies number | undefined;
   expect(taken).toBe(2);
   await expect(seats.set('Bob', 9)).rejects.toThrow(
     /"Bob" does not match the schema: \$\.row\[3\]: no such seat/,

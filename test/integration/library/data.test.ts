@@ -140,7 +140,7 @@ describe('ranges', () => {
 
   test('are rejected when invalid', async () => {
     for (const span of [{}, { prefix: undefined }]) {
-      await expect(peer.clear(span as never)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+      await expect(peer.clear(span)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     }
     for (const range of [{ limit: 0 }, { limit: 1.5 }, { reverse: 'yes' }, { form: 'a' }, { from: 7 }]) {
       await expect(Array.fromAsync(peer.keys(range as never))).rejects.toMatchObject({

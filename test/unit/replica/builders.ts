@@ -1,5 +1,4 @@
 import {
-  type BucketName,
   DEFAULT_BUCKET,
   type LinkId,
   type WriterId,
@@ -37,7 +36,7 @@ import { TestStore } from './store.js';
 
 /** The wall clock at the beginning of every test. */
 export const EPOCH = 1_700_000_000_000;
-export const BUCKET: BucketName = DEFAULT_BUCKET;
+export const BUCKET = DEFAULT_BUCKET;
 
 /** Builds a readable id: `id('a')` is `a` repeated 21 times. */
 export const id = (letter: string): string => letter.repeat(21);

@@ -109,7 +109,7 @@ const policyMismatch = (target: number): Change =>
     })),
   );
 /** Adds a leader bucket. Peers 1 to 3 are the voters, and peer 1 always reports itself as the leader. */
-const withLeaderBucket: Change = changeSummaries(({ buckets, links }, n) => {
+const withLeaderBucket = changeSummaries(({ buckets, links }, n) => {
   const voters = [1, 2, 3].map((id) => {
     const linked = id === n || links.some(({ peer }) => Number(peer) === id);
     return {

@@ -5,7 +5,6 @@ import type { Socket } from 'socket.io-client';
 import { WebSocket } from 'ws';
 import { type EventsFixture, startEvents } from '../../tools/events-server.js';
 import {
-  type Ack,
   call,
   collect,
   connect,
@@ -335,7 +334,7 @@ describe('close', () => {
     const stuck = await client(server);
     setReading(stuck, false);
     const release = server.service.holdDisk();
-    const write: Promise<Ack> = call(socket, 'set', 'a', 1);
+    const write = call(socket, 'set', 'a', 1);
     write.catch(() => undefined);
     await callForValue(socket, 'status');
     const gone = disconnected(socket);

@@ -12,7 +12,7 @@ afterEach(async () => {
 
 test('a retry makes no further call to a hung file system, because each call blocks a pool thread', async () => {
   const realSetTimeout = setTimeout;
-  jest.spyOn(globalThis, 'setTimeout').mockImplementation((run, ms, ...args) => {
+  jest.spyOn(globalThis, 'setTimeout').mockImplementation((run, ms, ...args: unknown[]) => {
     const delayMs = ms === MAX_STALL_MS ? 1 : ms;
     return realSetTimeout(run, delayMs, ...args);
   });

@@ -54,7 +54,7 @@ describe('keys', () => {
     ['found an unusable key', generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey.export(SPKI)],
     ['expected 1 to 4 public keys', 'a shared secret'],
   ])('a bad key file stops the start: %s', async (problem, text) => {
-    peers.write('app.pub', String(text));
+    peers.write('app.pub', text);
     const message = expect.stringContaining(`security.jwt.keyFile: ${problem}`);
     await expect(peers.open('a')).rejects.toMatchObject({ code: 'CONFIG_INVALID', message });
   });

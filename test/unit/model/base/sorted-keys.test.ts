@@ -44,7 +44,7 @@ const keyIndex = fc.integer({ min: 0, max: KEYS.length - 1 });
 
 test('returns keys in UTF-8 byte order after additions and removals', async () => {
   const few = fc.tuple(fc.constantFrom('put', 'remove', 'read'), fc.integer({ min: 0, max: 9 }));
-  await fc.assert(fc.property(fc.array(few, { maxLength: 60 }), (steps) => play(steps as Step[])));
+  await fc.assert(fc.property(fc.array(few, { maxLength: 60 }), (steps) => play(steps)));
 });
 
 test('keeps the order across several blocks', async () => {

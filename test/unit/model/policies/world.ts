@@ -230,7 +230,7 @@ export class ModelCluster {
  */
 export const listDots = (cell: Cell): string[] => cell.map(dotToText);
 
-export const fold = (policy: Policy, entries: Iterable<Entry>, start: Cell = EMPTY_CELL): Cell => {
+export const fold = (policy: Policy, entries: Iterable<Entry>, start = EMPTY_CELL): Cell => {
   let cell = start;
   for (const entry of entries) cell = policy.admit(cell, entry) ?? cell;
   return cell;

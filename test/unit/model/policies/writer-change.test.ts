@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { scaleRuns } from '../../../tools/properties.js';
 import { isPermanent } from '../../../../src/model/cell.js';
-import { compareEntries, type Entry } from '../../../../src/model/entry.js';
+import { compareEntries } from '../../../../src/model/entry.js';
 import { counterValue } from '../../../../src/model/policies/counter.js';
 import { getPolicy } from '../../../../src/model/policies/get-policy.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
@@ -173,7 +173,7 @@ describe('a store that is restored from an old copy', () => {
           const { world } = play(name, list, { deletes: true });
           for (const index of [0, 1]) {
             const key = buildKey(name, index);
-            const expected: Entry[] = world.unseen(world.log.filter((entry) => entry.key === key));
+            const expected = world.unseen(world.log.filter((entry) => entry.key === key));
             for (const replica of world.replicas) {
               const stored = listDots(world.cell(replica, key));
               expect(stored).toEqual(listDots(expected.sort(compareEntries)));

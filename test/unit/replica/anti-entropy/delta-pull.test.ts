@@ -5,7 +5,7 @@ import { createStamp } from '../../../../src/model/timestamp.js';
 import { encodeMessage } from '../../../../src/protocol/codec.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import type { Link } from '../../../../src/protocol/link-state.js';
-import type { Chunk, DeltaRequest } from '../../../../src/protocol/messages.js';
+import type { DeltaRequest } from '../../../../src/protocol/messages.js';
 import { findMissingDots } from '../../../../src/replica/sync/remote-vectors.js';
 import {
   BUCKET,
@@ -116,7 +116,7 @@ describe('pulling a delta', () => {
   test('ignores a chunk that belongs to another request or arrives on another link (rule "one session")', () => {
     const { subject, link, request } = startPull('a:1-3');
     const b = subject.connect('B');
-    const foreign: Chunk = chunk({
+    const foreign = chunk({
       request,
       entries: [op('a', 3, 9, 'x')],
       claims: vector('a:1-3'),

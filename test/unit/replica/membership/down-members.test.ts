@@ -92,7 +92,7 @@ describe('a peer that is marked down', () => {
     expect(formatMembers(subject)).toBe('subject@3');
     expect(announcements(subject, link)).toEqual([own(subject)]);
     const repeatMarks = (): number[] => {
-      const begin: number = subject.now;
+      const begin = subject.now;
       const times: number[] = [];
       while (subject.now < begin + 20_000) {
         subject.receive(link, buildRoster([down(own(subject))], { full: false }));
