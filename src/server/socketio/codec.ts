@@ -41,6 +41,11 @@ export class ClientEncoder extends Encoder {
 const BINARY_TYPE_OFFSET = 3;
 /** Captures the type and the attachment count at the start of a binary packet, such as `51-`. */
 const BINARY_HEADER = /^([56])(\d{1,9})-/;
+/**
+ * The maximum number of arguments in one event. Socket.IO spreads the arguments onto the stack in a later
+ * tick, where a stack overflow would crash the process.
+ */
+const MAX_ARGUMENTS = 100;
 
 /**
  * Decodes packets like the default parser, except for attachments. The default parser buffers any number of
@@ -51,7 +56,7 @@ const BINARY_HEADER = /^([56])(\d{1,9})-/;
  * the client receives a clear error.
  */
 export class ClientDecoder extends EventEmitter {
-  readonly #inner = new Decoder();
+  readonly #inner = new Decoder({ maxPayloadElements: MAX_ARGUMENTS });
   readonly #maxBytes: number;
   /** The packet that is waiting for its attachments. */
   #waiting: { readonly frame: string; readonly count: number } | undefined;
