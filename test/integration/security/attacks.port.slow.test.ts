@@ -61,7 +61,8 @@ test('no URL path opens an unauthenticated link, either in plain text or over cl
 });
 
 test('no URL path opens an unauthenticated link on a shared server, and a stalled handshake does not block close', async () => {
-  const server = createServer().listen(0, '127.0.0.1').unref();
+  const server = createServer((_request, response) => response.writeHead(404).end());
+  server.listen(0, '127.0.0.1').unref();
   await once(server, 'listening');
   // eslint-disable-next-line no-restricted-properties -- opening on a server is the subject
   const a = await Peer.open({
