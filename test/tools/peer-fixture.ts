@@ -44,6 +44,7 @@ export const buildFastDefaults = (): Config => ({
 export class PeerFixture {
   readonly #defaults: Config;
   readonly #peers: Peer[] = [];
+  readonly #temporaryPeers = new WeakSet<Peer>();
   readonly #tracked: Closable[] = [];
   #folder: string | undefined;
 
@@ -85,6 +86,7 @@ export class PeerFixture {
     }
     const peer = await Peer.open(merged, options);
     this.#peers.push(peer);
+    if (merged.temporary) this.#temporaryPeers.add(peer);
     return peer;
   }
 
@@ -116,9 +118,16 @@ export class PeerFixture {
     return path;
   }
 
-  /** Closes all peers at once, and keeps their data. */
+  /** Closes all peers, and keeps their data. Temporary peers close first, because they hand over to the others. */
   async closePeers(): Promise<void> {
-    await Promise.all(this.#peers.splice(0).map((peer) => peer.close()));
+    const peers = this.#peers.splice(0);
+    const temporary = peers.filter((peer) => this.#temporaryPeers.has(peer));
+    const permanent = peers.filter((peer) => !this.#temporaryPeers.has(peer));
+    try {
+      await Promise.all(temporary.map((peer) => peer.close()));
+    } finally {
+      await Promise.all(permanent.map((peer) => peer.close()));
+    }
   }
 
   /** Closes the tracked resources one by one, newest first. Then closes the peers and deletes the folder. */
