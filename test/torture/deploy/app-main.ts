@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { Server as NetServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import express, { type NextFunction, type Request, type Response } from 'express';
 import { Server } from 'socket.io';
@@ -88,7 +89,8 @@ function onAdapterError(error: Library.RumeurError): void {
 
 async function shutDown(): Promise<void> {
   stopping.abort();
-  const closed = once(server.close(), 'close');
+  NetServer.prototype.close.call(server);
+  const closed = once(server, 'close');
   io.engine.close();
   const timer = setInterval(() => server.closeIdleConnections(), 50);
   await Promise.all([closed, ...jobs]);
