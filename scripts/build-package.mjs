@@ -25,8 +25,9 @@ const EDGE_ENTRY_POINT = { in: 'scripts/edge-runtime.mjs', out: 'edge-runtime' }
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
 
 /**
- * Minifies the two further copies of the engine, for CommonJS and for the CLI. Their licences are in LICENSES.txt.
+ * Minifies the two further copies of the engine, for CommonJS and for the CLI.
  * Names stay, so that stack traces are readable. The ES modules in dist/lib keep their formatting.
+ * Licence comments are dropped, because LICENSES.txt has the same texts.
  */
 export const COMPACT = { minifyWhitespace: true, minifySyntax: true, lineLimit: 1000, legalComments: 'none' };
 

@@ -51,8 +51,11 @@ function spawnInGroup(
   return { child, output: () => output, end };
 }
 
-/** A module that makes the creation of a folder hang, as on a network file system without its server. */
-const HUNG_FILE_SYSTEM = `
+/**
+ * A module that makes `mkdir` wait for ever. It blocks no thread: a thread that is stuck in a system call would
+ * also block `process.exit`.
+ */
+const ENDLESS_MKDIR = `
   import fs from 'node:fs/promises';
   import { syncBuiltinESMExports } from 'node:module';
   fs.mkdir = () => new Promise(() => {
@@ -96,9 +99,9 @@ describe('start', () => {
     expect(await end).toEqual({ code: 0, signal: null });
   });
 
-  test('exits on SIGTERM even if the file system hangs', async () => {
+  test('exits on SIGTERM even if the store never finishes opening', async () => {
     const peer = cluster.configure('one', { port: 0 });
-    const preload = `--import=data:text/javascript,${encodeURIComponent(HUNG_FILE_SYSTEM)}`;
+    const preload = `--import=data:text/javascript,${encodeURIComponent(ENDLESS_MKDIR)}`;
     const { child, end, output } = spawnInGroup([preload, 'cli.js', peer.config, 'start']);
     await eventually('the peer is stuck creating the folder', () => output().includes('mkdir hangs'));
     child.kill('SIGTERM');
