@@ -24,7 +24,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       initContainers:
         - name: rumeur
-          image: registry.example.com/rumeur:0.1.0
+          image: registry.example.com/rumeur:0.2.0
           # A native sidecar: it starts before the application, and stops after it.
           restartPolicy: Always
           args: [start]

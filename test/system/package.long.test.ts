@@ -163,7 +163,7 @@ describe('the package', () => {
        await one.close();`,
     );
     const { stdout } = await run(process.execPath, ['library.js'], { cwd: project });
-    expect(stdout).toBe('["0.1.0","city","Lyon","Lyon"]\ntrue KEY_INVALID\n');
+    expect(stdout).toBe('["0.2.0","city","Lyon","Lyon"]\ntrue KEY_INVALID\n');
   });
 
   test('works in a CommonJS Jest test and leaves no files behind', async () => {
@@ -208,7 +208,7 @@ describe('the package', () => {
       const { stdout } = await run(process.execPath, ['app.mjs'], { cwd: away }).catch(
         (error: unknown) => error as { stdout: string },
       );
-      expect(stdout).toBe('0.1.0 true\n');
+      expect(stdout).toBe('0.2.0 true\n');
     }
   }, 60_000);
 
@@ -353,7 +353,7 @@ describe('the package', () => {
   });
 
   test('works as the rumeur command', async () => {
-    expect((await run(bin, ['--version'], { cwd: project })).stdout).toBe('0.1.0\n');
+    expect((await run(bin, ['--version'], { cwd: project })).stdout).toBe('0.2.0\n');
     writeFileSync(join(project, 'solo.json'), JSON.stringify({ port: 0, log: { level: 'warn' } }));
     const peer = spawn(bin, ['solo.json', 'start'], { cwd: project, stdio: ['ignore', 'pipe', 'inherit'] });
     const [line] = (await once(peer.stdout, 'data')) as [Buffer];

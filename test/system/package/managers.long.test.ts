@@ -73,7 +73,7 @@ test.each([
     });
     expect(await runIn(directory, [process.execPath, 'app.mjs'])).toBe('Lyon 200\n');
     expect(await runIn(directory, [process.execPath, 'app.cjs'])).toBe('Lyon 200\n');
-    expect(await runIn(directory, ['node_modules/.bin/rumeur', '--version'])).toBe('0.1.0\n');
+    expect(await runIn(directory, ['node_modules/.bin/rumeur', '--version'])).toBe('0.2.0\n');
   },
   INSTALL_TIMEOUT_MS,
 );
