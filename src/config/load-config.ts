@@ -30,7 +30,7 @@ export async function loadConfig(
   addDefaults = (fields: unknown): unknown => fields,
 ): Promise<Config> {
   if (typeof from !== 'string') {
-    const fields = applyStorageDefault(addDefaults(from) as ConfigInput);
+    const fields = addDefaults(from) as ConfigInput;
     return resolvePaths(parseConfig(avoidDefaultDirectory(fields)), cwd);
   }
   if (isUrl(from)) {
@@ -46,7 +46,7 @@ export async function loadConfig(
 }
 
 /**
- * Lets an embedded peer omit its port. The system then chooses one, and a permanent peer keeps its data on disk.
+ * Lets an embedded peer omit its port. The system then chooses one.
  *
  * The port stays required if other peers must find this one again after a restart, because it would change.
  */
@@ -57,7 +57,7 @@ export function addPortDefault(input: unknown): unknown {
   if (host !== undefined || advertise !== undefined) return input;
   if (temporary === true || storage === 'memory') return { ...input, port: 0 };
   const isAlone = Array.isArray(peers) && peers.length === 0;
-  return isAlone ? { ...input, storage: storage ?? 'disk', port: 0 } : input;
+  return isAlone ? { ...input, port: 0 } : input;
 }
 
 /**
@@ -79,22 +79,17 @@ export function configFromEnv(
   return environment.applyTo({}) as ConfigInput;
 }
 
-/**
- * Defaults to memory storage for a peer that uses port 0 and has neither a name nor a `dataDir`. Such a peer
- * has no stable data directory, so it could not find its data after a restart.
- */
-function applyStorageDefault(config: ConfigInput): ConfigInput {
-  const { port, name, dataDir, storage, durability } = Object(config) as ConfigInput;
-  const isAnonymous =
-    port === 0 && [name, dataDir, storage, durability].every((field) => field === undefined);
-  return isAnonymous ? { ...config, storage: 'memory' } : config;
-}
-
-/** A secure peer in memory keeps its key on disk, and must not take that of a peer in `.rumeur/peer`. */
+/** Keeps a script without a name or a fixed port away from the permanent peer in `.rumeur/peer`. */
 function avoidDefaultDirectory(config: ConfigInput): ConfigInput {
-  const { port, name, dataDir, storage } = Object(config) as ConfigInput;
+  const { port, name, dataDir, storage, durability, temporary } = Object(config) as ConfigInput;
   const isAnonymous = port === 0 && name === undefined && dataDir === undefined;
-  return isAnonymous && storage === 'memory' ? { ...config, dataDir: '.rumeur/in-memory' } : config;
+  if (!isAnonymous) return config;
+  // A secure peer in memory keeps its key on disk, and must not take the key of that peer.
+  if (storage === 'memory') return { ...config, dataDir: '.rumeur/in-memory' };
+  // A temporary peer would hand over that peer's data to its cluster. One that asks for the disk may own the data.
+  const asksForDisk = storage !== undefined || durability !== undefined;
+  if (temporary === true && !asksForDisk) return { ...config, dataDir: '.rumeur/temporary' };
+  return config;
 }
 
 /**

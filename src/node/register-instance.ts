@@ -17,7 +17,7 @@ export function registerInstance({ storage, dataDir, port }: Config): () => void
   const taken = resources.find((resource) => OPEN_RESOURCES.has(resource));
   if (taken !== undefined) {
     throw new RumeurError('IN_USE', `this peer is already open in this process: ${taken} is in use`, {
-      hint: 'use the Peer that is open, or close it first. To share one peer, as after a hot reload, call openShared() everywhere',
+      hint: 'use the Peer that is open, or close it first. A second peer needs its own port and dataDir, or port: 0 and storage: "memory". To share one peer, as after a hot reload, call openShared() everywhere',
     });
   }
   for (const resource of resources) OPEN_RESOURCES.add(resource);

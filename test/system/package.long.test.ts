@@ -173,7 +173,7 @@ describe('the package', () => {
       join(project, 'peer.test.cjs'),
       `const { Peer } = require('rumeur');
        test('a peer', async () => {
-         const peer = await Peer.open({ port: 0 });
+         const peer = await Peer.open({ port: 0, storage: 'memory' });
          await peer.set('a', 1);
          expect([await peer.get('a'), (await peer.status()).storage]).toEqual([1, 'memory']);
          await peer.close();
@@ -193,7 +193,7 @@ describe('the package', () => {
       join(project, 'app.js'),
       `import { Peer, VERSION } from 'rumeur';
        const one = await Peer.open({ port: 0, name: 'one' });
-       const two = await Peer.open({ port: 0, peers: [one.url], log: { level: 'warn' } });
+       const two = await Peer.open({ port: 0, storage: 'memory', peers: [one.url], log: { level: 'warn' } });
        await one.set('a', VERSION);
        while ((await two.get('a')) !== VERSION) await new Promise((next) => setTimeout(next, 10));
        console.log(await two.get('a'), (await one.status()).uptimeMs >= 0);

@@ -28,6 +28,14 @@ export const buildFastDefaults = (): Config => ({
   gossip: FAST_GOSSIP,
 });
 
+/** Keeps a peer without a name or a directory in memory, so that tests do not share `.rumeur/peer`. */
+function addStorageDefault(config: Config): Config {
+  const { port = 0, name, dataDir, storage, durability } = config;
+  const isAnonymous =
+    port === 0 && [name, dataDir, storage, durability].every((field) => field === undefined);
+  return isAnonymous ? { ...config, storage: 'memory' } : config;
+}
+
 /**
  * Owns the peers that a test opens in its own process, their temporary folder, and their clients. The test
  * must close the fixture, in a hook or with `await using`. A closed fixture is empty, and can be used again.
@@ -80,7 +88,7 @@ export class PeerFixture {
   /** Opens a peer without adding a name or a data directory. With an empty config, its data is in memory. */
   async openWith(config: Config | AttachedServerConfig = {}, options?: OpenOptions): Promise<Peer> {
     const settings = { ...this.#defaults, ...config };
-    const merged = 'server' in settings ? settings : { port: 0, ...settings };
+    const merged = 'server' in settings ? settings : { port: 0, ...addStorageDefault(settings) };
     if (typeof this.#defaults.cluster === 'string' && typeof config.cluster === 'object') {
       merged.cluster = { name: this.#defaults.cluster, ...config.cluster };
     }

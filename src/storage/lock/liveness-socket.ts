@@ -75,7 +75,7 @@ function sendPid(socket: Socket): void {
 export function inUseError(directory: string, pid: number | undefined): RumeurError {
   const by = pid === undefined ? 'another process' : `process ${pid}`;
   return new RumeurError('IN_USE', `the data directory ${directory} is in use by ${by}`, {
-    hint: 'stop that peer, or give this peer a different dataDir. To share one peer, call openShared() in every process',
+    hint: 'stop that peer, or give this peer a different dataDir, or storage: "memory" if it needs no disk. To share one peer, call openShared() in every process',
   });
 }
 

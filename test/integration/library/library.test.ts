@@ -196,12 +196,6 @@ describe('Peer', () => {
     await embedded.open('one');
   });
 
-  test('a peer on port 0 without a name or dataDir uses memory storage', async () => {
-    // eslint-disable-next-line no-restricted-properties -- opening is the subject
-    const peer = embedded.track(await Peer.open({ port: 0, log: { level: 'fatal' } }));
-    expect(await peer.status()).toMatchObject({ storage: 'memory', durability: 'memory' });
-  });
-
   test('close ends watches, keeps acknowledged writes, and can be called twice', async () => {
     const peer = await embedded.open('one');
     const changes = peer.watch();

@@ -30,6 +30,21 @@ test('a peer without a config finds its data and its id after a restart', async 
   expect(existsSync(join(fixture.folder, '.rumeur/peer'))).toBe(true);
 });
 
+test.each([{ port: 0 }, { port: 0, temporary: true }, { temporary: true }])(
+  'the port does not choose the storage: %j',
+  async (config) => {
+    const seed = await fixture.open('seed');
+    const settings = { ...QUIET, ...config, peers: [seed.url] };
+    const first = await open(settings);
+    expect(await first.status()).toMatchObject({ storage: 'disk', durability: 'fsync' });
+    await first.set('city', 'Lyon');
+    await first.close();
+    const second = await open(settings);
+    expect(second.id).toBe(first.id);
+    expect(await second.get('city')).toBe('Lyon');
+  },
+);
+
 test('a leader bucket stays writable after a restart on another port', async () => {
   const config = { ...QUIET, dataDir: 'data', buckets: { stock: { policy: 'leader', voters: 1 } } } as const;
   const first = await open(config);
@@ -46,12 +61,12 @@ test('two data directories get two ports, and neither is PORT', async () => {
   expect(two.port).not.toBe(one.port);
 });
 
-test('a second open of one directory names it, and offers openShared', async () => {
+test('a second open of one directory names it, and offers openShared and memory', async () => {
   await open(QUIET);
-  await expect(open(QUIET)).rejects.toMatchObject({
+  await expect(open({ ...QUIET, port: 0 })).rejects.toMatchObject({
     code: 'IN_USE',
     message: expect.stringContaining(join('.rumeur', 'peer')),
-    hint: expect.stringContaining('openShared'),
+    hint: expect.stringMatching(/storage: "memory".*openShared/),
   });
 });
 

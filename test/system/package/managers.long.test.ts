@@ -20,7 +20,7 @@ const PROGRAM = `async function main({ Peer }) {
   const two = await Peer.open({ port: 0, name: 'two' + process.pid, security, log });
   await two.join((await one.invite()).invitation);
   await one.set('city', 'Lyon', { acks: 2 });
-  const open = await Peer.open({ port: 0, log });
+  const open = await Peer.open({ port: 0, storage: 'memory', log });
   console.log(await two.get('city'), (await fetch(open.url + '/status')).status);
   await Promise.all([one.close(), two.close(), open.close()]);
 }`;

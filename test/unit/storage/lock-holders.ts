@@ -18,7 +18,7 @@ export const hold = async (directory = folder(), before?: readonly string[]): Pr
 export const inUseBy = (holder: string, directory = folder()): object => ({
   code: 'IN_USE',
   message: `the data directory ${directory} is in use by ${holder}`,
-  hint: 'stop that peer, or give this peer a different dataDir. To share one peer, call openShared() in every process',
+  hint: 'stop that peer, or give this peer a different dataDir, or storage: "memory" if it needs no disk. To share one peer, call openShared() in every process',
 });
 
 afterEach(() => Promise.all(children.splice(0).map((child) => child.kill())));

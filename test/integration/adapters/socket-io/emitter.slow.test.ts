@@ -30,7 +30,7 @@ async function prepare(kind: string) {
     return { peer, open: `await connect('${peer.url.replace('https:', 'http:')}', { token: '${token}' })` };
   }
   if (kind === 'an embedded peer') {
-    const temporary = JSON.stringify({ ...config, temporary: true });
+    const temporary = JSON.stringify({ ...config, storage: 'memory', temporary: true });
     return { peer, open: `await Peer.open(${temporary}); await db.whenReady()` };
   }
   const shared = JSON.stringify({ ...config, dataDir: peers.createFolder() });

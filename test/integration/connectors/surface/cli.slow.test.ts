@@ -148,7 +148,7 @@ test('`connector run` delivers from a secure peer, and `remove` forgets the conn
 test("the CommonJS bundle loads a user's ES modules", async () => {
   const bundle = join(ROOT, 'dist/index.cjs');
   const program = `require(${JSON.stringify(bundle)}).Peer
-    .open({ port: 0, connectors: { file: ${JSON.stringify(FILE)} } }).then((peer) => peer.set('a', 3));`;
+    .open({ port: 0, storage: 'memory', connectors: { file: ${JSON.stringify(FILE)} } }).then((peer) => peer.set('a', 3));`;
   const child = spawn(NODE, ['-e', program], { cwd: cluster.folder, stdio: 'ignore' });
   await waitForTarget('a', 6).finally(() => child.kill('SIGKILL'));
 });

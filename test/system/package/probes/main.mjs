@@ -7,6 +7,6 @@ import { STORE_PROBES } from './stores.mjs';
 
 const probes = { ...DRIVER_PROBES, ...FRAMEWORK_PROBES, ...STORE_PROBES };
 const buckets = { app: {}, sharded: { shards: 4 }, limits: { policy: 'counter' } };
-await probes[process.argv[2]](Peer.open({ port: 0, buckets, log: { level: 'silent' } }));
+await probes[process.argv[2]](Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } }));
 console.log('works');
 process.exit();
