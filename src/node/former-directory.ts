@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { getErrorCode } from '../storage/disk-errors.js';
+import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
 
 /** The address of a peer on the application's server, which may not listen yet. */
 export const ATTACHED = 'attached';
@@ -17,9 +18,9 @@ export const isDefaultDirectory = (dataDir: string): boolean => basename(dirname
 
 /** Ignores errors, because a peer must start on a full disk, and the file only serves a warning. */
 export const recordStart = (dataDir: string, address: string): Promise<void> =>
-  writeFile(join(dataDir, LAST_START_FILE), `${address} ${process.pid} ${performance.timeOrigin}\n`).catch(
-    () => undefined,
-  );
+  writeFile(join(dataDir, LAST_START_FILE), `${address} ${process.pid} ${performance.timeOrigin}\n`, {
+    mode: PRIVATE_FILE_MODE,
+  }).catch(() => undefined);
 
 /** Returns a sibling of a new data directory that the same peer has probably used. It skips unreadable ones. */
 export async function findFormerDirectory(dataDir: string, address: string): Promise<string | undefined> {

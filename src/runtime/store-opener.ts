@@ -1,7 +1,7 @@
 import { getCopyRule } from '../config/copy-rule.js';
 import type { Config } from '../config/config.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
-import { writeGitignore } from '../storage/foreign-files.js';
+import { makePrivate, writeGitignore } from '../storage/foreign-files.js';
 import { openMemory, openStore } from '../storage/open-store.js';
 import { MemoryFileSystem } from '../storage/log/memory-file-system.js';
 import type { ReadableStore, Store } from '../storage/store-types.js';
@@ -65,6 +65,7 @@ export class ConfiguredStoreOpener implements StoreOpener {
     });
     await settleHeap(processHeap, limits.heapPercent);
     await writeGitignore(dataDir);
+    await makePrivate(dataDir);
     return store;
   }
 

@@ -1,14 +1,20 @@
 /** Protects the files of a user who has chosen an existing folder as the data directory. */
-import { readdir, writeFile } from 'node:fs/promises';
+import type { Stats } from 'node:fs';
+import { chmod, lstat, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import process from 'node:process';
 import { RumeurError } from '../model/base/errors.js';
 import { type FileSystem, INODE_MARKER_PREFIX } from './log/file-system.js';
 import { parseSegmentNumber } from './log/segment-frame-source.js';
+import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
 
 /** The header of a record has zero bytes within this length, and text has none. */
 const HEAD_BYTES = 64;
 const OWN_NAME =
-  /^(\d+\.(log|closed)|inode.*|in-use.*|lock|keys|audit|shared|last-start|new-peer|restoring|decommissioned|lost\+found)$/;
+  /^(\d+\.(log|closed)|inode.*|in-use.*|lock|keys|audit|shared|last-start|new-peer|restoring|decommissioned|lost\+found|\.gitignore)$/;
+const OWN_FOLDERS: readonly string[] = ['keys', 'audit', 'shared'];
+const GROUP_AND_OTHERS = 0o077;
+const SET_GROUP_ID = 0o2000;
 const DATA_AND_KEYS =
   '/[1-9]*.log\n/audit/*.ndjson*\n/keys/admin.token\n/keys/key.pem\n/keys/register.ndjson\n';
 
@@ -40,7 +46,51 @@ function isText(fs: FileSystem, name: string): boolean {
  * It ignores errors, because the store's first write will report the same problem.
  */
 export async function writeGitignore(dataDir: string): Promise<void> {
-  const names = await readdir(dataDir).catch(() => []);
+  const names = await listNames(dataDir);
   const patterns = names.every((name) => OWN_NAME.test(name)) ? '*\n' : DATA_AND_KEYS;
-  await writeFile(join(dataDir, '.gitignore'), patterns, { flag: 'wx' }).catch(() => undefined);
+  await writeFile(join(dataDir, '.gitignore'), patterns, { flag: 'wx', mode: PRIVATE_FILE_MODE }).catch(
+    () => undefined,
+  );
+}
+
+/**
+ * Takes a data directory's permissions from the group and from others. If the directory also has files of the
+ * user, only the segments change. Call it after the replay, which takes a new ctime for a modification.
+ *
+ * It ignores errors, because the file system may lack modes, or a volume may belong to another user.
+ */
+export async function makePrivate(dataDir: string): Promise<void> {
+  // Windows has no such modes, and reports every file as open to all.
+  if (process.platform === 'win32') return;
+  const names = await listNames(dataDir);
+  const isExclusive = names.every((name) => OWN_NAME.test(name));
+  if (!isExclusive) {
+    const segments = names.filter((name) => parseSegmentNumber(name) !== undefined);
+    await restrictEntries(dataDir, segments);
+    return;
+  }
+  const stats = await stat(dataDir).catch(() => undefined);
+  // Kubernetes marks a volume with this bit. After a change of its mode, it would open all files to the group.
+  if (stats && (stats.mode & SET_GROUP_ID) === 0) await restrict(dataDir, stats);
+  await restrictEntries(dataDir, names);
+}
+
+const listNames = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
+
+/** It follows no symbolic link. */
+async function restrictEntries(folder: string, names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    const path = join(folder, name);
+    const stats = await lstat(path).catch(() => undefined);
+    if (stats?.isFile()) await restrict(path, stats);
+    if (stats?.isDirectory() && OWN_FOLDERS.includes(name)) {
+      await restrict(path, stats);
+      await restrictEntries(path, await listNames(path));
+    }
+  }
+}
+
+async function restrict(path: string, { mode }: Stats): Promise<void> {
+  if ((mode & GROUP_AND_OTHERS) === 0) return;
+  await chmod(path, mode & ~GROUP_AND_OTHERS).catch(() => undefined);
 }

@@ -7,6 +7,7 @@ import { readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { INODE_MARKER_PREFIX } from './log/file-system.js';
 import { formatInode } from './optional-file-features.js';
+import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
 
 /**
  * Call it with the lock held, once the ids of this run are on disk.
@@ -23,7 +24,7 @@ async function writeMarker(directory: string): Promise<void> {
     if (name.startsWith(INODE_MARKER_PREFIX)) await rm(join(directory, name));
   }
   const draft = join(directory, 'inode.tmp');
-  await writeFile(draft, '');
+  await writeFile(draft, '', { mode: PRIVATE_FILE_MODE });
   const inode = formatInode(await stat(draft, { bigint: true }), directory);
   await rename(draft, join(directory, INODE_MARKER_PREFIX + inode));
 }

@@ -11,6 +11,7 @@ import { lockDirectory } from './lock/directory-lock.js';
 import { flushDirectory } from './optional-file-features.js';
 import type { FileSystem } from './log/file-system.js';
 import { parseSegmentNumber } from './log/segment-frame-source.js';
+import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
 
 const MARKER = 'restoring';
 
@@ -26,7 +27,7 @@ export function rejectPartialRestore(fs: FileSystem, directory: string): void {
 export async function setRestoreMarker(directory: string, state: 'present' | 'absent'): Promise<void> {
   const path = join(directory, MARKER);
   try {
-    if (state === 'present') await writeFile(path, '');
+    if (state === 'present') await writeFile(path, '', { mode: PRIVATE_FILE_MODE });
     else await rm(path);
     await flushDirectory(directory);
   } catch (error) {

@@ -18,7 +18,7 @@ const SINK_SOURCE = `import { appendFile } from 'node:fs/promises';
 const file = new URL('archive.ndjson', import.meta.url);
 const toLine = ({ key, value }) => JSON.stringify({ key, value }) + '\\n';
 
-export default () => ({ write: ({ records }) => appendFile(file, records.map(toLine).join('')) });
+export default () => ({ write: ({ records }) => appendFile(file, records.map(toLine).join(''), { mode: 0o600 }) });
 `;
 
 /** Writes the connector's sink into `folder`, which also receives its output and the backups. */

@@ -3,17 +3,12 @@ import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:f
 import { basename, dirname, join } from 'node:path';
 import { RumeurError } from '../../model/base/errors.js';
 import { isDiskFullError } from '../../storage/disk-errors.js';
-import {
-  flushDirectory,
-  flushFile,
-  ignoreUndeletable,
-  ignoreUnsupported,
-} from '../../storage/optional-file-features.js';
+import { flushDirectory, flushFile, ignoreUndeletable } from '../../storage/optional-file-features.js';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
 
 /** Matches `.<final name>.<random suffix>.tmp`. */
 const TEMPORARY_NAME = /^\.(.+)\.[0-9a-f]{8}\.tmp$/;
 const SUFFIX_BYTES = 4;
-const PERMISSION_BITS = 0o777;
 
 /** Returns the final name of the file that a temporary file was created for, or `undefined` for other files. */
 export const parseTemporaryName = (name: string): string | undefined => TEMPORARY_NAME.exec(name)?.[1];
@@ -24,7 +19,7 @@ export function endsWithSeparator(path: string): boolean {
 }
 
 /**
- * An output file that is written under a temporary name and renamed when it is complete. If the path is a
+ * An output file that only its owner can read. It has a temporary name until it is complete. If the path is a
  * symbolic link, the link's target is replaced. Pipes and devices are written directly.
  */
 export class AtomicFile {
@@ -42,12 +37,8 @@ export class AtomicFile {
     this.#handle = handle;
   }
 
-  /**
-   * @param newMode the permissions of a new file, before the umask. A replaced file keeps its own
-   *   permissions, except those that `newMode` does not grant.
-   * @throws RumeurError `ARGUMENT_INVALID` if the directory is not writable
-   */
-  static async create(name: string, newMode = 0o666): Promise<AtomicFile> {
+  /** @throws RumeurError `ARGUMENT_INVALID` if the directory is not writable */
+  static async create(name: string): Promise<AtomicFile> {
     // Windows would ignore the separator, and create a file.
     if (endsWithSeparator(name)) {
       throw new RumeurError('ARGUMENT_INVALID', `cannot write ${name}: is a directory`, {
@@ -55,17 +46,14 @@ export class AtomicFile {
       });
     }
     try {
-      const { path, mode: existingMode } = await resolveOutputPath(name);
+      const path = await resolveOutputPath(name);
       if (path === undefined) {
-        const handle = await open(name, 'w');
+        const handle = await open(name, 'w', PRIVATE_FILE_MODE);
         return new AtomicFile(name, undefined, name, handle);
       }
       const suffix = randomBytes(SUFFIX_BYTES).toString('hex');
       const temporary = join(dirname(path), `.${basename(path)}.${suffix}.tmp`);
-      const permissions = existingMode === undefined ? newMode : existingMode & newMode;
-      const handle = await open(temporary, 'wx', permissions);
-      // This only undoes the umask, so a failure never exposes the file.
-      if (existingMode !== undefined) await handle.chmod(permissions).catch(ignoreUnsupported);
+      const handle = await open(temporary, 'wx', PRIVATE_FILE_MODE);
       return new AtomicFile(name, path, temporary, handle);
     } catch (cause) {
       throw fileError(`cannot write ${name}`, cause);
@@ -100,16 +88,12 @@ export class AtomicFile {
   }
 }
 
-/**
- * Returns the path of the regular file to create or replace, and its mode if it already exists. Returns no
- * path for other file types, such as pipes.
- */
-async function resolveOutputPath(name: string): Promise<{ path?: string; mode?: number }> {
+/** Returns the path of the regular file to create or replace, or `undefined` for a pipe or another type. */
+async function resolveOutputPath(name: string): Promise<string | undefined> {
   const link = await lstat(name).catch(() => undefined);
-  if (!link) return { path: name };
+  if (!link) return name;
   const found = await stat(name).catch(() => undefined);
-  if (!found?.isFile()) return {};
-  return { path: await realpath(name), mode: found.mode & PERMISSION_BITS };
+  return found?.isFile() ? realpath(name) : undefined;
 }
 
 const REASONS: Readonly<Record<string, string>> = {

@@ -6,9 +6,7 @@ import { flushDirectory } from '../../storage/optional-file-features.js';
 import { AtomicFile, fileError, parseTemporaryName } from './atomic-file.js';
 import { BACKUP_EXTENSION } from './backup-name.js';
 import type { Target } from './target.js';
-
-/** A backup contains all data, so only its owner may read it. */
-const PRIVATE_FILE_MODE = 0o600;
+import { PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
 
 /** Stores files in a local directory, which the first write creates. */
 export class DirectoryTarget implements Target {
@@ -47,12 +45,12 @@ export class DirectoryTarget implements Target {
 
   async write(name: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
     try {
-      const created = await mkdir(this.#path, { recursive: true });
+      const created = await mkdir(this.#path, { recursive: true, mode: PRIVATE_FOLDER_MODE });
       if (created !== undefined) await flushDirectory(dirname(created));
     } catch (cause) {
       throw fileError(`cannot create the directory ${this.#path}`, cause);
     }
-    const file = await AtomicFile.create(this.locate(name), PRIVATE_FILE_MODE);
+    const file = await AtomicFile.create(this.locate(name));
     try {
       for await (const chunk of bytes) await file.write(chunk);
       await file.finish();

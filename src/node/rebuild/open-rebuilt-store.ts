@@ -37,6 +37,7 @@ import {
   toGenerationId,
 } from './restore-batches.js';
 import { readTrustSection, restoreTrust } from './restore-trust.js';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
 
 /** Loading pauses while more than this many bytes wait for the disk. */
 const MAX_BACKLOG_BYTES = 4 * 2 ** 20;
@@ -97,7 +98,7 @@ export async function openRebuiltStore(location: string, context: RebuildContext
 /** The seeds may run another generation, so the peer is not ready until they have accepted it. */
 async function markNew(directory: string): Promise<void> {
   try {
-    await writeFile(getNewPeerMarkerPath(directory), '');
+    await writeFile(getNewPeerMarkerPath(directory), '', { mode: PRIVATE_FILE_MODE });
   } catch (error) {
     throw toDiskError(error, directory);
   }

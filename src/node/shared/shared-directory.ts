@@ -9,9 +9,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { getErrorCode } from '../../storage/disk-errors.js';
 import { type DirectoryLock, lockDirectory } from '../../storage/lock/directory-lock.js';
 import { directoryError, makeDirectory } from '../../storage/open-store.js';
-
-const PRIVATE_FOLDER_MODE = 0o700;
-const PRIVATE_FILE_MODE = 0o600;
+import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
 
 const ownerRecord = z.object({
   pid: z.number(),

@@ -1,6 +1,8 @@
+import { mkdir } from 'node:fs/promises';
 import { finished } from 'node:stream/promises';
 import { createStream, type RotatingFileStream } from 'rotating-file-stream';
 import type { Config } from '../../config/config.js';
+import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
 
 /** Lines are batched for this many milliseconds before they are written. */
 const FLUSH_DELAY_MS = 20;
@@ -15,6 +17,7 @@ export const AUDIT_LIMITS = { fileBytes: 16 * 1024 * 1024 };
  * dropped. The next successful write records how many lines were lost.
  */
 export class AuditFile {
+  readonly #path: string;
   readonly #open: () => RotatingFileStream;
   readonly #onLoss: (reason: string) => void;
   #stream: RotatingFileStream | undefined;
@@ -25,12 +28,13 @@ export class AuditFile {
 
   constructor(path: string, name: string, { files }: Config['audit'], onLoss: (reason: string) => void) {
     this.#onLoss = onLoss;
+    this.#path = path;
     this.#open = () => {
       const stream = createStream(name, {
         path,
         size: `${AUDIT_LIMITS.fileBytes}B`,
         rotate: files,
-        mode: 0o600,
+        mode: PRIVATE_FILE_MODE,
       });
       stream.on('error', (error) => {
         this.#stream = undefined;
@@ -42,8 +46,14 @@ export class AuditFile {
   }
 
   add(line: string): void {
+    if (!this.#stream && !this.#timer) this.#createFolder();
     this.#lines.push(line);
     this.#timer ??= setTimeout(() => this.#flush(), FLUSH_DELAY_MS);
+  }
+
+  /** The stream would create a folder that every user can list. It reports a folder that cannot be created. */
+  #createFolder(): void {
+    mkdir(this.#path, { recursive: true, mode: PRIVATE_FOLDER_MODE }).catch(() => undefined);
   }
 
   #flush(): void {

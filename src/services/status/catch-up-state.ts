@@ -12,6 +12,7 @@ import type { DnsStatus, NotReady } from '../../contract/schemas/status.js';
 import { describeWait } from '../../contract/wait-errors.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
 
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
 export const MAX_UNREACHABLE_WAIT_MS = 10_000;
@@ -143,7 +144,7 @@ export class CatchUpState implements EngineListener {
   #markNew(): void {
     this.#isNew = true;
     try {
-      if (this.#markerPath !== undefined) writeFileSync(this.#markerPath, '');
+      if (this.#markerPath !== undefined) writeFileSync(this.#markerPath, '', { mode: PRIVATE_FILE_MODE });
     } catch {
       // The store reports a disk that accepts no writes.
     }

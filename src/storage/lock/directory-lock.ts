@@ -12,6 +12,7 @@ import {
   probeLiveness,
 } from './liveness-socket.js';
 import { createLockSocket } from './lock-socket.js';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
 
 const FLOCK_PLATFORMS = new Set(['darwin', 'freebsd', 'openbsd', 'netbsd']);
 
@@ -55,8 +56,6 @@ function acquireLock(directory: string): Promise<() => Promise<void>> {
  * Node.js does not export this constant.
  */
 const O_EXLOCK = 0x20;
-/** Every user may read the holder's pid. */
-const LOCK_FILE_MODE = 0o644;
 
 /**
  * Locks the file `lock` on macOS and the BSDs. A socket lock would be unsafe on these systems, because a live
@@ -66,7 +65,7 @@ async function acquireFileLock(directory: string): Promise<() => Promise<void>> 
   const path = join(directory, 'lock');
   const { O_RDWR, O_CREAT, O_NONBLOCK } = constants;
   try {
-    const file = await open(path, O_RDWR | O_CREAT | O_NONBLOCK | O_EXLOCK, LOCK_FILE_MODE);
+    const file = await open(path, O_RDWR | O_CREAT | O_NONBLOCK | O_EXLOCK, PRIVATE_FILE_MODE);
     await writePid(file);
     return () => file.close();
   } catch (error) {

@@ -10,6 +10,7 @@ import {
   openLivenessSocket,
   probeLiveness,
 } from './liveness-socket.js';
+import { PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
 
 /*
  * The lock holder listens on a socket in the folder `in-use`. To take the lock, a process (the contender)
@@ -86,7 +87,7 @@ async function tryCreateLockSocket(
   const privateFolder = join(directory, name);
   let server: Server | undefined;
   try {
-    await mkdir(privateFolder);
+    await mkdir(privateFolder, PRIVATE_FOLDER_MODE);
   } catch (error) {
     if (DISK_FULL_CODES.has(getErrorCode(error))) return 'unsupported';
     throw error;

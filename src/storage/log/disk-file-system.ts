@@ -20,6 +20,7 @@ import { getErrorCode, ShortWriteError } from '../disk-errors.js';
 import { formatInode, isUndeletable, isUnsupported } from '../optional-file-features.js';
 import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
 import { FlushTimes, startDiskTimer } from '../flush-times.js';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR, O_WRONLY } = constants;
 /** On macOS and Windows, `O_DSYNC` promises less than `fdatasync`. See docs/internals/log-format.md. */
@@ -30,8 +31,6 @@ const MAX_WRITE_PARTS = 1024;
 const DSYNC_KEY = '/';
 /** Windows can only flush a file that is open for writing. */
 const READ_FLAGS = process.platform === 'win32' ? O_RDWR : O_RDONLY;
-/** Only the owner may write. */
-const FILE_MODE = 0o644;
 /** The smallest unit that a disk loses when a sector becomes unreadable. */
 const BLOCK_BYTES = 4096;
 
@@ -84,7 +83,7 @@ export class DiskFileSystem implements FileSystem {
     this.#tryTrim();
     this.#close(DSYNC_KEY);
     this.#newest = name;
-    this.#open.set(name, openSync(path, O_RDWR | O_CREAT | O_EXCL, FILE_MODE));
+    this.#open.set(name, openSync(path, O_RDWR | O_CREAT | O_EXCL, PRIVATE_FILE_MODE));
     // Open it now, because the path could later refer to another file.
     if (USES_DSYNC) this.#open.set(DSYNC_KEY, openSync(path, O_WRONLY | O_DSYNC));
   }

@@ -45,6 +45,8 @@ testWithFileModes('a backup in a new directory is private', async () => {
   const destination = await openDestination(join(folder, 'a/b/'));
   const location = await destination.write(streamBytes('data'));
   expect(readPermissions(location)).toBe(0o600);
+  expect(readPermissions(join(folder, 'a'))).toBe(0o700);
+  expect(readPermissions(join(folder, 'a/b'))).toBe(0o700);
 });
 
 testWithFileModes('a backup that replaces a readable file is private', async () => {

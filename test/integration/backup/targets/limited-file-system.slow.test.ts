@@ -34,6 +34,7 @@ async function failOptionalCalls(code: string): Promise<Record<string, string>> 
     await handle.close();
     fs.fsync = (fd, done) => (fs.fstatSync(fd).isDirectory() ? setImmediate(done, error) : fsync(fd, done));
     fs.promises.link = fail;
+    fs.promises.chmod = fail;
     syncBuiltinESMExports();`;
   await fs.writeFile(path, source);
   return { NODE_OPTIONS: `--import=${pathToFileURL(path).href}` };
@@ -41,7 +42,9 @@ async function failOptionalCalls(code: string): Promise<Record<string, string>> 
 
 test('a peer, a backup and an export work without them, but an I/O error fails', async () => {
   const env = await failOptionalCalls('EINVAL');
-  const peer = cluster.configure('a', { port: 0 });
+  const dataDir = join(folder, 'data');
+  await fs.mkdir(dataDir, 0o755);
+  const peer = cluster.configure('a', { port: 0, dataDir });
   peer.env = env;
   await peer.start();
   await peer.set('city', 'Lyon');
