@@ -1,6 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
+import { PRIVATE_FOLDER_MODE } from '../model/base/file-modes.js';
 import type { StoredState, StoreView } from '../replica/state/store-interface.js';
 import {
   getErrorCode,
@@ -65,7 +66,7 @@ export async function openStore(options: StoreOptions): Promise<ReadableStore> {
   const directory = resolve(options.directory);
   try {
     await checkDataDir(directory, options);
-    await makeDirectory(directory);
+    await makeDirectory(directory, PRIVATE_FOLDER_MODE);
     const lock = await lockDirectory(directory);
     const fs = new DiskFileSystem(directory);
     const release = async (): Promise<void> => {
