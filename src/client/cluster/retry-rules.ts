@@ -62,13 +62,15 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   const isLost = isUnanswered(error) || isPeerClosing;
   if (isLost || code === 'OUTCOME_UNKNOWN') return isWrite ? 'unknown' : 'retry';
   if (isAdminCall(route)) return 'fail';
+  // A fault of one peer's store or code leaves a write in doubt, but a read can go to another peer.
+  const isStoreFault = retryable && ERROR_TABLE[code].mayHaveWritten === true;
   if (!isWrite) {
     if (code === 'TIMEOUT') return 'retry';
-    // A fault of one peer's store or code leaves a write in doubt, but a read can go to another peer.
-    const isStoreFault = retryable && ERROR_TABLE[code].mayHaveWritten === true;
     if (isStoreFault || code === 'INTERNAL') return 'elsewhere';
     return NOT_EXECUTED[code] ?? 'fail';
   }
+  // The next leader recognizes the first attempt.
+  if (isStoreFault && isLeaderBucket && isReplayable(route)) return 'unknown';
   // A bulk delete may already have deleted some keys.
   if (isLong) return 'fail';
   // The delete of a set may already have made its first commit. After `BUCKET_UNAVAILABLE`, it is safe to repeat.

@@ -78,6 +78,16 @@ describe('the retry rules', () => {
     expect(isReplayed(keyed, { ageMs: expiredAgeMs })).toBe(false);
   });
 
+  test.each(['DISK_FULL', 'DISK_FAILED'] as const)(
+    'replay a write after %s only if a leader applies it once',
+    (code) => {
+      const keyed = route('incr', { idempotencyKey: 'a' });
+      expect(classify(createError(code), keyed, { isLeaderBucket: true })).toBe('unknown');
+      expect(classify(createError(code), keyed)).toBe('fail');
+      expect(classify(createError(code), route('incr'), { isLeaderBucket: true })).toBe('fail');
+    },
+  );
+
   test('keep an outcome unknown unless the replay returns the recorded one', () => {
     const convert = (code: ErrorCode) => toUnknownOutcome('set', createError(code)).code;
     expect(convert('RATE_LIMITED')).toBe('OUTCOME_UNKNOWN');
