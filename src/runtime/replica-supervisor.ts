@@ -8,6 +8,7 @@ import {
   buildReleaseFailedEvent,
   buildResumedEvent,
   buildStoreMissingEvent,
+  toOutageError,
 } from './disk-failure-messages.js';
 import type { Config } from '../config/config.js';
 import type { InitialStore, StoreOpener } from './store-opener.js';
@@ -62,6 +63,8 @@ export class ReplicaSupervisor {
    * The size of the store's files when it was closed. Used on reopening to detect that the files are missing.
    */
   #formerBytes = 0;
+  /** What has last stopped the store or the replica. */
+  #cause: RumeurError | undefined;
   #salvaged: SalvageResult | undefined;
   #lostAt: number | undefined;
   #recovering: Promise<void> = Promise.resolve();
@@ -80,6 +83,7 @@ export class ReplicaSupervisor {
     const { store, stored, failure } = first;
     this.#sizes = store.sizes();
     this.#store = store;
+    this.#cause = failure;
     this.incarnation = createReadOnlyIncarnation(options, stored, store.view, failure);
     options.onLog(buildFailureEvent(failure));
     this.#recovering = this.#run(this.#recovery.readOnly(failure, options.wallClock()));
@@ -136,8 +140,10 @@ export class ReplicaSupervisor {
   }
 
   /** Replaces the failed incarnation with a placeholder until the store is reopened. */
-  #markUnreadable(failure: RumeurError): void {
+  #markUnreadable(cause: RumeurError): void {
     const { replica, view, handle } = this.incarnation;
+    const failure = toOutageError(cause);
+    this.#cause = cause;
     handle.closeReason = failure;
     this.incarnation = { replica, view, handle, loop: undefined, failure };
     this.#options.onLoss(failure);
@@ -177,6 +183,9 @@ export class ReplicaSupervisor {
       if (error.code !== 'IN_USE' && error.message !== this.#recovery.error?.message) {
         this.#options.onLog(buildFailureEvent(error));
       }
+      // Reads stop waiting for a store whose disk refuses to open it.
+      const { handle } = this.incarnation;
+      if (handle.closeReason) handle.closeReason = toOutageError(error);
       return { kind: 'failed', error };
     }
   }
@@ -200,7 +209,7 @@ export class ReplicaSupervisor {
   }
 
   async #open(): Promise<void> {
-    const hasRunningCopy = this.incarnation.failure?.code === 'IN_USE';
+    const hasRunningCopy = this.#cause?.code === 'IN_USE';
     const store = await this.#options.opener.open(hasRunningCopy);
     if (!store.stored && this.#formerBytes > 0) this.#reportLoss();
     this.#formerBytes = 0;
@@ -219,8 +228,9 @@ export class ReplicaSupervisor {
   }
 
   async #resumeWrites(): Promise<void> {
-    const { failure, handle } = this.incarnation;
-    if (!this.#store || !failure) return;
+    const { handle } = this.incarnation;
+    const cause = this.#cause;
+    if (!this.#store || !cause) return;
     const store = this.#store;
     this.#store = undefined;
     const storage = await store.begin((error) => this.#markUnreadable(error));
@@ -228,7 +238,7 @@ export class ReplicaSupervisor {
     const openHandle = handle.closeReason ? { closeReason: undefined } : handle;
     this.#running = this.#begin(storage, openHandle);
     this.incarnation = this.#running;
-    this.#options.onLog(buildResumedEvent(failure, this.#options.wallClock() - this.#recovery.since));
+    this.#options.onLog(buildResumedEvent(cause, this.#options.wallClock() - this.#recovery.since));
   }
 }
 

@@ -30,7 +30,7 @@ export interface BufferedChanges {
   readonly rows?: readonly RowChange[] | undefined;
 }
 
-const toStoreKey = (row: RowChange): string =>
+export const toStoreKey = (row: RowChange): string =>
   row.member ? toSetMemberKey(row.key, row.member.name) : row.key;
 
 /** Buffers changes between the reads of a change feed. The owner must close it. */

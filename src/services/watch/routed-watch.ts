@@ -3,16 +3,20 @@
  * copy, the watch pulls them from the feed of a holder. A local watch is not a feed, because a feed builds a cursor
  * for each reader after each commit: that doubles the delay for one reader, and costs 15 times the CPU for 100.
  */
-import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
+import { isRestart } from '../../runtime/disk-failure-messages.js';
 import type { Caller } from '../define-operation.js';
-import { isUnavailable, pullFeed, type StreamScope, type StreamService } from './routed-streams.js';
+import { isUnavailable, openFeed, pullFeed, type StreamScope, type StreamService } from './routed-streams.js';
+import { toStoreKey } from './change-buffer.js';
 import { WrittenChanges } from './written-changes.js';
 
 /** Building a cursor for every change would cost more than sending the change. */
 const CHANGES_PER_CURSOR = 1000;
-/** How long a resumable watch waits before it builds a new cursor, so that many changes share one marker. */
+/** How long a watch waits before it builds a new cursor, so that many changes share one marker. */
 const MARKER_DELAY_MS = 1_000;
 
 /** No method is called after `stop` or `onEnd`. */
@@ -36,6 +40,8 @@ export class RoutedWatch {
   /** The position in the feed of a holder, once the watch pulls it. */
   #pulledCursor: string | undefined;
   #unwritten: WrittenChanges | undefined;
+  /** The changes of the local copy that a reader without markers has received since `cursor`. */
+  #recent: RowChange[] = [];
   #stopSource: () => void;
   #changeCount = 0;
   #markerTimer: NodeJS.Timeout | undefined;
@@ -75,13 +81,23 @@ export class RoutedWatch {
     }
     return watch.watch(this.#scope.bucket, {
       prefix: this.#scope.prefix,
-      listener: (change) => this.#receive(change),
+      listener: (change) => {
+        if (!this.#reader.onMarker) this.#recent.push(change);
+        this.#receive(change);
+      },
       onEnd: (error) => this.#leaveCopy(error),
       onStaleCursor: () => this.#scheduleMarker(),
     });
   }
 
   #leaveCopy(error: RumeurError): void {
+    // A reader with markers resumes by itself, and may prefer another peer.
+    if (isRestart(error) && !this.#reader.onMarker) {
+      // The vector of the failed replica may cover changes that it has not reported, so build no cursor from it.
+      this.#pulledCursor = this.cursor;
+      this.#stopSource = this.#follow((signal) => this.#readAfterRestart(signal));
+      return;
+    }
     const { engine } = this.#caller.services;
     const state = engine.placement.getCopyState(this.#scope.bucket as BucketName);
     // Only a leaving copy still has its version vector, which covers exactly the reported changes.
@@ -98,10 +114,32 @@ export class RoutedWatch {
     });
   }
 
+  /** Reads the feed from the last cursor, without the changes that the reader already has. */
+  async *#readAfterRestart(signal: AbortSignal): AsyncGenerator<FeedBatch> {
+    const reported = new Map(this.#recent.splice(0).map((row) => [toStoreKey(row), row]));
+    const isNew = (row: RowChange): boolean => {
+      const key = toStoreKey(row);
+      const earlier = reported.get(key);
+      // The feed repeats each key at most once.
+      reported.delete(key);
+      return !isDeepStrictEqual(earlier, row);
+    };
+    // The peer is still ending its watchers.
+    await nextTurn();
+    if (signal.aborted) return;
+    for await (const batch of openFeed(this.#caller, this.#scope, this.cursor, signal)) {
+      yield { ...batch, rows: batch.rows.filter(isNew) };
+    }
+  }
+
   #pull(since: string): () => void {
+    return this.#follow((signal) => pullFeed(this.#caller, this.#scope, since, signal));
+  }
+
+  #follow(open: (signal: AbortSignal) => AsyncIterable<FeedBatch>): () => void {
     const ending = new AbortController();
     const read = async (): Promise<void> => {
-      for await (const { rows, cursor } of pullFeed(this.#caller, this.#scope, since, ending.signal)) {
+      for await (const { rows, cursor } of open(ending.signal)) {
         for (const row of rows) this.#receive(row);
         this.#pulledCursor = cursor;
         this.#scheduleMarker();
@@ -133,7 +171,7 @@ export class RoutedWatch {
 
   /** An idle watch has no timer. */
   #scheduleMarker(): void {
-    if (!this.#reader.onMarker || this.#markerTimer || this.#isStopped) return;
+    if (this.#markerTimer || this.#isStopped) return;
     const onDue = (): void => {
       this.#markerTimer = undefined;
       this.#updateCursor();
@@ -150,6 +188,7 @@ export class RoutedWatch {
       if (thrown instanceof RumeurError) return;
       throw thrown;
     }
+    this.#recent = [];
     this.#runInOrder(() => {
       if (cursor === this.cursor) return;
       this.cursor = cursor;

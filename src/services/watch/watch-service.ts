@@ -1,6 +1,7 @@
 import { streamChanges, type FeedSource } from './stream-changes.js';
 import { type FeedState, FeedReader } from './feed-reader.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
+import { isRestart } from '../../runtime/disk-failure-messages.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
@@ -369,6 +370,6 @@ export class WatchService implements EngineListener {
   }
 
   onFailure(error: RumeurError): void {
-    this.#watchers.endAll(createWatchEndedError(error));
+    this.#watchers.endAll(isRestart(error) ? error : createWatchEndedError(error));
   }
 }

@@ -198,9 +198,10 @@ describe('a peer whose disk fails', () => {
     disk.flush();
     const cause = error('INTERNAL');
     supervisor.incarnation.loop?.fail(cause);
-    expect(supervisor.incarnation.failure).toEqual(cause);
+    const outage = { code: 'DISK_FAILED', details: { reason: 'restart' }, cause };
+    expect(supervisor.incarnation.failure).toMatchObject(outage);
     expect(supervisor.disk.error).toEqual(cause);
-    expect(losses).toEqual([cause]);
+    expect(losses).toMatchObject([outage]);
     await eventually('the store is writable again', () => supervisor.incarnation.loop !== undefined);
     await write(supervisor, 'new');
     expect(listKeys(supervisor)).toEqual(['durable', 'new']);
