@@ -77,6 +77,10 @@ function readCode(thrown: unknown): string {
   return name.slice(0, MAX_CODE_LENGTH);
 }
 
+/** Whether the server has answered with a status of 4xx, which a retry would not change. */
+export const isRefusal = (thrown: unknown): boolean =>
+  String((thrown as SdkError).$metadata?.httpStatusCode).startsWith('4');
+
 /** Converts the error of a request. The message starts with `what`, and contains no credential. */
 export function toS3Error(what: string, thrown: unknown): RumeurError {
   const s3Code = readCode(thrown);

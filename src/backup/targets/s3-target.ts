@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { CompletedPart, S3 } from '@aws-sdk/client-s3';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { createS3Client } from './s3-client.js';
-import { NOT_S3_HINT, toCredentialsError, toS3Error } from './s3-errors.js';
+import { isRefusal, NOT_S3_HINT, toCredentialsError, toS3Error } from './s3-errors.js';
 import type { StoredFile, Target } from './target.js';
 
 /** The smallest part that S3 accepts. An upload has at most 10,000 parts, which is 48 GiB. */
@@ -124,7 +124,18 @@ export class S3Target implements Target {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#cleanUp('remove', name, (options) => this.#client.deleteObject(this.#address(name), options));
+    await this.#cleanUp('remove', name, async (options) => {
+      const address = this.#address(name);
+      // A bucket with versioning frees an object only if the delete names its version.
+      try {
+        const { VersionId } = await this.#client.headObject(address, options);
+        await this.#client.deleteObject({ ...address, VersionId }, options);
+      } catch (thrown) {
+        if (!isRefusal(thrown)) throw thrown;
+        // Object Lock or a policy protects the version, so a delete marker can only hide it.
+        await this.#client.deleteObject(address, options);
+      }
+    });
   }
 
   async listPartial(): ReturnType<Target['listPartial']> {

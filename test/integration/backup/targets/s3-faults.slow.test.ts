@@ -198,3 +198,18 @@ test.each([
   expect(error).toMatchObject({ hint: expect.stringContaining(hint) });
   expect(inspect(error)).not.toContain('the-token');
 });
+
+test.each([
+  ['frees the version of a removed object', 204, ['v1']],
+  ['hides a removed object whose version is protected', 403, ['v1', null]],
+])('a bucket with versioning %s', async (_, versionStatus, expected) => {
+  const deleted: (string | null)[] = [];
+  const target = await serve(({ method, url = '' }, response) => {
+    const version = new URL(url, 'http://s3').searchParams.get('versionId');
+    if (method === 'DELETE') deleted.push(version);
+    if (method === 'HEAD') response.writeHead(200, { 'x-amz-version-id': 'v1' }).end();
+    else response.writeHead(version === null ? 204 : versionStatus).end();
+  });
+  await target.remove('a');
+  expect(deleted).toEqual(expected);
+});
