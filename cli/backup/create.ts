@@ -17,12 +17,15 @@ import { printSummary, showProgress } from './summary.js';
 
 type PrivateKey = Parameters<typeof addPrivateKey>[1];
 
-/** Downloads a backup and verifies it on the way, so that only a valid backup gets its final name. */
+/**
+ * Downloads a backup and verifies it on the way, so that only a valid backup gets its final name.
+ * @returns the exit code
+ */
 export async function createBackup(
   cliSession: CliSession,
   to: string,
   options: BackupOptions,
-): Promise<void> {
+): Promise<number> {
   const { withKeys = false } = options;
   const client = await cliSession.connect();
   const key = withKeys ? await readPrivateKey(cliSession) : undefined;
@@ -45,12 +48,13 @@ export async function createBackup(
   }
   // The name gets the peer's time, because the cluster checks that clock, and nothing checks the local one.
   const location = await destination.write(verify(), startedAt);
-  await printSummary(cliSession, location, summary);
+  const exitCode = await printSummary(cliSession, location, summary);
   if (withKeys && !(PRIVATE_KEY_SECTION in summary.header.sections)) {
     printDiagnostic(
       "warning: the backup has no private key, so a rebuilt cluster gets a new fingerprint. To include the key, run this command on the peer's machine with its config",
     );
   }
+  return exitCode;
 }
 
 /** Requests each page while the caller handles the previous one. */

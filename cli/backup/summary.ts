@@ -2,10 +2,11 @@ import { formatNumber } from '../../src/reporting/format.js';
 import {
   type BackupHeader,
   INCONSISTENT_WARNING,
-  listMissing,
+  listOmitted,
   PRIVATE_KEY_SECTION,
 } from '../../src/backup/format/header.js';
 import type { BackupSummary } from '../../src/backup/format/read-backup.js';
+import { EXIT } from '../exit-codes.js';
 import { formatTable } from '../format/table.js';
 import { formatSize } from '../format/units.js';
 import { TerminalLine } from '../import-export/progress.js';
@@ -39,15 +40,15 @@ export async function* showProgress(
   }
 }
 
-/** Prints what a verified backup contains, and warns about everything that it may lack. */
+/** Prints what a verified backup contains, warns about everything that it may lack, and returns the exit code. */
 export async function printSummary(
   { json }: CliSession,
   location: string,
   { header, bytes, buckets }: BackupSummary,
-): Promise<void> {
+): Promise<number> {
   const { id, createdAt, cluster, peer, unreachable, unconfirmed } = header;
   const sections = Object.keys(header.sections);
-  const missing = listMissing(header);
+  const missing = listOmitted(header);
   const result = {
     location,
     bytes,
@@ -66,18 +67,19 @@ export async function printSummary(
   const origin = `cluster ${cluster}, peer ${peer.name}, ${new Date(createdAt).toISOString()}`;
   const text = escapeControlCharacters(`${location}: verified, ${formatSize(bytes)}\n${origin}\n`);
   await print(json ? `${JSON.stringify(result)}\n` : text + formatTable(['bucket', 'policy', 'keys'], rows));
-  warnAboutContent(header);
+  warnAboutContent(header, missing);
+  return missing.length > 0 ? EXIT.refused : EXIT.done;
 }
 
-function warnAboutContent(header: BackupHeader): void {
+function warnAboutContent(header: BackupHeader, missing: readonly string[]): void {
   const { unreachable, unconfirmed } = header;
-  const missing = listMissing(header);
   const warn = (warning: string): void => printDiagnostic(escapeControlCharacters(`warning: ${warning}`));
   if (unreachable.length > 0) {
     warn(`the backup may lack the latest writes of these unreachable peers: ${unreachable.join(', ')}`);
   }
   if (missing.length > 0) {
-    warn(`the backup lacks data of these buckets, because no holder supplied it: ${missing.join(', ')}`);
+    warn(`the backup is incomplete, because no holder supplied these buckets: ${missing.join(', ')}`);
+    printDiagnostic('start their holders, or back up a peer whose config declares them');
   }
   const stale = unconfirmed.filter((name) => !missing.includes(name));
   if (stale.length > 0) {

@@ -20,7 +20,8 @@ export const command: CommandModule = {
     details: `create takes a consistent snapshot of all buckets of a running peer, while writes continue. It
       contains every write that any peer had acknowledged, and names the peers that were unreachable. It needs
       the grant "admin *:*". A failed backup replaces no file. verify reads a whole backup and compares its
-      checksums and hashes. It needs no peer. For a directory, it verifies the newest backup. list shows the
+      checksums and hashes. It needs no peer. For a directory, it verifies the newest backup. Both exit with 4
+      if the backup lacks a bucket or a shard; create still stores it. list shows the
       backups in a directory or under an S3 prefix, oldest first, and needs no peer. S3 needs the package
       @aws-sdk/client-s3, and uses the standard AWS credentials, AWS_REGION and AWS_ENDPOINT_URL.`,
     examples: [
@@ -45,15 +46,11 @@ export const command: CommandModule = {
       throw usageError('backup', '--allow-inconsistent applies only to create');
     }
     const { createBackup, printBackups, verifySource } = await import('../backup/actions.js');
-    if (action === 'create') {
-      await createBackup(cliSession, location, { withKeys, allowInconsistent });
-    } else if (action === 'verify') {
-      await verifySource(cliSession, location);
-    } else if (action === 'list') {
-      await printBackups(cliSession, location);
-    } else {
+    if (action === 'create') return createBackup(cliSession, location, { withKeys, allowInconsistent });
+    if (action === 'verify') return verifySource(cliSession, location);
+    if (action !== 'list')
       throw usageError('backup', 'expected create, verify or list, followed by a location');
-    }
+    await printBackups(cliSession, location);
     return undefined;
   },
 };

@@ -1,4 +1,4 @@
-import { INCONSISTENT_WARNING, listMissing } from '../../src/backup/format/header.js';
+import { INCONSISTENT_WARNING, listMissing, listOmitted } from '../../src/backup/format/header.js';
 import { readHeader } from '../../src/backup/format/read-backup.js';
 import { openSource } from '../../src/backup/targets/locations.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
@@ -52,6 +52,10 @@ export const command: CommandModule = {
     const backup = { location: source.location, id: header.id, createdAt: header.createdAt };
     if (!cliSession.json) {
       printDiagnostic(`reading ${source.location}, taken at ${new Date(header.createdAt).toISOString()}`);
+    }
+    const omitted = listOmitted(header).map(formatName).join(', ');
+    if (omitted !== '') {
+      printDiagnostic(`warning: this backup lacks these buckets, which an earlier one may have: ${omitted}`);
     }
     if (header.unreachable.length > 0 || header.unconfirmed.length > 0) {
       printDiagnostic('warning: this backup may lack the latest writes; "backup verify" shows why');

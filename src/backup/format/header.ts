@@ -172,3 +172,13 @@ export function listMissing({ catalog, buckets }: Pick<BackupHeader, 'catalog' |
     .filter(lacksData)
     .map(({ name }) => name);
 }
+
+/**
+ * Like {@link listMissing}, and adds the plain config buckets that only other peers declare. A backup is
+ * complete if this list is empty.
+ */
+export function listOmitted(header: Pick<BackupHeader, 'catalog' | 'buckets' | 'unconfirmed'>): string[] {
+  const included = new Set(header.buckets.map(({ name }) => toUserName(name)));
+  const undeclared = header.unconfirmed.filter((name) => !included.has(name));
+  return [...new Set([...listMissing(header), ...undeclared])];
+}

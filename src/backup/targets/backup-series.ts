@@ -1,12 +1,41 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { BackupHeader } from '../format/header.js';
-import { verifyBackup } from '../format/read-backup.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import { type BackupHeader, listOmitted } from '../format/header.js';
+import { readHeader, verifyBackup } from '../format/read-backup.js';
 import { createBackupName, isFromFuture, parseBackupName } from './backup-name.js';
 import { listTarget } from './locations.js';
 import type { Target } from './target.js';
 
 /** The age at which an unfinished backup from outside the series is assumed to be abandoned. */
 const ABANDONED_AFTER_MS = 24 * 3_600_000;
+
+interface AddedBackup {
+  readonly name: string;
+  readonly header: BackupHeader;
+}
+
+type Requirement = (header: BackupHeader) => boolean;
+
+const isComplete: Requirement = (header) => listOmitted(header).length === 0;
+
+/** Whether the backup is certain to have the writes of every peer, unlike one from a side of a partition. */
+const isConfirmed: Requirement = ({ unreachable, unconfirmed }) =>
+  unreachable.length === 0 && unconfirmed.length === 0;
+
+function hasBucket(header: BackupHeader, bucket: string): boolean {
+  if (listOmitted(header).includes(bucket)) return false;
+  return header.buckets.some(({ name }) => toUserName(name) === bucket);
+}
+
+/** Lists what a backup lacks. Retention keeps the newest backup that meets each of these requirements. */
+function listUnmet(header: BackupHeader): Requirement[] {
+  const forBuckets = listOmitted(header).map(
+    (bucket): Requirement =>
+      (other) =>
+        hasBucket(other, bucket),
+  );
+  return [isComplete, isConfirmed, ...forBuckets].filter((isMet) => !isMet(header));
+}
 
 /** The scheduled backups of one cluster in a target. It never deletes a complete file outside the series. */
 export class BackupSeries {
@@ -55,7 +84,7 @@ export class BackupSeries {
     createdAt: number,
     bytes: AsyncIterable<Uint8Array>,
     guard: (bytes: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>,
-  ): Promise<{ name: string; header: BackupHeader }> {
+  ): Promise<AddedBackup> {
     const name = createBackupName({ cluster: this.#cluster, createdAt, series: this.#series });
     await this.#target.write(name, guard(bytes));
     try {
@@ -69,23 +98,58 @@ export class BackupSeries {
     }
   }
 
+  /** Whether the series has a backup that began after `time`, apart from those from the future. */
+  async hasBackupAfter(time: number, now: number): Promise<boolean> {
+    const backups = await this.#listNewestFirst(now);
+    return backups.some(({ createdAt }) => createdAt > time);
+  }
+
   /**
-   * Deletes the oldest backups until `keep` remain. It keeps `added`, even if the clock has gone back. A
-   * backup from the future has an unknown age, so it is not deleted and displaces no other.
+   * Deletes the oldest backups until `keep` remain. It keeps `added`, even if the clock has gone back. If that
+   * backup lacks data, the newest backups with that data stay too.
    */
-  async deleteOldest(added: string, keep: number, now = Date.now()): Promise<void> {
-    const backups = await listTarget(this.#target);
-    const inSeries = backups.filter(
-      ({ cluster, series }) => cluster === this.#cluster && series === this.#series,
-    );
-    const deletable = inSeries.filter((backup) => backup.name !== added && !isFromFuture(backup, now));
-    const newestFirst = deletable.toReversed();
+  async deleteOldest(added: AddedBackup, keep: number, now = Date.now()): Promise<void> {
+    const backups = await this.#listNewestFirst(now);
+    const others = backups.map(({ name }) => name).filter((name) => name !== added.name);
     const keptBesidesAdded = keep - 1;
+    const oldest = others.slice(keptBesidesAdded);
+    if (oldest.length === 0) return;
+    const needed = await this.#findNeeded(added.header, others);
     const failures: unknown[] = [];
-    for (const { name } of newestFirst.slice(keptBesidesAdded)) {
+    for (const name of oldest) {
+      if (needed.has(name)) continue;
       // One undeletable backup must not prevent deleting the others.
       await this.#target.remove(name).catch((error: unknown) => failures.push(error));
     }
     if (failures.length > 0) throw failures[0];
   }
+
+  /** A backup from the future has an unknown age, so it is not deleted and displaces no other. */
+  async #listNewestFirst(now: number): ReturnType<typeof listTarget> {
+    const backups = await listTarget(this.#target);
+    const inSeries = backups.filter(
+      ({ cluster, series }) => cluster === this.#cluster && series === this.#series,
+    );
+    return inSeries.filter((backup) => !isFromFuture(backup, now)).reverse();
+  }
+
+  async #findNeeded(added: BackupHeader, newestFirst: readonly string[]): Promise<Set<string>> {
+    const needed = new Set<string>();
+    let unmet = listUnmet(added);
+    for (const name of newestFirst) {
+      if (unmet.length === 0) break;
+      const header = await readHeader(this.#target.read(name)).catch(ignoreDamaged);
+      if (!header) continue;
+      const remaining = unmet.filter((isMet) => !isMet(header));
+      if (remaining.length < unmet.length) needed.add(name);
+      unmet = remaining;
+    }
+    return needed;
+  }
+}
+
+/** After any other error, the backup may be the last complete one, so nothing is deleted. */
+function ignoreDamaged(error: unknown): undefined {
+  if (error instanceof RumeurError && error.code === 'BACKUP_INVALID') return undefined;
+  throw error;
 }

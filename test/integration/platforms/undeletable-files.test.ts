@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import fs from 'node:fs';
 import { basename, join } from 'node:path';
 import { Readable } from 'node:stream';
+import { createHeader } from '../../tools/backup.js';
 
 const refusal: { names: RegExp | undefined; code: string } = { names: undefined, code: '' };
 
@@ -176,6 +177,7 @@ test('an undeletable old backup is reported, and the other old backups are delet
   const [, busy = '', newest = ''] = names;
   refusal.names = new RegExp(busy);
   const backups = new BackupSeries(new DirectoryTarget(folder), 'shop', series);
-  await expect(backups.deleteOldest(newest, 1)).rejects.toThrow(busy);
+  const added = { name: newest, header: createHeader() };
+  await expect(backups.deleteOldest(added, 1)).rejects.toThrow(busy);
   expect(fs.readdirSync(folder)).toEqual([busy, newest]);
 });

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitAtMost } from '../../../contract/abort.js';
+import { type BackupHeader, listOmitted } from '../../../backup/format/header.js';
+import { readHeader } from '../../../backup/format/read-backup.js';
 import { BackupSeries } from '../../../backup/targets/backup-series.js';
 import { openTarget } from '../../../backup/targets/locations.js';
 import type { Config } from '../../../config/config.js';
@@ -171,15 +173,33 @@ export class BackupScheduler {
       const message = `cannot remove partial backups: ${toRumeurError(error).message}`;
       onLog({ level: 'warn', event: 'backup-cleanup-failed', message });
     });
-    const { name, header } = await series.add(at, createBackup(), guard);
-    await this.#write(toOps({ success: { peer: engine.peerId, at, isEmpty } }));
-    const location = target.locate(name);
+    if (await this.#isEarlyRetry(series, at)) requireComplete(await readHeader(guard(createBackup())));
+    const added = await series.add(at, createBackup(), guard);
+    const isComplete = listOmitted(added.header).length === 0;
+    if (isComplete) await this.#reportSuccess({ at, isEmpty }, target.locate(added.name), added.header);
+    await series.deleteOldest(added, schedule.keep, engine.now());
+    requireComplete(added.header);
+  }
+
+  /** A retry stores no second incomplete backup in one interval, because that would displace an older one. */
+  async #isEarlyRetry(series: BackupSeries, now: number): Promise<boolean> {
+    if (!findOpenFailure(this.#read())) return false;
+    // If the storage cannot be listed, the write reports a more useful error.
+    return series.hasBackupAfter(now - this.#dependencies.schedule.everyMs, now).catch(() => false);
+  }
+
+  async #reportSuccess(
+    success: { at: number; isEmpty: boolean },
+    location: string,
+    header: BackupHeader,
+  ): Promise<void> {
+    const { engine, onLog } = this.#dependencies;
+    await this.#write(toOps({ success: { peer: engine.peerId, ...success } }));
     const gaps = [...header.unreachable, ...header.unconfirmed].join(', ');
     const level = gaps === '' ? 'info' : 'warn';
     let message = `stored and verified ${location}`;
     if (gaps !== '') message += `; it may lack the latest writes of ${gaps}`;
     onLog({ level, event: 'backup-succeeded', message, fields: { location } });
-    await series.deleteOldest(name, schedule.keep, engine.now());
   }
 
   #isClusterEmpty(): boolean {
@@ -257,3 +277,12 @@ export class BackupScheduler {
 }
 
 type StreamGuard = (bytes: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
+
+/** @throws RumeurError `BUCKET_UNAVAILABLE` */
+function requireComplete(header: BackupHeader): void {
+  const omitted = listOmitted(header);
+  if (omitted.length === 0) return;
+  throw new RumeurError('BUCKET_UNAVAILABLE', `the backup lacks these buckets: ${omitted.join(', ')}`, {
+    hint: "start their holders, or declare them in this peer's config",
+  });
+}

@@ -3,11 +3,15 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import type { BackupHeader } from '../../../../src/backup/format/header.js';
+import { writeBackup } from '../../../../src/backup/format/write-backup.js';
 import { createBackupName } from '../../../../src/backup/targets/backup-name.js';
 import { BackupSeries } from '../../../../src/backup/targets/backup-series.js';
 import { DirectoryTarget } from '../../../../src/backup/targets/directory-target.js';
 import type { StoreView } from '../../../../src/replica/state/store-interface.js';
 import { getDelayMs, isDue, readRecords } from '../../../../src/services/backup/schedule/schedule-state.js';
+import { createHeader } from '../../../tools/backup.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -86,7 +90,7 @@ describe('a series', () => {
     const newest = nameAt(4);
     create(...foreign, added, nameAt(2), nameAt(3), newest);
     const keepCount = 2;
-    await series.deleteOldest(added, keepCount);
+    await series.deleteOldest({ name: added, header: createHeader() }, keepCount);
     expectFiles(...foreign, added, newest);
   });
 
@@ -96,8 +100,29 @@ describe('a series', () => {
     create(nameAt(1), ...kept);
     const keepCount = 2;
     const now = 3;
-    await series.deleteOldest(added, keepCount, now);
+    await series.deleteOldest({ name: added, header: createHeader() }, keepCount, now);
     expectFiles(...kept);
+  });
+
+  test('keeps the newest backup with everything that the added one lacks', async () => {
+    const store = async (createdAt: number, header: BackupHeader): Promise<string> => {
+      const name = nameAt(createdAt);
+      writeFileSync(join(folder, name), await buffer(writeBackup(header, [])));
+      return name;
+    };
+    const unreachable = ['shop'];
+    await store(1, createHeader(['a']));
+    const confirmed = await store(2, createHeader(['a']));
+    await store(3, createHeader(['a'], { unreachable }));
+    const complete = await store(4, createHeader(['a'], { unreachable }));
+    const lastWithB = await store(5, createHeader(['b'], { unconfirmed: ['a'] }));
+    const header = createHeader([], { unconfirmed: ['a', 'b'] });
+    await store(6, header);
+    // An empty file is a damaged backup.
+    create(nameAt(7));
+    const name = await store(8, header);
+    await series.deleteOldest({ name, header }, 1);
+    expectFiles(confirmed, complete, lastWithB, name);
   });
 
   test('removes only stale partial files of its cluster', async () => {

@@ -55,9 +55,10 @@ test('a backup names the bucket whose only holder is down', async () => {
   const [office, , nice] = await openShops();
   await nice.close();
   const file = await saveBackup(office, cluster.folder);
-  const { stdout, stderr } = await cli(['backup', 'verify', file, '--json']);
+  const { code, stdout, stderr } = await cli(['backup', 'verify', file, '--json']);
+  expect(code).toBe(4);
   expect(JSON.parse(stdout)).toMatchObject({ missing: ['nice'], buckets: { lyon: { keys: KEYS.length } } });
-  expect(stderr).toContain('no holder supplied it: nice');
+  expect(stderr).toContain('no holder supplied these buckets: nice');
   expect((await runRestore(office, file, '--bucket', 'lyon')).code).toBe(0);
 }, 90_000);
 

@@ -8,20 +8,12 @@ import { operate, type OperatorAction, type TakenBackup } from './operator.js';
 /** A backup that splits a transaction is a race, so one step takes several. */
 const BACKUPS_PER_STEP = 3;
 
-/** Returns `undefined` if the backup reports that it lacks a bucket, which only a fault may cause. */
-async function takeBackup(context: RunContext): Promise<TakenBackup | undefined> {
+/** A backup that lacks a bucket fails, so the operator repeats it until the fault has ended. */
+async function takeBackup(context: RunContext): Promise<TakenBackup> {
   const { deployment, choose } = context;
   const file = join(deployment.folder, `${randomUUID()}.backup`);
-  const { stdout } = await operate(context, choose.one(deployment.peers), [
-    'backup',
-    'create',
-    file,
-    '--json',
-  ]);
-  const { missing = [] } = JSON.parse(stdout) as { missing?: unknown[] };
-  if (missing.length === 0) return { file, buckets: [...deployment.buckets] };
-  if (deployment.recorder.isHealthy) deployment.recorder.fail(`incomplete backup: ${stdout}`);
-  return undefined;
+  await operate(context, choose.one(deployment.peers), ['backup', 'create', file]);
+  return { file, buckets: [...deployment.buckets] };
 }
 
 /** Takes backups during the work. Then restores the accounts from each, to check its totals. */
@@ -32,8 +24,7 @@ export const backUp: OperatorAction = (context) => {
     async run() {
       context.application.isBackingUp = true;
       for (let count = 0; count < BACKUPS_PER_STEP; count++) {
-        const backup = await takeBackup(context);
-        if (backup) taken.push(backup);
+        taken.push(await takeBackup(context));
       }
       context.application.isBackingUp = false;
       context.backups.push(...taken);
@@ -55,7 +46,6 @@ export const restore: OperatorAction = async (context) => {
   const { deployment, choose } = context;
   await checkpoint(context);
   const backup = await takeBackup(context);
-  if (!backup) return undefined;
   for (const { name } of deployment.buckets.filter(({ policy }) => policy !== 'fww')) {
     const { admin } = choose.one(deployment.peers);
     // The two ranges leave out the ephemeral keys, which no backup holds.
@@ -74,7 +64,6 @@ export const restoreOld: OperatorAction = async (context) => {
   const { deployment, choose } = context;
   const usable = context.backups.filter(({ buckets }) => buckets.every((bucket) => !bucket.isDeleted));
   const backup = choose.oneIfAny(usable) ?? (await takeBackup(context));
-  if (!backup) return undefined;
   await checkpoint(context);
   for (const { model } of backup.buckets) {
     for (const register of model.registers.values()) register.restore();
@@ -91,7 +80,6 @@ export const rebuild: OperatorAction = async (context) => {
   if (permanentPeers.length < deployment.plan.voters) return undefined;
   await checkpoint(context);
   const backup = await takeBackup(context);
-  if (!backup) return undefined;
   deployment.recorder.isHealthy = false;
   await application.stop();
   await deployment.clients.disconnectAll();
