@@ -45,7 +45,13 @@ export function resolveBase(checkout: string, revision = chooseDefaultBase(check
   );
 }
 
-/** Builds a commit in a new or empty folder. It installs packages only if the lock file differs. */
+/** Returns the dependencies in a lock file, without the entry of the project itself. */
+function readLockedPackages(checkout: string): string {
+  const lock = JSON.parse(readFileSync(join(checkout, 'package-lock.json'), 'utf8')) as { packages?: object };
+  return JSON.stringify({ ...lock.packages, '': undefined });
+}
+
+/** Builds a commit in a new or empty folder. It installs packages only if their locked versions differ. */
 export function buildBase(checkout: string, commit: string, folder: string): void {
   const run = (cwd: string, program: string, ...args: string[]): void => {
     // Stdout is reserved for the results.
@@ -55,8 +61,7 @@ export function buildBase(checkout: string, commit: string, folder: string): voi
   const archive = join(folder, 'source.tar');
   run(checkout, 'git', 'archive', '--output', archive, commit);
   run(folder, 'tar', '-xf', archive);
-  const readLock = (root: string): string => readFileSync(join(root, 'package-lock.json'), 'utf8');
-  if (readLock(folder) === readLock(checkout)) {
+  if (readLockedPackages(folder) === readLockedPackages(checkout)) {
     symlinkSync(join(checkout, 'node_modules'), join(folder, 'node_modules'), 'junction');
   } else {
     // An update of a dependency can be the regression, so the base gets its own versions.

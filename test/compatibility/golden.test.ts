@@ -14,6 +14,7 @@ import { readPage } from '../tools/markdown.js';
 import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.js';
 import {
   CURRENT_FORMATS,
+  digestGoldenFiles,
   explainFailure,
   GOLDEN,
   listGolden,
@@ -122,9 +123,9 @@ test('reads a backup of every format, including the current one', () =>
 
 test('every release has golden files, and this build supports the protocol of the latest one', () => {
   const releases = readReleases();
-  const versionHeadings = readPage('CHANGELOG.md').text.matchAll(/^## \[(\d[^\]]*)\]/gm);
+  const versionHeadings = readPage('CHANGELOG.md').text.matchAll(/^## (\d\S*)$/gm);
   const listed = [...versionHeadings].map(([, name = '']) => name);
-  expect(listed.filter((name) => !(name in releases))).toEqual([]);
+  expect(listed.toReversed()).toEqual(Object.keys(releases));
   for (const formats of Object.values(releases)) {
     for (const name of ['protocol', 'log', 'backup'] as const) {
       expect(listGolden(name).map(([version]) => version)).toContain(formats[name]);
@@ -133,3 +134,10 @@ test('every release has golden files, and this build supports the protocol of th
   const latest = Object.values(releases).at(-1);
   if (latest) expect(PROTOCOL_MIN).toBeLessThanOrEqual(latest.protocol);
 });
+
+test.each(Object.entries(readReleases()))(
+  'the golden files of release %s are unchanged',
+  (version, release) => {
+    expect(digestGoldenFiles(version, release)).toBe(release.digest);
+  },
+);

@@ -1,17 +1,22 @@
-/** `npm run generate -- golden [--release]`. See "Change a format" in CONTRIBUTING.md. */
+/** `npm run generate -- golden [--release <commit>]`. See "Change a format" in CONTRIBUTING.md. */
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { VERSION } from '../../src/model/base/package-version.js';
+import { resolveBase } from '../../bench/harness/base-commit.js';
 import { takeBackup } from '../tools/backup.js';
+import { buildCommit } from './build-release.js';
+import { freezeRelease } from './freeze-release.js';
 import {
   CURRENT_FORMATS,
+  digestGoldenFiles,
   type FormatName,
   GOLDEN,
   isReleased,
   listGolden,
+  locateFrozen,
   readReleases,
+  REPOSITORY,
 } from './golden-files.js';
 import { buildMessageSamples } from './message-samples.js';
 import { describeBackup } from './sample-backup.js';
@@ -63,23 +68,31 @@ export async function regenerate(folder: string): Promise<string[]> {
   }
 }
 
+/** Freezes the samples of the current version, as `commit` writes them. */
+async function recordRelease(commit: string): Promise<void> {
+  const build = buildCommit(resolveBase(REPOSITORY, commit));
+  const { VERSION: version } = await build.load('index');
+  if (version in readReleases()) throw new Error(`${version} is already released`);
+  for (const [name, format] of Object.entries(CURRENT_FORMATS)) {
+    if (existsSync(join(GOLDEN, `${name}-${format}`))) continue;
+    throw new Error(`${name}-${format} has no golden files: run without --release first`);
+  }
+  await freezeRelease(build, locateFrozen(version));
+  const digest = digestGoldenFiles(version, CURRENT_FORMATS);
+  const release = { commit: basename(build.folder), ...CURRENT_FORMATS, digest };
+  writeJson(join(GOLDEN, 'released.json'), { ...readReleases(), [version]: release });
+}
+
 export async function main(args: string[]): Promise<number> {
-  const options = { release: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } as const;
+  const options = { release: { type: 'string' }, help: { type: 'boolean', short: 'h' } } as const;
   const { release, help } = parseArgs({ args, options }).values;
   if (help) {
-    console.log('golden [--release]: with --release, marks the current golden files as released');
-  } else if (!release) {
+    console.log('golden [--release <commit>]: with --release, freezes the samples that this commit writes');
+  } else if (release === undefined) {
     const report = await regenerate(GOLDEN);
     console.log(report.join('\n'));
   } else {
-    for (const [name, version] of Object.entries(CURRENT_FORMATS)) {
-      if (existsSync(join(GOLDEN, `${name}-${version}`))) continue;
-      throw new Error(`${name}-${version} has no golden files: run without --release first`);
-    }
-    if (VERSION in readReleases()) {
-      throw new Error(`${VERSION} is already released: raise the package version`);
-    }
-    writeJson(join(GOLDEN, 'released.json'), { ...readReleases(), [VERSION]: CURRENT_FORMATS });
+    await recordRelease(release);
   }
   return 0;
 }

@@ -31,11 +31,15 @@ interface CliOptions {
   readonly input?: string;
   readonly env?: NodeJS.ProcessEnv;
   readonly signal?: AbortSignal;
+  /** The `cli.js` of another build. */
+  readonly build?: string;
 }
 
 /** Runs one CLI command until it exits or `signal` kills it. */
 export function cli(args: readonly string[], options: CliOptions = {}): Promise<CliResult> {
-  const canUseThread = options.cwd === undefined && options.signal === undefined && NODE === process.execPath;
+  const { cwd, signal, build = CLI } = options;
+  const canUseThread =
+    cwd === undefined && signal === undefined && build === CLI && NODE === process.execPath;
   return canUseThread ? runInThread(args, options) : runInProcess(args, options);
 }
 
@@ -70,7 +74,7 @@ function runInProcess(args: readonly string[], options: CliOptions): Promise<Cli
     const env = { ...process.env, ...options.env };
     const child = execFile(
       NODE,
-      [CLI, ...args],
+      [options.build ?? CLI, ...args],
       { cwd: options.cwd, env, maxBuffer: 2 ** 28, signal: options.signal, killSignal: 'SIGKILL' },
       (error, stdout, stderr) => {
         const failureCode = typeof error?.code === 'number' ? error.code : -1;
@@ -184,8 +188,9 @@ export class TestPeer {
     return this.running ? this.#process?.child.pid : undefined;
   }
 
-  async start(): Promise<void> {
-    const started = new PeerProcess(this.#listArguments(), {
+  /** @param options the options of the command `start` */
+  async start(options: readonly string[] = []): Promise<void> {
+    const started = new PeerProcess([...this.#listArguments(), ...options], {
       command: [...this.launcher, NODE, ...this.flags],
       env: { ...process.env, ...this.env },
       stderr: 'pipe',
