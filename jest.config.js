@@ -1,5 +1,5 @@
-// Loading extra CA certificates more than doubles the start-up time of Node.js. Only long tests use the network.
-if (process.env.RUMEUR_TEST !== 'long') delete process.env.NODE_EXTRA_CA_CERTS;
+// Loading extra CA certificates more than doubles the start-up time of Node.js. Only these groups use the network.
+if (!['long', 'release'].includes(process.env.RUMEUR_TEST)) delete process.env.NODE_EXTRA_CA_CERTS;
 // Without credentials or a region, the AWS SDK would query the metadata address of a cloud machine.
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
@@ -7,6 +7,7 @@ const ALL = ['**/*.test.ts'];
 const LONG = ['**/*.long.test.ts'];
 const SIMULATIONS = ['**/test/simulation/**/*.test.ts'];
 const SYSTEM = ['**/test/system/**/*.test.ts'];
+const RELEASE = ['**/test/compatibility/release/*.test.ts'];
 /** Give a suite this suffix if it takes more than about 5 s alone, so that `npm test` stays under 2 minutes. */
 const SLOW = ['**/*.slow.test.ts'];
 
@@ -15,22 +16,24 @@ const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`)
 /** The files of each group of tests. scripts/test.mjs selects a group through `RUMEUR_TEST`. */
 const GROUPS = {
   // `npm test`: needs only Node.js.
-  core: [...ALL, ...exclude(SLOW, SYSTEM, LONG)],
+  core: [...ALL, ...exclude(SLOW, SYSTEM, LONG, RELEASE)],
   // `npm run test:simulations`: needs only Node.js.
   simulations: [...SIMULATIONS, ...exclude(LONG)],
   // `npm run test:e2e`: needs other programs, such as a browser or a proxy.
   e2e: [...SLOW, ...SYSTEM, ...exclude(LONG)],
   // `npm run test:e2e -- --no-system`: needs only Node.js and POSIX utilities, such as cp and mkfifo.
   'e2e-no-system': [...SLOW, ...exclude(SYSTEM, LONG)],
-  // `npm run test:long`: every test, in its long form.
-  long: ALL,
+  // `npm run test:release`: needs the Git history, and the registry if the dependencies have changed.
+  release: RELEASE,
+  // `npm run test:long`: every other test, in its long form.
+  long: [...ALL, ...exclude(RELEASE)],
 };
 
 /**
  * These numbers keep two cores busy. A simulation never waits, and an end-to-end test spends about half of its time
  * waiting for timers and other processes. More workers would only take CPU from calls that have a deadline.
  */
-const WORKERS = { simulations: 2, e2e: 4 };
+const WORKERS = { simulations: 2, e2e: 4, release: 1 };
 const DEFAULT_WORKERS = 3;
 /**
  * A worker retains about 20 MB for each test file, so Jest replaces it above this heap size. A garbage collection

@@ -59,7 +59,7 @@ jobs:
       matrix:
         include:
           - steps: programs cluster package
-          - steps: programs timing
+          - steps: programs release timing
           # Only the system tests need privileges, because they create namespaces and mount file systems.
           - steps: programs e2e
             privileges: --privileged
@@ -73,7 +73,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # The upgrade test builds the latest release tag.
+          # The step `release` builds the commit of the last release.
           fetch-depth: 0
       # The step `programs` needs micromamba for the programs that Debian lacks.
       - uses: mamba-org/setup-micromamba@v3

@@ -1,0 +1,23 @@
+// A process of an application that calls `openShared`. Its arguments are the URL of a library and a JSON config.
+// It runs each call that its parent sends, and sends back the outcome.
+const [library, config] = process.argv.slice(2);
+const { openShared } = await import(library);
+const db = await openShared(JSON.parse(config), { timeoutMs: 30_000, onWarning: () => undefined });
+const view = db.view({ prefix: 'viewed:' });
+
+const CALLS = {
+  set: (key, value) => db.set(key, value),
+  get: (key) => db.get(key),
+  incr: (key) => db.incr(key, 1, { bucket: 'locks' }).then(({ value }) => value),
+  readView: (key) => view.get(key),
+  close: () => db.close(),
+};
+
+process.on('message', async ([name, ...args]) => {
+  try {
+    process.send({ result: await CALLS[name](...args) });
+  } catch (error) {
+    process.send({ error: `${error.code}: ${error.message}` });
+  }
+});
+process.send({});
