@@ -5,10 +5,13 @@
  * key (see `stores/web-session-records.ts`) holds the current generation, and each generation has its own data
  * key. A write on condition that this data key exists is the compare-and-set that the plugin asks for.
  *
+ * A regeneration must write the active key, and so can override a concurrent logout. A regenerated session therefore
+ * also needs its *origin key*, which a logout deletes, and a regeneration only renews.
+ *
  * @packageDocumentation
  */
 import { createOldVersionError } from '../contract/loading/optional-packages.js';
-import type { KeyValue } from '../contract/types/options.js';
+import type { KeyChange, KeyValue } from '../contract/types/options.js';
 import type { BucketSource } from './arguments.js';
 import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
 import {
@@ -25,6 +28,12 @@ export type { SessionStoreOptions };
 
 /** A read that is this recent is not repeated. The network can reorder two responses by as much. */
 const RECENT_READ_MS = 50;
+
+/** The tag of an active key that a regeneration has written. */
+const REGENERATED = 'rumeur:regenerated-session';
+
+const isRegenerated = (active: KeyValue<unknown> | undefined): boolean =>
+  active?.tags?.includes(REGENERATED) ?? false;
 
 /** The members that the plugin documents for stores and applications. */
 interface FastifySession extends WebSession {
@@ -74,23 +83,31 @@ export class RumeurSessionStore {
   }
 
   async #load(id: string): Promise<WebSession | null> {
-    const { active } = this.#records.getKeys(id);
-    const session = this.#records.load(active, await this.#readData(id, active));
+    const session = await this.#read(id);
     // Fastify would regenerate an expired session, and fail the request if the keys expire meanwhile.
     if (!session || this.#records.getTtl(session) === 0) return null;
     return session;
   }
 
-  async #readData(id: string, activeKey: string): Promise<KeyValue<unknown> | undefined> {
-    // The generation rarely changes, so both reads can usually share a round trip.
-    const likelyKey = this.#records.getLoaded(activeKey)?.dataKey;
-    const [active, likelyEntry] = await Promise.all([
-      this.#records.read(activeKey),
-      likelyKey === undefined ? undefined : this.#records.read(likelyKey),
+  async #read(id: string): Promise<WebSession | null> {
+    const records = this.#records;
+    const { active: activeKey, origin: originKey } = this.#getKeys(id, id);
+    // The generation rarely changes, so all reads can usually share a round trip.
+    const likely = records.getLoaded(activeKey);
+    const [active, likelyData, likelyOrigin] = await Promise.all([
+      records.read(activeKey),
+      likely && records.read(likely.dataKey),
+      likely?.needsOrigin ? records.read(originKey) : undefined,
     ]);
-    if (typeof active?.value !== 'string') return undefined;
-    const { data } = this.#getKeys(id, active.value);
-    return joinEntries(active, data === likelyKey ? likelyEntry : await this.#records.read(data));
+    if (typeof active?.value !== 'string') return records.load(activeKey, undefined);
+    const dataKey = this.#getKeys(id, active.value).data;
+    const needsOrigin = isRegenerated(active);
+    const [data, origin] = await Promise.all([
+      dataKey === likely?.dataKey ? likelyData : records.read(dataKey),
+      needsOrigin ? (likelyOrigin ?? records.read(originKey)) : undefined,
+    ]);
+    const entry = joinEntries(active, data);
+    return records.load(activeKey, needsOrigin ? joinEntries(origin, entry) : entry, needsOrigin);
   }
 
   async #create(id: string, session: FastifySession): Promise<void> {
@@ -109,21 +126,15 @@ export class RumeurSessionStore {
   async #save(id: string, expected: string, session: FastifySession): Promise<boolean> {
     const keys = this.#getKeys(id, expected);
     const ttlMs = this.#records.getTtl(session);
-    const endExpected = { key: keys.data, deleted: true, ifVersion: '*' } as const;
     if (ttlMs === 0) {
-      return this.#records.tryBatch(keys, [endExpected, { key: keys.active, deleted: true }]);
+      return this.#records.tryBatch(keys, [
+        { key: keys.data, deleted: true, ifVersion: '*' },
+        { key: keys.active, deleted: true },
+        { key: keys.origin, deleted: true },
+      ]);
     }
 
-    const generation = getGeneration(id, session);
-    if (generation !== expected) {
-      const isWritten = await this.#records.tryBatch(keys, [
-        endExpected,
-        { key: keys.active, value: generation, ttlMs, ifVersion: '*' },
-        { key: this.#getKeys(id, generation).data, value: toRecord(session), ttlMs },
-      ]);
-      // A repeated batch fails its condition if the first attempt has succeeded.
-      return isWritten || (await this.#readGeneration(id)) === generation;
-    }
+    if (getGeneration(id, session) !== expected) return this.#regenerate(id, keys, session, ttlMs);
     const isUnchanged = await this.#isUnchanged(keys, session);
     if (!isUnchanged) return this.#records.update(keys, session, ttlMs);
     // Fastify would resend the cookie of an ended generation, and so replace the cookie of a later login.
@@ -132,6 +143,30 @@ export class RumeurSessionStore {
     if (session.cookie?.expires && !hasMaxAge(session)) return true;
     // With `rolling`, every request saves. A renewal does not overwrite the change of a concurrent request.
     return this.#records.renew(keys, ttlMs);
+  }
+
+  /** @param keys those of the generation that ends */
+  async #regenerate(
+    id: string,
+    keys: Required<SessionKeys>,
+    session: FastifySession,
+    ttlMs: number,
+  ): Promise<boolean> {
+    const generation = getGeneration(id, session);
+    const changes: KeyChange[] = [
+      { key: keys.data, deleted: true, ifVersion: '*' },
+      { key: keys.active, value: generation, ttlMs, ifVersion: '*', tags: [REGENERATED] },
+      { key: this.#getKeys(id, generation).data, value: toRecord(session), ttlMs },
+    ];
+    const hasOrigin = await this.#records.renewOrigin(keys, ttlMs);
+    if (!hasOrigin) {
+      if (isRegenerated(await this.#records.read(keys.active))) return false;
+      // A session that release 0.1.0 has stored has no origin key.
+      changes.push({ key: keys.origin, value: true, ttlMs });
+    }
+    const isWritten = await this.#records.tryBatch(keys, changes);
+    // A repeated batch fails its condition if the first attempt has succeeded.
+    return isWritten || (await this.#readGeneration(id)) === generation;
   }
 
   #wasJustRead(keys: SessionKeys): boolean {
@@ -157,9 +192,11 @@ export class RumeurSessionStore {
     return typeof value === 'string' ? value : undefined;
   }
 
-  #getKeys(id: string, generation: string): SessionKeys {
+  #getKeys(id: string, generation: string): Required<SessionKeys> {
     const { active, data } = this.#records.getKeys(id);
-    return { active, data: `${data}:${encodeId(generation)}` };
+    const { prefixes } = this.#records;
+    const origin = prefixes.origin + active.slice(prefixes.active.length);
+    return { active, data: `${data}:${encodeId(generation)}`, origin };
   }
 }
 

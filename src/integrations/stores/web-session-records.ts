@@ -55,6 +55,8 @@ interface SessionCookie {
 export interface SessionKeys {
   readonly active: string;
   readonly data: string;
+  /** Only in Fastify: a further key that is created, renewed and deleted with the active key. */
+  readonly origin?: string;
 }
 
 /** What the last read of a session has found, or what its creation has written. */
@@ -66,11 +68,13 @@ interface LoadedSession {
   /** After a creation, the earliest deadline of the keys, in monotonic time. Only the peer knows the exact one. */
   readonly lastsUntil?: number;
   cookie: SessionCookie | undefined;
+  /** Whether the read needed the origin key. */
+  readonly needsOrigin?: boolean;
 }
 
 /** The methods that return a boolean return false if their write finds that the session has ended. */
 export class WebSessionRecords {
-  readonly prefixes: SessionKeys;
+  readonly prefixes: Required<SessionKeys>;
   readonly bucket: StoreBucket;
   readonly #defaultTtlMs: number;
   readonly #touchAfterMs: number | undefined;
@@ -82,7 +86,7 @@ export class WebSessionRecords {
   constructor(source: BucketSource, options: SessionStoreOptions) {
     checkOptionNames(options, ['bucket', 'prefix', 'ttlMs', 'touchAfterMs', 'consistency']);
     const { prefix = 'session:', ttlMs = DEFAULT_TTL_MS, touchAfterMs, consistency } = options;
-    this.prefixes = { active: `${prefix}active:`, data: `${prefix}data:` };
+    this.prefixes = { active: `${prefix}active:`, data: `${prefix}data:`, origin: `${prefix}origin:` };
     this.bucket = new StoreBucket(source, options.bucket);
     this.#defaultTtlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
     if (touchAfterMs !== undefined) checkInteger('touchAfterMs', touchAfterMs, 0, MAX_TTL_MS);
@@ -122,7 +126,7 @@ export class WebSessionRecords {
   }
 
   /** @param entry the data entry of the session, as `joinEntries` returns it */
-  load(activeKey: string, entry: KeyValue<unknown> | undefined): WebSession | null {
+  load(activeKey: string, entry: KeyValue<unknown> | undefined, needsOrigin = false): WebSession | null {
     if (!entry) {
       this.#loaded.delete(activeKey);
       return null;
@@ -133,6 +137,7 @@ export class WebSessionRecords {
       readAt: performance.now(),
       expiresAt: entry.expiresAt,
       cookie: session.cookie,
+      needsOrigin,
     });
     return session;
   }
@@ -144,6 +149,7 @@ export class WebSessionRecords {
       { key: keys.active, value: activeValue, ttlMs },
       { key: keys.data, value: record, ttlMs },
     ];
+    if (keys.origin !== undefined) changes.push({ key: keys.origin, value: true, ttlMs });
     const startedAt = performance.now();
     await this.bucket.batch(changes, [keys.active]);
     this.#loaded.set(keys.active, {
@@ -162,7 +168,11 @@ export class WebSessionRecords {
       const isNew = this.#wasJustCreated(keys, ttlMs);
       const isWritten = await this.tryBatch(keys, [{ ttlMs, ...write }]);
       if (!isWritten || isNew) return isWritten;
-      return this.bucket.touch(keys.active, ttlMs);
+      const [isActive] = await Promise.all([
+        this.bucket.touch(keys.active, ttlMs),
+        this.renewOrigin(keys, ttlMs),
+      ]);
+      return isActive;
     }
     // The deadline stays known, so that the concurrent requests of the session need no renewal either.
     if (!(await this.#writeUnlessEnded([{ expiresAt, ...write }]))) return false;
@@ -174,11 +184,17 @@ export class WebSessionRecords {
   async renew(keys: SessionKeys, ttlMs: number): Promise<boolean> {
     if (this.#findDeadlineToKeep(keys, ttlMs) !== undefined) return true;
     this.#loaded.delete(keys.active);
-    const found = await Promise.all([
+    const [isActive, hasData] = await Promise.all([
       this.bucket.touch(keys.active, ttlMs),
       this.bucket.touch(keys.data, ttlMs),
+      this.renewOrigin(keys, ttlMs),
     ]);
-    return found.every(Boolean);
+    return isActive && hasData;
+  }
+
+  /** Returns whether the session has an origin key. */
+  async renewOrigin({ origin }: SessionKeys, ttlMs: number): Promise<boolean> {
+    return origin !== undefined && (await this.bucket.touch(origin, ttlMs));
   }
 
   async end(keys: SessionKeys): Promise<void> {
@@ -187,6 +203,7 @@ export class WebSessionRecords {
       { key: keys.active, deleted: true },
       { key: keys.data, deleted: true },
     ];
+    if (keys.origin !== undefined) changes.push({ key: keys.origin, deleted: true });
     // A later save writes only the data key, and must not keep a logout from being repeated.
     await this.bucket.batch(changes, [keys.active]);
   }

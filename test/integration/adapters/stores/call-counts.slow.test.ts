@@ -82,11 +82,15 @@ const LOGINS: Record<string, (options: SessionStoreOptions, maxAge: number) => P
 
 describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
   const reads = 'entry entry';
+  const hasOriginKey = name === 'Fastify';
+  const originTouch = hasOriginKey ? ' touch' : '';
 
   async function listDeadlines(prefix: string): Promise<number[]> {
     const entries = await peer.entries({ prefix }).toArray();
-    expect(entries).toHaveLength(2);
-    return entries.map(({ expiresAt = Infinity }) => expiresAt);
+    expect(entries).toHaveLength(hasOriginKey ? 3 : 2);
+    return entries
+      .filter(({ key }) => !key.includes(':origin:'))
+      .map(({ expiresAt = Infinity }) => expiresAt);
   }
 
   test.each([
@@ -98,14 +102,14 @@ describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
     clock.advance(skippedMs / 2);
     expect(await listCalls(visit)).toBe(reads);
     clock.advance(skippedMs / 2 + 1000);
-    expect(await listCalls(visit)).toBe(`${reads} touch touch`);
+    expect(await listCalls(visit)).toBe(`${reads} touch touch${originTouch}`);
     clock.advance(1000);
     expect(await listCalls(visit)).toBe(reads);
   });
 
   test('is renewed on each request if touchAfterMs is 0', async () => {
     const visit = await start({ touchAfterMs: 0 }, HOUR_MS);
-    expect(await listCalls(visit)).toBe(`${reads} touch touch`);
+    expect(await listCalls(visit)).toBe(`${reads} touch touch${originTouch}`);
   });
 
   test('writes a change once, and moves the deadlines of both keys or of neither', async () => {
@@ -118,7 +122,7 @@ describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
     // A login can give the two keys different deadlines. The earlier one is that of the session.
     expect(await listDeadlines(prefix)).toEqual([deadlines[0], Math.min(...deadlines)]);
     clock.advance(HOUR_MS / 2);
-    expect(await listCalls(() => buy('a pen'))).toBe('entry entry batch touch');
+    expect(await listCalls(() => buy('a pen'))).toBe(`entry entry batch touch${originTouch}`);
   });
 
   test('repairs a renewal that has reached only the data key', async () => {
@@ -144,6 +148,21 @@ describe.each(Object.entries(LOGINS))('a session in %s', (name, start) => {
 test('a Fastify login does not renew the session that it has just created', async () => {
   const app = await createApp({ store: new RumeurSessionStore(peer) });
   expect(await listCalls(() => app('', logIn))).toBe('get batch batch');
+});
+
+test('a regenerated Fastify session also reads its origin key, and outlives its first deadline', async () => {
+  const app = await createApp({
+    store: new RumeurSessionStore(peer),
+    cookie: { secure: false, maxAge: HOUR_MS },
+  });
+  const login = await app('', logIn);
+  const { cookie } = await app(login.cookie, logIn);
+  await app(cookie);
+  expect(await listCalls(() => app(cookie))).toBe('entry entry entry');
+  for (let i = 0; i < 3; i++) {
+    clock.advance(0.75 * HOUR_MS);
+    expect((await app(cookie)).body).toBe('ada');
+  }
 });
 
 test('a Fastify session with a fixed date is never renewed', async () => {

@@ -83,45 +83,66 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
       appB = second === first ? appA : await serve(second);
     });
 
-    test.each(Object.entries(LOGOUTS))(
-      'no concurrent request undoes a logout by %s',
-      async (_how, logOut) => {
-        const races = [];
-        // A regeneration beyond a partition starts a valid session. The guide states this limit.
-        const actions = deployment.partition ? LATE_SAVES : { ...LATE_SAVES, ...LATE_REGENERATIONS };
-        for (const [name, action] of Object.entries(actions)) {
-          const { cookie } = await appA('', logIn);
-          races.push({ name, action, cookie, laterCookies: [] as string[] });
-        }
-        await deployment.sync?.();
-        for (const { cookie } of races) expect((await appB(cookie)).body).toBe('ada');
+    test.each(Object.entries(LOGOUTS))('no concurrent request undoes a logout by %s', async (how, logOut) => {
+      const races = [];
+      // Of two regenerations on both sides of a partition, the later one wins.
+      const hasTwoRegenerations = deployment.partition !== undefined && how === 'regenerate';
+      const actions = hasTwoRegenerations ? LATE_SAVES : { ...LATE_SAVES, ...LATE_REGENERATIONS };
+      for (const [name, action] of Object.entries(actions)) {
+        const { cookie } = await appA('', logIn);
+        races.push({ name, action, cookie, laterCookies: [] as string[] });
+      }
+      await deployment.sync?.();
+      for (const { cookie } of races) expect((await appB(cookie)).body).toBe('ada');
 
-        deployment.partition?.();
-        for (const { action, cookie, laterCookies } of races) {
-          let logoutStatus = 0;
-          // The whole logout runs after the late request has loaded the session, and before its action.
-          const late = await appB(cookie, async (request) => {
-            const logout = await appA(cookie, logOut);
-            logoutStatus = logout.status;
-            laterCookies.push(logout.cookie);
-            await action(request);
-          });
-          laterCookies.push(late.cookie);
-          expect(logoutStatus).toBe(200);
-        }
-        await deployment.sync?.();
+      deployment.partition?.();
+      for (const { action, cookie, laterCookies } of races) {
+        let logoutStatus = 0;
+        // The whole logout runs after the late request has loaded the session, and before its action.
+        const late = await appB(cookie, async (request) => {
+          const logout = await appA(cookie, logOut);
+          logoutStatus = logout.status;
+          laterCookies.push(logout.cookie);
+          await action(request);
+        });
+        laterCookies.push(late.cookie);
+        expect(logoutStatus).toBe(200);
+      }
+      await deployment.sync?.();
 
-        for (const { name, cookie, laterCookies } of races) {
-          for (const sent of new Set([cookie, ...laterCookies])) {
-            for (const app of [appA, appB]) {
-              const { body } = await app(sent);
-              expect(`${name}: ${body}`).toBe(`${name}: anonymous`);
-            }
+      for (const { name, cookie, laterCookies } of races) {
+        for (const sent of new Set([cookie, ...laterCookies])) {
+          for (const app of [appA, appB]) {
+            const { body } = await app(sent);
+            expect(`${name}: ${body}`).toBe(`${name}: anonymous`);
           }
         }
-      },
-    );
+      }
+    });
   });
+});
+
+test('a session that has no origin key stays valid, also after a regeneration', async () => {
+  const peer = await fixture.openWith(CONFIG);
+  const app = await createApp({ store: new RumeurSessionStore(peer) });
+  const { cookie } = await app('', logIn);
+  await peer.clear({ prefix: 'session:origin:' });
+  expect((await app(cookie)).body).toBe('ada');
+  const regenerated = await app(cookie, (request) => request.session.regenerate(['user']));
+  expect((await app(regenerated.cookie)).body).toBe('ada');
+});
+
+test('a regenerated session ends with its origin key, and no further regeneration revives it', async () => {
+  const peer = await fixture.openWith(CONFIG);
+  const app = await createApp({ store: new RumeurSessionStore(peer) });
+  const login = await app('', logIn);
+  const { cookie } = await app(login.cookie, (request) => request.session.regenerate(['user']));
+  const late = await app(cookie, async (request) => {
+    await peer.clear({ prefix: 'session:origin:' });
+    await request.session.regenerate(['user']);
+  });
+  expect((await app(cookie)).body).toBe('anonymous');
+  expect((await app(late.cookie)).body).toBe('anonymous');
 });
 
 test('a late request that skips its renewal does not send the cookie of an ended generation', async () => {
