@@ -1,5 +1,6 @@
 import { RumeurError, toRumeurError } from '../src/model/base/errors.js';
 import { containsInvitation, parseArgv, type Invocation } from './argv.js';
+import { exitDespiteHungDisk } from './exit.js';
 import { EXIT, getExitCode } from './exit-codes.js';
 import { exitOnOutputError, formatError, flushOutput, printDiagnostic, print } from './output.js';
 import { formatFix } from './format/link-failure.js';
@@ -18,6 +19,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   // the arguments.
   if (argv.some(containsInvitation)) process.title = 'rumeur';
   exitOnOutputError();
+  exitDespiteHungDisk();
   const code = await runCommandLine(argv);
   await flushOutput();
   // Exit explicitly, because an open connection to a hung peer would keep the process alive.

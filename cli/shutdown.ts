@@ -1,4 +1,5 @@
 import { toRumeurError } from '../src/model/base/errors.js';
+import { forceExit } from './exit.js';
 import { EXIT } from './exit-codes.js';
 import { formatError, printDiagnostic } from './output.js';
 
@@ -20,22 +21,21 @@ export function allowHandover(ms: number): void {
 export async function waitForShutdown(...reasons: readonly Promise<unknown>[]): Promise<void> {
   exitOnUncaughtErrors();
   const interrupted = new Promise<void>((resolve) => {
-    handleInterrupts({ onStop: resolve, onForce: () => process.exit(FORCED_EXIT_CODE) });
+    handleInterrupts({ onStop: resolve, onForce: () => forceExit(FORCED_EXIT_CODE) });
   });
   await Promise.race([interrupted, ...reasons]);
-  exitWhenOverdue();
+  exitWhenOverdue(handoverMs > 0 ? 'the handover may be incomplete' : 'acknowledged writes are safe');
 }
 
 /**
- * Starts a timer that forces the process to exit. The timer is needed because opening the store or closing a
- * link can hang.
+ * Starts a timer that forces the process to exit, because a disk or a link can hang.
+ * @param outcome what that exit means for the user's data
  */
-function exitWhenOverdue(): void {
+export function exitWhenOverdue(outcome: string): void {
   const ms = CLOSE_TIMEOUT_MS + handoverMs;
-  const outcome = handoverMs > 0 ? 'the handover may be incomplete' : 'acknowledged writes are safe';
   setTimeout(() => {
     printDiagnostic(`rumeur: closing took longer than ${ms} ms; ${outcome}`);
-    process.exit(EXIT.refused);
+    forceExit(EXIT.refused);
   }, ms);
 }
 

@@ -78,12 +78,14 @@ export class DemoCluster {
     handleInterrupts({ onStop: onInterrupt, onForce });
     // Also clean up on process exit, because the `finally` block below does not always run (for example, when
     // stdout is closed).
-    process.once('exit', () => {
+    process.prependOnceListener('exit', () => {
       if (this.#temporaryFolder === undefined) {
         this.#kill('SIGTERM');
         return;
       }
       this.#kill('SIGKILL');
+      // The deletion blocks this thread if the disk hangs, and only a signal without a handler can then end it.
+      process.removeAllListeners('SIGINT').removeAllListeners('SIGTERM');
       try {
         rmSync(this.#temporaryFolder, { recursive: true, force: true, maxRetries: 5 });
       } catch (error) {

@@ -1,9 +1,12 @@
 // Entry point of a playground peer: a normal peer whose links the controller can cut and delay.
 import { PeerNode } from '../../../src/node/peer-node.js';
 import { parseConfig } from '../../../src/config/config.js';
+import { exitDespiteHungDisk } from '../../exit.js';
 import { waitForShutdown } from '../../shutdown.js';
 import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
 import { LinkFaults } from './link-faults.js';
+
+exitDespiteHungDisk();
 
 const faults = new LinkFaults();
 let node: PeerNode | undefined;

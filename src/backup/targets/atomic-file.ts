@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { waitAtMost } from '../../contract/abort.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isDiskFullError } from '../../storage/disk-errors.js';
 import { flushDirectory, flushFile, ignoreUndeletable } from '../../storage/optional-file-features.js';
@@ -9,6 +10,8 @@ import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
 /** Matches `.<final name>.<random suffix>.tmp`. */
 const TEMPORARY_NAME = /^\.(.+)\.[0-9a-f]{8}\.tmp$/;
 const SUFFIX_BYTES = 4;
+/** A disk that hangs must not keep an interrupted command from ending. */
+const MAX_DISCARD_MS = 5_000;
 
 /** Returns the final name of the file that a temporary file was created for, or `undefined` for other files. */
 export const parseTemporaryName = (name: string): string | undefined => TEMPORARY_NAME.exec(name)?.[1];
@@ -84,7 +87,8 @@ export class AtomicFile {
   async discard(): Promise<void> {
     // Do not wait for a write that a full pipe blocks. The caller reports the error that led here.
     this.#handle.close().catch(() => undefined);
-    if (this.#path !== undefined) await rm(this.#temporary, { force: true }).catch(ignoreUndeletable);
+    if (this.#path === undefined) return;
+    await waitAtMost(rm(this.#temporary, { force: true }).catch(ignoreUndeletable), MAX_DISCARD_MS);
   }
 }
 

@@ -5,11 +5,15 @@
 import { constants, open, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { waitAtMost } from '../../contract/abort.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { getErrorCode } from '../../storage/disk-errors.js';
 import { type DirectoryLock, lockDirectory } from '../../storage/lock/directory-lock.js';
 import { directoryError, makeDirectory } from '../../storage/open-store.js';
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
+
+/** A release also deletes files, and a disk that hangs must not keep `close` from ending. */
+const MAX_RELEASE_MS = 2_000;
 
 const ownerRecord = z.object({
   pid: z.number(),
@@ -51,7 +55,8 @@ export class SharedDirectory {
   async tryLock(): Promise<DirectoryLock | undefined> {
     await this.ensure();
     try {
-      return await lockDirectory(this.#path);
+      const lock = await lockDirectory(this.#path);
+      return { ...lock, release: () => waitAtMost(lock.release(), MAX_RELEASE_MS) };
     } catch (error) {
       if (error instanceof RumeurError && error.code === 'IN_USE') return undefined;
       throw directoryError(error, this.#path);

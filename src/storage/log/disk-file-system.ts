@@ -13,12 +13,13 @@ import {
   unlinkSync,
   writev,
 } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { getErrorCode, ShortWriteError } from '../disk-errors.js';
 import { formatInode, isUndeletable, isUnsupported } from '../optional-file-features.js';
 import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
+import { parseSegmentNumber } from './segment-frame-source.js';
 import { FlushTimes, startDiskTimer } from '../flush-times.js';
 import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
 
@@ -315,6 +316,20 @@ export class DiskFileSystem implements FileSystem {
     }
     this.#open.set(name, fd);
     return fd;
+  }
+}
+
+/**
+ * Reads the start of each file of the log in the thread pool. Call it before the first synchronous read, which
+ * would block the signal handlers if the disk hangs. It leaves all errors to that read.
+ */
+export async function waitUntilReadable(directory: string): Promise<void> {
+  const readStart = async (name: string): Promise<void> => {
+    const file = await open(join(directory, name), O_RDONLY);
+    await file.read(Buffer.alloc(1)).finally(() => file.close());
+  };
+  for (const name of await readdir(directory).catch(() => [])) {
+    if (parseSegmentNumber(name) !== undefined) await readStart(name).catch(() => undefined);
   }
 }
 
