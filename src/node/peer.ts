@@ -17,6 +17,7 @@ import { createPeerWaits } from './create-peer-waits.js';
 import { createLocalInvoker, observeCalls, scheduleCalls } from './local-invoker.js';
 import { type NodeEnvironment, PeerNode } from './peer-node.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
+import { checkRuntime } from './check-runtime.js';
 import { extractServer } from './extract-server.js';
 import { createDatabase } from '../client/create-database.js';
 
@@ -96,6 +97,7 @@ export const Peer = refuseCallbacks({
     config: string | (ConfigInput & Partial<Pick<AttachedServerConfig, 'server'>>) = {},
     options: OpenOptions = {},
   ): Promise<Peer> {
+    checkRuntime();
     const { config: plainConfig, server } = extractServer(config);
     // Fake timers replace `Date`, so the default must look it up on each call.
     const { clock = () => Date.now(), restoreFrom, generation } = options;

@@ -2,6 +2,7 @@ import { traceCalls } from '../../client/call-tracing.js';
 import { checkNoCallback } from '../../client/refuse-callbacks.js';
 import type { ConfigInput } from '../../config/config.js';
 import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/open-shared-options.js';
+import { checkRuntime } from '../check-runtime.js';
 
 /**
  * Opens one peer for all processes of a host that use the same data directory, such as the workers of PM2 or
@@ -31,6 +32,7 @@ export async function openShared(
   options: OpenSharedOptions = {},
   ...rest: unknown[]
 ): Promise<SharedDatabase> {
+  checkRuntime();
   checkNoCallback('openShared', [config, options, ...rest]);
   const { openHandle } = await import('./open-handle.js');
   return traceCalls(await openHandle(config, options));

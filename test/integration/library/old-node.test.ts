@@ -1,0 +1,40 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { openShared } from '../../../src/index.js';
+import { ROOT } from '../../tools/markdown.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const { engines } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
+  engines: { node: string };
+};
+const MIN_MAJOR = Number(engines.node.replace('>=', ''));
+const OLD_VERSION = `${MIN_MAJOR - 1}.9.0`;
+const REAL_VERSIONS = process.versions;
+
+const fixture = new PeerFixture();
+afterEach(async () => {
+  setVersions(REAL_VERSIONS);
+  await fixture.close();
+});
+
+function setVersions(versions: Record<string, string | undefined>): void {
+  Object.defineProperty(process, 'versions', { value: { ...REAL_VERSIONS, ...versions } });
+}
+
+test.each([
+  ['Peer.open', () => fixture.open('one')],
+  ['openShared', async () => fixture.track(await openShared({ dataDir: fixture.folder }))],
+])('%s refuses an older Node.js before it writes a file', async (_name, open) => {
+  setVersions({ node: OLD_VERSION });
+  await expect(open()).rejects.toMatchObject({
+    code: 'INVALID_STATE',
+    message: `a peer needs Node.js ${MIN_MAJOR} or later, but this is v${OLD_VERSION}`,
+  });
+  expect(readdirSync(fixture.folder)).toEqual([]);
+});
+
+test('another runtime may imitate an older Node.js', async () => {
+  setVersions({ node: OLD_VERSION, deno: '2.9.10' });
+  await expect(fixture.open('one')).resolves.toMatchObject({ name: 'one' });
+});
