@@ -205,7 +205,7 @@ export const securityFields = {
     {
       mode: enumField(
         SECURITY_MODES,
-        'The security mode. required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: an intermediate step for migrating between off and required. The mode defaults to required if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine.',
+        'The security mode. required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: an intermediate step for migrating between off and required. The mode defaults to required on a shared HTTP server, if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine. A peer that was secure then refuses to start.',
       ).optional(),
       trustedPeers: z
         .array(
@@ -270,9 +270,8 @@ function findFieldNeedingKey(fields: SecurityFields): string | undefined {
  * Returns the security mode, or `undefined` if the peer listens on a loopback address and has no mode
  * configured.
  *
- * `undefined` is not the same as an explicit `off`. Only `off` lets other machines reach the peer through a
- * shared HTTP server. The mode is left `undefined` so that this difference is preserved if the config is
- * parsed a second time.
+ * `undefined` is not the same as an explicit `off`. Only `off` opens a shared HTTP server, or a peer that was
+ * secure. The mode is left `undefined` so that this difference is preserved if the config is parsed a second time.
  */
 export function resolveSecurityMode(fields: SecurityFields): SecurityMode | undefined {
   if (fields.security.mode !== undefined) return fields.security.mode;

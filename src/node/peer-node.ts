@@ -30,6 +30,8 @@ import { type DecommissionStage, readDecommissionStage } from '../services/lifec
 import { registerInstance } from './register-instance.js';
 import type { CommandLine } from './report-console-login.js';
 import { reportStart } from './report-start.js';
+import { startSecurity } from './start-security.js';
+import type { EmbeddedConfig } from './embedded-config.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { ConnectorHost } from './connector-host.js';
 import type { DnsDiscovery } from './dns-discovery.js';
@@ -201,7 +203,11 @@ export class PeerNode {
   }
 
   /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
-  static async open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
+  static async open(
+    config: EmbeddedConfig,
+    clock: () => number,
+    environment: NodeEnvironment,
+  ): Promise<PeerNode> {
     const unregister = registerInstance(config);
     try {
       const node = await PeerNode.#open(config, clock, environment);
@@ -220,23 +226,25 @@ export class PeerNode {
     }
   }
 
-  static async #open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
+  static async #open(
+    requested: EmbeddedConfig,
+    clock: () => number,
+    environment: NodeEnvironment,
+  ): Promise<PeerNode> {
     const { server, restoreFrom, generation } = environment;
-    await PeerNode.preload(config);
+    await PeerNode.preload(requested);
     // A missing S3 driver must fail the start, not the first backup.
-    if (config.backup) {
+    if (requested.backup) {
       const { openTarget } = await import('../backup/targets/locations.js');
-      await openTarget(config.backup.to);
+      await openTarget(requested.backup.to);
     }
-    const logger = await createLogger(config.name, config.log);
+    const logger = await createLogger(requested.name, requested.log);
     const onLog = (event: LogEvent): void => writeLogEvent(logger, event);
+    const ownAddress: AdvertisedAddress = new AdvertisedAddress(requested.advertise, () => http.address);
+    const isAttached = server !== undefined;
+    const security = await startSecurity(requested, { ownAddress, isAttached, clock, onLog });
+    const config = security?.keyring.config ?? requested;
     const opener = new ConfiguredStoreOpener(config, onLog);
-    const ownAddress: AdvertisedAddress = new AdvertisedAddress(config.advertise, () => http.address);
-    let security: SecurityModule | undefined;
-    if (isSecure(config)) {
-      const { openSecurityModule } = await import('./security-module.js');
-      security = await openSecurityModule(config, ownAddress, { clock, onLog });
-    }
     const dns = await createDnsDiscovery(config, clock, onLog);
     const writeLog = config.log.writes ? await import('../services/diagnostics/write-logger.js') : undefined;
     const options = buildHttpOptions(config, security, logger);
@@ -250,15 +258,12 @@ export class PeerNode {
       let decommissionStage: DecommissionStage | undefined;
       const listen = async (): Promise<void> => {
         decommissionStage = await readDecommissionStage(config);
-        await http.listen(config.host, config.port);
+        if (!requested.isDialOnly) await http.listen(config.host, config.port);
       };
       const initialStore = await openInitialStore(opener, listen, rebuilt);
       if ('storage' in initialStore) {
         const trustStore = security?.keyring.trustStore;
-        await reportStart(config, initialStore.storage, logger, {
-          isAttached: server !== undefined,
-          trustStore,
-        });
+        await reportStart(config, initialStore.storage, logger, { isAttached, trustStore });
       }
       const node = new PeerNode(
         config,
@@ -280,7 +285,7 @@ export class PeerNode {
       // The processes of a shared peer are waiting, and most never need the API. Its first request builds it,
       // which is fast because `preload` has loaded the module.
       const isShared = environment.trustedServer !== undefined;
-      if (mayLead(config) && !isShared) await node.#prepareHttp();
+      if (mayLead(config) && !isShared && !requested.isDialOnly) await node.#prepareHttp();
       if (config.backup) await node.#scheduleBackups(config.backup);
       if (config.connectors) await node.#hostConnectors();
       return node;

@@ -5,7 +5,7 @@ import { Lifetime } from '../client/lifetime.js';
 import { createKeyReader } from '../client/key-value-store.js';
 import { refuseCallbacks } from '../client/refuse-callbacks.js';
 import type { ConfigInput } from '../config/config.js';
-import { addPortDefault, loadConfig } from '../config/load-config.js';
+import { addPortDefault } from '../config/load-config.js';
 import type { Database, KeyReader } from '../contract/database.js';
 import type { AbortOption, BackupOptions, OpenOptions } from '../contract/types/options.js';
 import type { PeerWaits } from '../contract/types/peer-waits.js';
@@ -18,6 +18,7 @@ import { createLocalInvoker, observeCalls, scheduleCalls } from './local-invoker
 import { type NodeEnvironment, PeerNode } from './peer-node.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
 import { checkRuntime } from './check-runtime.js';
+import { loadEmbeddedConfig } from './embedded-config.js';
 import { extractServer } from './extract-server.js';
 import { createDatabase } from '../client/create-database.js';
 
@@ -36,13 +37,13 @@ export interface Peer extends Database, PeerWaits {
   /** The name from the config. */
   readonly name: string;
   /**
-   * The port that the peer actually listens on, which is useful if the configured port is 0. On a shared HTTP
-   * server, the value is 0 until that server starts listening.
+   * The port that the peer actually listens on, which is useful if the configured port is 0. The value is 0 if
+   * the peer opens no port, and until a shared HTTP server starts listening.
    */
   readonly port: number;
   /**
-   * The URL at which other peers reach this peer. On a shared HTTP server, the URL is empty until that server
-   * starts listening.
+   * The URL at which other peers reach this peer. It is empty if the peer opens no port, and until a shared
+   * HTTP server starts listening.
    */
   readonly url: string;
   /**
@@ -81,16 +82,16 @@ export const Peer = refuseCallbacks({
   /**
    * Opens the store, listens on the port and starts dialling the configured peers.
    *
-   * Without a config, the peer keeps its data in `.rumeur/peer`, and listens on a free port of this machine. It
-   * ignores environment variables such as `PORT`: see `configFromEnv`.
+   * Without a config, the peer keeps its data in `.rumeur/peer`. It opens a port only if the config has a `port`
+   * or a security setting. It ignores environment variables such as `PORT`: see `configFromEnv`.
    *
    * With a `server` instead of a port, the peer shares the program's HTTP server and handles only paths under
-   * `/rumeur/`. The server may start listening before or after this call, and `close` leaves it open. Plain
-   * Socket.IO clients pass `{ path: '/rumeur/socket.io/' }`.
+   * `/rumeur/`, where `security.mode` defaults to `required`. The server may start listening before or after this
+   * call, and `close` leaves it open. Plain Socket.IO clients pass `{ path: '/rumeur/socket.io/' }`.
    * @param config the path of a config file, or a config object, whose paths are relative to the working
    *   directory
-   * @throws RumeurError `CONFIG_INVALID`, `IN_USE` (port or data directory), `DISK_FAILED`. With
-   *   `restoreFrom`: `NOT_FOUND`, `BACKUP_INVALID`, `INVALID_STATE` (the data directory has other data),
+   * @throws RumeurError `CONFIG_INVALID`, `IN_USE` (port or data directory), `DISK_FAILED`,
+   *   `INVALID_STATE` (Node.js is too old). With `restoreFrom`: `NOT_FOUND`, `BACKUP_INVALID`, `INVALID_STATE` (the data directory has other data),
    *   `CLUSTER_MISMATCH`, `BUCKET_UNKNOWN`, `CLOCK_DRIFT`, `PEER_UNREACHABLE` (DNS failed)
    */
   async open(
@@ -103,7 +104,7 @@ export const Peer = refuseCallbacks({
     const { clock = () => Date.now(), restoreFrom, generation } = options;
     // Only the command `start` passes this option.
     const { commandLine } = options as NodeEnvironment;
-    const loadedConfig = await loadConfig(plainConfig, undefined, undefined, addPortDefault);
+    const loadedConfig = await loadEmbeddedConfig(plainConfig, addPortDefault);
     const node = await PeerNode.open(loadedConfig, clock, { server, restoreFrom, generation, commandLine });
     return createPeer(node);
   },

@@ -4,7 +4,6 @@ import type { TrustStore } from '../model/security/trust-store.js';
 import { isEvicted } from '../protocol/member-records.js';
 import { listSeeds } from '../replica/replica.js';
 import type { StoredState } from '../replica/state/store-interface.js';
-import { getKeyFilePaths, readIfExists } from '../security/key-files.js';
 import type { Store } from '../storage/store-types.js';
 import { ATTACHED, findFormerDirectory, isDefaultDirectory, recordStart } from './former-directory.js';
 
@@ -15,8 +14,6 @@ const RESTORED_WARNING =
   'the data directory was restored, so this peer has a new id, and votes only after a leader has added it. If half of the voters or more were restored, recover the quorum: see docs/guides/move-peer.md';
 const SEEDS_WARNING =
   '"peers" no longer lists any former seed, but this peer stays in its cluster, and shares its data with any new seed. To leave the cluster, run decommission';
-const SECURITY_WARNING =
-  'this peer has run in secure mode, but its config no longer turns security on. Set security.mode to "required", or to "off" if you want that';
 
 /**
  * Logs where the store comes from, and where it disagrees with the config. See docs/guides/change-config.md.
@@ -38,7 +35,6 @@ export async function reportStart(
   if (provenance === 'restored') logger.warn({ event: 'store-restored', provenance }, RESTORED_WARNING);
   const seeds = listSeeds({ peers: config.peers, buckets: config.buckets, trustStore });
   if (hasReplacedSeeds(seeds, initial)) logger.warn({ event: 'seeds-replaced' }, SEEDS_WARNING);
-  if (await hasLostSecurity(config)) logger.warn({ event: 'security-off' }, SECURITY_WARNING);
 
   if (!isDefaultDirectory(config.dataDir)) return;
   const address = isAttached ? ATTACHED : `${config.host}:${config.port}`;
@@ -59,12 +55,4 @@ function hasReplacedSeeds(seeds: readonly string[], { addresses, members }: Stor
   const ofMembers = addresses.filter(({ id, removed }) => id !== undefined && !evicted.has(id) && !removed);
   const hadSeeds = ofMembers.some(({ source }) => source === 'config');
   return hadSeeds && !ofMembers.some(({ url }) => seeds.includes(url));
-}
-
-/** The default of `security.mode` follows `host` and `cluster.secretFile`. */
-async function hasLostSecurity({ security, dataDir }: Config): Promise<boolean> {
-  if (security.mode !== undefined) return false;
-  // An open peer does not need the file, so it also starts if the file is unreadable.
-  const records = await readIfExists(getKeyFilePaths(dataDir).trustStore).catch(() => undefined);
-  return records !== undefined && records !== '';
 }

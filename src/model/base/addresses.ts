@@ -11,6 +11,9 @@ export type AddressSource = 'config' | 'dns' | 'added' | 'gossip';
  */
 export const CLIENTS_PATH = '/rumeur/socket.io/';
 
+/** For the empty `url` of an embedded peer. */
+export const NO_PORT_HINT = 'an embedded peer has an address only with a port: open it with port: 0';
+
 /**
  * The maximum length of a peer URL. It allows 253 characters for a DNS name, plus the scheme, brackets and
  * port.
@@ -37,6 +40,7 @@ export function parsePeerUrl(input: string | number): string {
   const httpPort = 80;
   const httpsPort = 443;
   const text = String(input).trim();
+  if (text === '0') throw createAddressError(text, 'no valid port', NO_PORT_HINT);
   if (typeof input === 'number' || /^\d+$/.test(text)) return `http://127.0.0.1:${parsePort(text, text)}`;
   // This check comes first, because the other errors quote the text.
   if (text.includes('@')) throw createAddressError(hideCredentials(text), 'a user name or password');
@@ -49,10 +53,8 @@ export function parsePeerUrl(input: string | number): string {
   }
   if (text.includes('?') || text.includes('#')) throw createAddressError(text, 'a query or fragment');
   const [, schemeText, authority] = URL_PATTERN.exec(text) ?? [];
-  if (authority === undefined) {
-    const problem = text === '' ? 'no characters' : 'an unexpected slash (a path is not allowed)';
-    throw createAddressError(text, problem);
-  }
+  if (text === '') throw createAddressError(text, 'no characters', NO_PORT_HINT);
+  if (authority === undefined) throw createAddressError(text, 'an unexpected slash (a path is not allowed)');
   const scheme = schemeText?.toLowerCase();
   if (scheme !== undefined && scheme !== 'http' && scheme !== 'https') {
     throw createAddressError(text, `the unsupported scheme ${scheme}://`);

@@ -1,17 +1,14 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { isWildcardHost, isLoopbackHost } from '../../model/base/address-checks.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type ListenAddress, HttpMux, type HttpMuxOptions } from './http-mux.js';
 import { createOriginCheck, type OriginCheckOptions, type RequestCheckResult } from './origin-check.js';
 import { PEERS_PATH, ATTACHED_PREFIX } from '../url-paths.js';
 import { normalizeTarget } from './request-target.js';
 import { runInRequestOrder } from './run-in-request-order.js';
-import { unmapIPv4 } from '../../model/base/host-formats.js';
 
 export interface AttachedHttpServerOptions extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {
-  /** Whether to accept unauthenticated requests from other machines. */
+  /** Whether to serve requests even without a `connectionFilter`. */
   readonly allowsUnauthenticated: boolean;
 }
 
@@ -31,7 +28,6 @@ const ATTACHED_SERVERS = new WeakSet<Server>();
  */
 export class AttachedHttpServer extends HttpMux {
   readonly #server: Server;
-  readonly #servesRemoteCallers: boolean;
   /** The responses and upgraded sockets that `close` must end. */
   readonly #inFlight = new Set<ServerResponse | Duplex>();
   #detach: () => void = () => undefined;
@@ -41,21 +37,17 @@ export class AttachedHttpServer extends HttpMux {
     const checkOrigin = createOriginCheck({ ...options, scheme });
     super({
       ...options,
-      checkRequest: ({ rawHeaders, socket }) => {
-        const isAdmitted = options.allowsUnauthenticated || isLocalConnection(server, socket);
-        return isAdmitted ? checkOrigin(rawHeaders) : REMOTE_REJECTED;
-      },
+      checkRequest: ({ rawHeaders }) =>
+        options.allowsUnauthenticated ? checkOrigin(rawHeaders) : NO_CREDENTIALS,
     });
     this.#server = server;
-    this.#servesRemoteCallers = options.allowsUnauthenticated || options.connectionFilter !== undefined;
   }
 
   get address(): ListenAddress | undefined {
     const address = this.#server.address();
     if (address === null || typeof address === 'string') return undefined;
     const { port, address: host } = address;
-    const isLoopbackOnly = !this.#servesRemoteCallers && isWildcardHost(host);
-    return { scheme: getScheme(this.#server), host: isLoopbackOnly ? '127.0.0.1' : host, port };
+    return { scheme: getScheme(this.#server), host, port };
   }
 
   /**
@@ -166,16 +158,9 @@ const isForPeer = ({ url = '' }: IncomingMessage): boolean => url.startsWith(PEE
 const getScheme = (server: object): ListenAddress['scheme'] =>
   'setSecureContext' in server ? 'https' : 'http';
 
-/**
- * Returns whether a connection comes from this machine. A missing IP address does not prove that the
- * connection uses a Unix socket, because a closed TCP socket also lacks one. The function therefore detects a
- * Unix socket by checking whether the server's address is a path.
- */
-const isLocalConnection = (server: Server, { localAddress = '' }: Socket): boolean =>
-  isLoopbackHost(unmapIPv4(localAddress)) || typeof server.address() === 'string';
-
-const REMOTE_REJECTED: RequestCheckResult = {
+/** No address proves that a caller is local, because a proxy on this machine may forward its request. */
+const NO_CREDENTIALS: RequestCheckResult = {
   ok: false,
-  reason: 'it comes from another machine, and this peer has no authentication',
-  hint: 'set security.mode to "required" in the peer\'s config. Set it to "off" only if everyone who can reach this server is allowed to read and write',
+  reason: 'a shared server needs a credential, and this peer cannot check one',
+  hint: 'remove the cause that the peer has logged as security-unavailable. Set security.mode to "off" only if every visitor of the server may read and write',
 };

@@ -10,7 +10,7 @@ import { getCopyRule } from '../../config/copy-rule.js';
 import { CallGuard } from '../../client/call-guard.js';
 import { Lifetime } from '../../client/lifetime.js';
 import { checkOptions } from '../../client/connect-options.js';
-import type { Config, ConfigInput } from '../../config/config.js';
+import type { ConfigInput } from '../../config/config.js';
 import type { Invoker } from '../../contract/invoker.js';
 import { getOrCreate, incrementCount } from '../../model/base/collections.js';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
@@ -22,6 +22,7 @@ import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from 
 import { SharedDirectory } from './shared-directory.js';
 import { checkOptionNames } from '../../contract/key-value-validation.js';
 import { parseCacheRules } from '../../client/cache/cache-rules.js';
+import type { EmbeddedConfig } from '../embedded-config.js';
 import { createPeerWaits } from '../create-peer-waits.js';
 import { checkDataDir } from '../../storage/open-store.js';
 
@@ -98,7 +99,7 @@ function parseOptions(options: OpenSharedOptions) {
   return { timeoutMs: effectiveTimeoutMs, canOwn, failFast, cache: parseCacheRules(cache), onWarning };
 }
 
-function createEntry(config: Config, settings: Omit<SharedClientOptions, 'onWarning'>): ClientEntry {
+function createEntry(config: EmbeddedConfig, settings: Omit<SharedClientOptions, 'onWarning'>): ClientEntry {
   const handles = new Map<WarningListener, number>();
   const warn: WarningListener = (error) => {
     // A listener that throws must not end the election.

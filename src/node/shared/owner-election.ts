@@ -6,7 +6,7 @@
  * never write to one store. Call `join` once, and `leave` afterwards, even if `join` fails.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Config } from '../../config/config.js';
+import type { EmbeddedConfig } from '../embedded-config.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
 import { PeerNode } from '../peer-node.js';
@@ -37,7 +37,7 @@ interface ElectedOwner {
 }
 
 export class OwnerElection {
-  readonly #config: Config;
+  readonly #config: EmbeddedConfig;
   readonly #options: OwnerElectionOptions;
   readonly #directory: SharedDirectory;
   readonly #leaving = new AbortController();
@@ -47,7 +47,7 @@ export class OwnerElection {
   #ownPeer: SharedPeerOwner | undefined;
   #takeoverLoop: Promise<void> | undefined;
 
-  constructor(config: Config, options: OwnerElectionOptions) {
+  constructor(config: EmbeddedConfig, options: OwnerElectionOptions) {
     this.#config = config;
     this.#options = options;
     this.#directory = new SharedDirectory(config.dataDir);

@@ -9,7 +9,7 @@ import { Connection } from '../../client/connection.js';
 import { EphemeralKeys } from '../../client/ephemeral-keys.js';
 import { NODE_PLATFORM } from '../../client/platform/node-platform.js';
 import type { PlainSession } from '../../client/sessions/plain-session.js';
-import type { Config } from '../../config/config.js';
+import type { EmbeddedConfig } from '../embedded-config.js';
 import type { Invoker } from '../../contract/invoker.js';
 import { OwnerElection, type OwnerElectionOptions } from './owner-election.js';
 import { OWNER_HOST, SECRET_HEADER } from './shared-peer-owner.js';
@@ -40,7 +40,10 @@ export interface SharedClientOptions extends Omit<OwnerElectionOptions, 'onChang
 }
 
 /** @throws the errors of `openShared` */
-export async function openSharedClient(config: Config, options: SharedClientOptions): Promise<SharedClient> {
+export async function openSharedClient(
+  config: EmbeddedConfig,
+  options: SharedClientOptions,
+): Promise<SharedClient> {
   const election = new OwnerElection(config, { ...options, onChange: () => pool.redial() });
   const client: RemoteClient = createRemoteClient({
     ...options,

@@ -1,23 +1,24 @@
 /** Decides which configs several processes can share, and whether two processes have the same one. */
 import { configError } from '../../config/config-errors.js';
-import { type Config, type ConfigInput, parseConfig } from '../../config/config.js';
-import { addPortDefault, loadConfig } from '../../config/load-config.js';
+import { type ConfigInput, parseConfig } from '../../config/config.js';
+import { addPortDefault } from '../../config/load-config.js';
 import { isSink } from '../../contract/connectors/definition.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isRecord } from '../../model/base/is-json.js';
 import { hashText } from '../../model/idempotency-record-keys.js';
+import { type EmbeddedConfig, loadEmbeddedConfig } from '../embedded-config.js';
 
 /** A hash of each field of a config, by its dotted path. The values themselves may be secret. */
 export type ConfigDigest = Readonly<Record<string, string>>;
 
 /** @throws RumeurError `CONFIG_INVALID` */
-export async function loadSharedConfig(input: string | ConfigInput): Promise<Config> {
+export async function loadSharedConfig(input: string | ConfigInput): Promise<EmbeddedConfig> {
   const source = typeof input === 'string' ? input : 'the config';
   if ('server' in (Object(input) as object)) {
     const text = 'not allowed with openShared, because only one of the processes runs the peer';
     throw configError(source, [{ path: ['server'], text, hint: 'give the peer a "port" of its own' }]);
   }
-  const config = await loadConfig(input, undefined, undefined, addSharedDefaults);
+  const config = await loadEmbeddedConfig(input, addSharedDefaults);
   if (config.storage === 'memory') {
     const text = 'openShared needs "disk", because each takeover would lose the data in memory';
     const hint = 'set "dataDir", and omit "storage". For faster writes, set "durability" to "buffered"';
@@ -34,7 +35,7 @@ function addSharedDefaults(input: unknown): unknown {
 }
 
 /** Omits the default values, so that a release with new defaults can replace the processes one by one. */
-export function digestConfig(config: Config): ConfigDigest {
+export function digestConfig(config: EmbeddedConfig): ConfigDigest {
   const defaultConfig = parseConfig({ port: 0 });
   const defaults = new Map(listFields(defaultConfig));
   // Two paths can lead to one data directory. A rolling restart must be able to remove `ifCopied`.
@@ -43,6 +44,8 @@ export function digestConfig(config: Config): ConfigDigest {
     $schema: undefined,
     dataDir: undefined,
     ifCopied: undefined,
+    // It is not a field that a user could correct.
+    isDialOnly: undefined,
     peers: config.peers.toSorted(),
   };
   const changed = listFields(comparable).filter(([path, hash]) => defaults.get(path) !== hash);

@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import process from 'node:process';
-import type { Config } from '../../config/config.js';
+import type { EmbeddedConfig } from '../embedded-config.js';
 import { pollUntil } from '../../contract/poll-until.js';
 import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
 import { PeerNode } from '../peer-node.js';
@@ -46,7 +46,7 @@ export class SharedPeerOwner {
   }
 
   /** Starts the peer. Call `close` afterwards, even if it fails. @throws the errors of `Peer.open` */
-  async open(config: Config, directory: SharedDirectory): Promise<OwnerRecord> {
+  async open(config: EmbeddedConfig, directory: SharedDirectory): Promise<OwnerRecord> {
     // Without `exclusive`, the primary of node:cluster would share the port with the application's servers.
     this.#listener.listen({ host: OWNER_HOST, port: 0, exclusive: true });
     await once(this.#listener, 'listening');

@@ -32,8 +32,9 @@ afterEach(async () => {
   server.close();
 });
 
+/** These tests are about routing. See private-by-default.test.ts for the credentials. */
 function share(config: Omit<AttachedServerConfig, 'server'> = {}): Promise<Peer> {
-  return fixture.openWith({ storage: 'memory', ...config, server });
+  return fixture.openWith({ storage: 'memory', security: { mode: 'off' }, ...config, server });
 }
 
 async function listen(host?: string): Promise<string> {
@@ -62,7 +63,7 @@ describe("a peer that shares an application's HTTP server", () => {
     const peer = await share({ name: 'shared', peers: [other.url] });
     expect(peer.port).toBe(0);
     expect(peer.url).toBe('');
-    const host = await listen();
+    const host = await listen('127.0.0.1');
     expect(peer.url).toBe(`http://${host}`);
     await eventually('the other peer learns its address', async () =>
       (await other.getPeers()).some(({ url }) => url === peer.url),
@@ -163,12 +164,12 @@ describe("a peer that shares an application's HTTP server", () => {
   const testWithNetwork = outer ? test : test.skip;
   testWithNetwork('rejects other machines unless security is explicitly off', async () => {
     await listen();
-    const peer = await share();
+    const peer = await share({ security: {}, dataDir: fixture.folder });
     const remoteHost = `${outer?.address}:${peer.port}`;
     expect(await fetchText(remoteHost)).toEqual([200, 'the app at /']);
-    expect(await fetchBody(`${remoteHost}/rumeur/status`)).toContain('this peer has no authentication');
+    expect(await fetchStatus(`${remoteHost}/rumeur/status`)).toBe(403);
     await peer.close();
-    await share({ security: { mode: 'off' } });
+    await share();
     expect(await fetchStatus(`${remoteHost}/rumeur/status`)).toBe(200);
   });
 

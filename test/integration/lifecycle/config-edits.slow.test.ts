@@ -18,7 +18,7 @@ type Fields = Partial<ConfigInput>;
 
 const LOG = { level: 'warn', format: 'json' } as const;
 const LOCKS = { bucket: 'locks' };
-const START_EVENTS = ['data-left-behind', 'seeds-replaced', 'security-off'];
+const START_EVENTS = ['data-left-behind', 'seeds-replaced'];
 
 const fixture = new PeerFixture({ log: LOG });
 let cluster: { name: string; secretFile?: string };
@@ -227,12 +227,12 @@ test('a first secret ends the links to open peers, except in permissive mode', a
   await expectSamePeer(await start('shop', { security: { mode: 'permissive' } }), before);
 });
 
-test('a removed secret warns if it turns security off', async () => {
+test('a removed secret is refused if it turns security off', async () => {
   cluster.secretFile = writeSecret();
   const before = await prepare();
   delete cluster.secretFile;
-  const open = await start('shop');
-  takeWarning('security-off', 'security.mode');
+  await expect(start('shop')).rejects.toMatchObject({ hint: expect.stringContaining('security.mode') });
+  const open = await start('shop', { security: { mode: 'off' } });
   await expectRefusal(open);
   await open.close();
   await expectSamePeer(await start('shop', { security: { mode: 'required' } }), before);

@@ -106,7 +106,7 @@ test('a caller that needs no token gets only the path', async () => {
 test("a peer on the application's server returns its own path", async () => {
   const server = peers.track(createServer());
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const peer = await peers.openWith({ server, security: {} });
+  const peer = await peers.openWith({ server, storage: 'memory', security: { mode: 'off' } });
   const guest = peers.track(await connect(peer.url, { path: '/rumeur/socket.io/' }));
   expect(await callForValue(guest, 'consoleLink')).toEqual({ path: '/rumeur/', ttlMs: null });
 });

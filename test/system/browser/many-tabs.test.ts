@@ -80,7 +80,11 @@ async function checkTabs(origin: string, peer: Peer): Promise<void> {
 test('the site responds if the peer shares its HTTP server', async () => {
   const server = createServer(await createApplication(RECIPE.replace(', { token }', '')));
   const port = await listen(server);
-  const peer = await track(new PeerFixture()).openWith({ server, storage: 'memory' });
+  const peer = await track(new PeerFixture()).openWith({
+    server,
+    storage: 'memory',
+    security: { mode: 'off' },
+  });
   await checkTabs(`http://127.0.0.1:${port}`, peer);
 }, 120_000);
 

@@ -11,7 +11,13 @@ inBrowser('the console of a real peer', (visit) => {
   test('on a shared server, loads at most 80 kB, restricts origins, hides fault controls and never overwrites a key', async () => {
     const server = createServer((_request, response) => response.writeHead(404).end()).listen(0, '127.0.0.1');
     await once(server, 'listening');
-    const peer = await fixture.openWith({ name: 'shop', server, storage: 'memory', log: { level: 'fatal' } });
+    const peer = await fixture.openWith({
+      name: 'shop',
+      server,
+      storage: 'memory',
+      security: { mode: 'off' },
+      log: { level: 'fatal' },
+    });
     try {
       await peer.set('city', 'Lyon');
       const url = `${peer.url}/rumeur/`;

@@ -1,0 +1,42 @@
+import { configError } from '../config/config-errors.js';
+import type { Config, ConfigInput } from '../config/config.js';
+import { loadConfig } from '../config/load-config.js';
+import { NO_PORT_HINT } from '../model/base/addresses.js';
+import { isRecord } from '../model/base/is-json.js';
+
+/** The config of a peer that a program opens. */
+export interface EmbeddedConfig extends Config {
+  /**
+   * True if the peer opens no port, because its config names neither a port nor a security mode. Any local user
+   * could use such a port. The peer still dials other peers.
+   */
+  readonly isDialOnly?: boolean;
+}
+
+/**
+ * Like `loadConfig`, but remembers whether the config names a port.
+ * @throws RumeurError `CONFIG_INVALID`
+ */
+export async function loadEmbeddedConfig(
+  input: string | ConfigInput,
+  addDefaults: (fields: unknown) => unknown,
+): Promise<EmbeddedConfig> {
+  rejectMissingAddress(input);
+  let writtenFields: unknown;
+  const config = await loadConfig(input, undefined, undefined, (fields) => {
+    writtenFields = fields;
+    return addDefaults(fields);
+  });
+  const namesPort = isRecord(writtenFields) && writtenFields['port'] !== undefined;
+  return { ...config, isDialOnly: !namesPort && config.security.mode === undefined };
+}
+
+/** Explains a seed that is the `url` or the `port` of a peer without a port. */
+function rejectMissingAddress(input: string | ConfigInput): void {
+  const { peers } = Object(input) as ConfigInput;
+  if (!Array.isArray(peers)) return;
+  const index = peers.findIndex((address) => address === '' || address === 0);
+  if (index < 0) return;
+  const text = `found ${JSON.stringify(peers[index])}, expected the address of a peer that listens`;
+  throw configError('the config', [{ path: ['peers', index], text, hint: NO_PORT_HINT }]);
+}

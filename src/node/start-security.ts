@@ -1,0 +1,87 @@
+/** Decides whether a starting peer is secure. See "What each mode protects against" in SECURITY.md. */
+import { existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { configError } from '../config/config-errors.js';
+import type { Config } from '../config/config.js';
+import { isSecure } from '../config/security-mode.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { AdvertisedAddress } from '../net/advertised-address.js';
+import type { SecurityHooks } from '../security/credentials.js';
+import { getKeyFilePaths } from '../security/key-files.js';
+import { isDefaultDirectory } from './former-directory.js';
+import type { SecurityModule } from './security-module.js';
+
+const SHARED_SERVER_HINT =
+  'give all peers the same cluster.secretFile, or set security.mode to "required" and join by invitation. Set it to "off" only if every visitor of the server may read and write';
+const LOST_SECURITY_HINT =
+  'restore the setting that is missing, such as cluster.secretFile, or set security.mode to "required". To serve the data without credentials, set it to "off"';
+
+interface SecurityOptions extends SecurityHooks {
+  readonly ownAddress: AdvertisedAddress;
+  /** Whether the peer uses the application's server. */
+  readonly isAttached: boolean;
+}
+
+/**
+ * Returns `undefined` if security is off. Otherwise `keyring.config` is the config that applies. Call it before
+ * the peer listens or dials.
+ * @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED`
+ */
+export async function startSecurity(
+  config: Config,
+  options: SecurityOptions,
+): Promise<SecurityModule | undefined> {
+  if (isSecure(config)) return loadSecurity(config, options);
+  if (config.security.mode === 'off') return undefined;
+  if (options.isAttached) return secureSharedServer(config, options);
+  if (!(await wasSecure(config))) return undefined;
+  throw new RumeurError(
+    'CONFIG_INVALID',
+    `the peer in ${config.dataDir} has run in secure mode, but this config does not turn security on`,
+    { hint: LOST_SECURITY_HINT },
+  );
+}
+
+async function loadSecurity(config: Config, options: SecurityOptions): Promise<SecurityModule> {
+  const { ownAddress, clock, onLog } = options;
+  const { openSecurityModule } = await import('./security-module.js');
+  return openSecurityModule(config, ownAddress, { clock, onLog });
+}
+
+/** A proxy on the same machine makes each visitor a local caller, so a shared server is secure by default. */
+async function secureSharedServer(
+  config: Config,
+  options: SecurityOptions,
+): Promise<SecurityModule | undefined> {
+  if (config.peers.length > 0) {
+    const text =
+      'a peer on a shared HTTP server links only to peers with a credential, but the config has none';
+    throw configError('the config', [{ path: ['peers'], text, hint: SHARED_SERVER_HINT }]);
+  }
+  try {
+    return await loadSecurity({ ...config, security: { ...config.security, mode: 'required' } }, options);
+  } catch (thrown) {
+    if (await wasSecure(config)) throw thrown;
+    // The program itself needs no keys, for example in memory on a read-only disk. The server refuses all callers.
+    const { message, hint } = toRumeurError(thrown);
+    options.onLog({
+      level: 'warn',
+      event: 'security-unavailable',
+      message: `this peer refuses every request, because it cannot check credentials: ${message}`,
+      fields: { hint },
+    });
+    return undefined;
+  }
+}
+
+async function wasSecure({ dataDir, storage, port, temporary }: Config): Promise<boolean> {
+  const isInMemory = storage === 'memory';
+  // Unrelated peers share such a directory, and none of them has data or an address to protect.
+  if (isInMemory && port === 0 && isDefaultDirectory(dataDir)) return false;
+  const { key, trustStore } = getKeyFilePaths(dataDir);
+  // These peers sign no trust record when they start.
+  if (isInMemory || temporary) return existsSync(key);
+  // The command `fingerprint` also creates a key, but no record.
+  const records = await stat(trustStore).catch(() => undefined);
+  return records !== undefined && records.size > 0;
+}
