@@ -10,6 +10,7 @@ import { processHeap } from '../../runtime/js-heap.js';
 import { type ReadBudget, SET_VALUE_COST } from '../kv/reads/read-budget.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import { measureEntries } from '../kv/reads/rows.js';
+import type { PendingValues } from '../kv/writes/pending-values.js';
 import { ANONYMOUS_CALLER, createRateBucket, type QuotaSection } from './caller-quota.js';
 import { isSubject } from './end-user-rules.js';
 
@@ -36,16 +37,24 @@ export class StoredBytesLimiter {
   readonly #reads: ReaderProvider;
   readonly #limits: Config['limits'];
   readonly #pendingBytes: FairShare;
+  readonly #pendingValues: PendingValues;
   /** The map keeps up to twice its `maxSize`. */
   readonly #budgets = new QuickLRU<string, TokenBucket>({ maxSize: MAX_BYTE_BUDGETS / 2 });
   #turnReadBytes = 0;
 
   /** @param pendingBytes the writes of subjects that the store may not show yet */
-  constructor(engine: Engine, reads: ReaderProvider, { limits }: Config, pendingBytes: FairShare) {
+  constructor(
+    engine: Engine,
+    reads: ReaderProvider,
+    { limits }: Config,
+    pendingBytes: FairShare,
+    pendingValues: PendingValues,
+  ) {
     this.#engine = engine;
     this.#reads = reads;
     this.#limits = limits;
     this.#pendingBytes = pendingBytes;
+    this.#pendingValues = pendingValues;
   }
 
   /** Call it before a write that copies the current value of a key. @throws `RATE_LIMITED` */
@@ -62,8 +71,10 @@ export class StoredBytesLimiter {
     const budget = this.#getBudget(callerId);
     this.#check(callerId, budget, 0);
     const storedBytes = measureEntries(this.#reads.reader.cell(bucket, key));
-    const bytes = storedBytes + this.#pendingBytes.getUsage(callerId);
-    budget.spend(performance.now(), costPerByte * bytes);
+    // The call follows the pending writes. Both counts may include the same ones.
+    const pendingOfKey = this.#pendingValues.getBytes(bucket.name, key);
+    const pendingBytes = Math.max(pendingOfKey, this.#pendingBytes.getUsage(callerId));
+    budget.spend(performance.now(), costPerByte * (storedBytes + pendingBytes));
   }
 
   /** A leader must read the value of a key to learn whether it is a number. @throws `RATE_LIMITED` */

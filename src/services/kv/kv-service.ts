@@ -44,6 +44,7 @@ import { findCopyError } from './reads/find-copy-error.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 import { retryWhileCatchingUp } from './retry-while-catching-up.js';
 import { createRenewalCheck, findRepairError } from './reads/partial-batches.js';
+import { PendingValues } from './writes/pending-values.js';
 import { LoadLeases } from './writes/load-leases.js';
 import type { RuleFilter } from './tags/invalidation-rules.js';
 
@@ -61,6 +62,7 @@ const USE_PLAIN_GET = 'read this bucket with a plain get';
  */
 export class KvService implements Reads, EngineListener {
   readonly leases: LoadLeases;
+  readonly pendingValues = new PendingValues();
   readonly #engine: Engine;
   readonly #reads: ReaderProvider;
   readonly #ephemeral: EphemeralService;
@@ -272,8 +274,12 @@ export class KvService implements Reads, EngineListener {
   write(name: string, ops: readonly RawWriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
     const bucketEngine = this.#getBucketEngine(this.#engine.bucket(name));
     const resolved = ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops;
-    if (bucketEngine instanceof GossipEngine) return bucketEngine.write(resolved);
-    return bucketEngine.write(resolved.map(toTextOp), options);
+    const written =
+      bucketEngine instanceof GossipEngine
+        ? bucketEngine.write(resolved)
+        : bucketEngine.write(resolved.map(toTextOp), options);
+    this.pendingValues.trackOps(name, ops, written);
+    return written;
   }
 
   #resolveTtls(bucket: string, ops: readonly RawWriteOp[]): readonly RawWriteOp[] {
@@ -316,7 +322,10 @@ export class KvService implements Reads, EngineListener {
   /** Adds or removes members of a set in one commit, and returns how many of them have changed. */
   changeSetMembers(name: string, op: SetMembersOp, idempotencyKey?: string): Promise<number> {
     const bucket = requireFeature(this.#engine, name, 'sets', 'set a value that is an array');
-    return this.#getBucketEngine(bucket).changeSetMembers(op, idempotencyKey);
+    const written = this.#getBucketEngine(bucket).changeSetMembers(op, idempotencyKey);
+    const bytes = op.members.reduce((total, { length }) => total + length, 0);
+    this.pendingValues.track(name, op.key, bytes, written);
+    return written;
   }
 
   /**

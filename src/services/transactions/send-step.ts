@@ -14,7 +14,7 @@ import { getHolderWaitMs } from '../call-waits.js';
 const RESPONSE = createResponseSchema();
 
 /** The services that `sendStep` uses. */
-export type StepService = 'consensus' | 'engine' | 'sessions';
+export type StepService = 'consensus' | 'engine' | 'kv' | 'sessions';
 
 export interface SentStep {
   readonly reply: StepReply;

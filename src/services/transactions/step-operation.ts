@@ -17,7 +17,7 @@ const STEP_OPTIONS = pickOptions('bucket', 'timeoutMs');
 
 /** Submits a step to the leader of a bucket that this peer serves. */
 export async function proposeStep(
-  caller: Caller<'consensus'>,
+  caller: Caller<'consensus' | 'kv'>,
   [step]: readonly unknown[],
   options: Options,
 ): Promise<Reply<CommandResult>> {
@@ -27,7 +27,9 @@ export async function proposeStep(
   const isFirstRound = command.do === 'commit' || command.do === 'prepare';
   const waitMs = isFirstRound || command.do === 'pause' ? getLeaderWaitMs(caller, options) : undefined;
   if (waitMs !== undefined && !group.isLeaderReady) await group.waitForLeader(waitMs);
-  return { value: await group.propose(command, options.timeoutMs) };
+  const proposed = group.propose(command, options.timeoutMs);
+  if (isFirstRound) caller.services.kv.pendingValues.trackOps(group.name, command.ops, proposed);
+  return { value: await proposed };
 }
 
 /** Runs a step for a peer that does not serve the bucket. */
@@ -36,6 +38,6 @@ export const TRANSACTION_STEP = definePeerOperation({
   args: [STEP_ARGUMENT],
   options: STEP_OPTIONS,
   access: 'write',
-  uses: ['consensus'],
+  uses: ['consensus', 'kv'],
   handler: (caller, args, options) => proposeStep(caller, args, options),
 });

@@ -7,7 +7,7 @@ import { StoredBytesLimiter } from '../../../../src/services/auth/stored-bytes-l
 
 test('the reads of many accounts share one limit in each turn of the event loop', async () => {
   const unused = undefined as never;
-  const limiter = new StoredBytesLimiter(unused, unused, parseConfig({ port: 0 }), new FairShare(0));
+  const limiter = new StoredBytesLimiter(unused, unused, parseConfig({ port: 0 }), new FairShare(0), unused);
   const readMebibyte = (account: number): void => {
     const budget = limiter.createReadBudget(toGroupedCaller(SUBJECT_GROUP, String(account)));
     budget.check();
