@@ -1,19 +1,13 @@
-/** The entry points of transactions. The code that drives them is loaded on first use. */
+/** The entry points of transactions. */
 import * as z from 'zod';
 import { pickOptions } from '../../contract/shared-options.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
+import { commitTransaction } from './commit-transaction.js';
 import { ITEMS } from './items.js';
 import type { StepService } from './send-step.js';
-import type * as Drivers from './drivers.js';
-
-let drivers: typeof Drivers | undefined;
-
-async function loadDrivers(): Promise<typeof Drivers> {
-  drivers = await import('./drivers.js');
-  return drivers;
-}
+import { TransactionRecovery } from './transaction-recovery.js';
 
 export const TRANSACTION_OPERATIONS: readonly Operation[] = [
   defineOperation({
@@ -40,11 +34,8 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
     policies: ['leader'],
     http: { method: 'POST', path: '/txn' },
     uses: ['consensus', 'engine', 'faultInjector', 'kv', 'placement', 'sessions'],
-    handler: (caller, [items], options) => {
-      // Later calls start synchronously, so that a caller's next write cannot overtake its transaction.
-      if (drivers) return drivers.commitTransaction(caller, items, options);
-      return loadDrivers().then(({ commitTransaction }) => commitTransaction(caller, items, options));
-    },
+    // It must start synchronously, so that a caller's next write cannot overtake its transaction.
+    handler: (caller, [items], options) => commitTransaction(caller, items, options),
   }),
 ];
 
@@ -53,13 +44,13 @@ export function recoverOverdueTransactions(
   caller: Caller<StepService>,
   onLog: (event: LogEvent) => void,
 ): void {
-  let recovery: Promise<Drivers.TransactionRecovery> | undefined;
+  const recovery = new TransactionRecovery(caller, onLog);
   caller.services.engine.addListener({
     onDelivery(delivery) {
       if (!('overdue' in delivery)) return;
-      recovery ??= loadDrivers().then(({ TransactionRecovery }) => new TransactionRecovery(caller, onLog));
-      recovery
-        .then((loaded) => loaded.run(delivery.overdue, delivery.stepTimeoutMs))
+      // A step must not start inside the replica loop.
+      Promise.resolve()
+        .then(() => recovery.run(delivery.overdue, delivery.stepTimeoutMs))
         .catch((thrown: unknown) =>
           onLog({
             level: 'error',
