@@ -6,8 +6,8 @@ import { whenAborted } from '../../contract/abort.js';
 const NEW_SOCKETS = 'net.client.socket';
 
 /**
- * Runs `dial`, and destroys its sockets if it fails or `parent` is aborted first. The NATS client never closes a
- * connection to a server that accepts it and then stays silent.
+ * Runs `dial`, and destroys its sockets if it fails or `parent` is aborted first. The NATS client takes no signal.
+ * Version 3.5 closes the socket of a silent server after its own timeout, but the oldest supported one does not.
  */
 export async function dialAbortably<T>(parent: AbortSignal, dial: () => Promise<T>): Promise<T> {
   parent.throwIfAborted();

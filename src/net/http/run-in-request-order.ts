@@ -11,9 +11,6 @@ const WAITING = new WeakMap<Socket, { count: number }>();
 /**
  * Runs the pipelined requests of a connection one at a time, so that each request sees the effects of the
  * previous ones.
- *
- * This also prevents a leak. When a connection ends, Node.js never closes the responses that are still queued
- * on it. If their handlers had already started, each would hold a quota slot or a file forever.
  */
 export function runInRequestOrder(
   response: ServerResponse,
