@@ -26,7 +26,7 @@ import { fetchClusterStatus } from '../cluster-status.js';
 import type { CliSession } from '../cli-session.js';
 import { buildLocalUrl } from '../target-peer.js';
 import { checkDataDir } from '../../src/storage/open-store.js';
-import { createLookup } from '../../src/contract/host-lookup.js';
+import { createDialOptions } from '../../src/contract/host-lookup.js';
 
 const HTTP_PORT = 80;
 const HTTPS_PORT = 443;
@@ -203,7 +203,7 @@ async function dialSeed(url: string): Promise<StoppedFacts['seeds'][number]> {
   const defaultPort = protocol === 'https:' ? HTTPS_PORT : HTTP_PORT;
   // A URL has brackets around an IPv6 address.
   const address = hostname.replace(/^\[|\]$/g, '');
-  const socket = connect({ port: Number(port) || defaultPort, host: address, lookup: createLookup(signal) });
+  const socket = connect({ port: Number(port) || defaultPort, host: address, ...createDialOptions(signal) });
   try {
     await once(socket, 'connect', { signal });
     return { url };

@@ -1,5 +1,5 @@
 /**
- * Looks up the host names that peers and clients dial. Pass `createLookup(signal)` as a socket's option `lookup`.
+ * Looks up the host names that peers and clients dial. Add `createDialOptions(signal)` to a socket's options.
  *
  * Node.js runs two calls of `getaddrinfo` at a time for the whole process, and cannot cancel them. Lookups that
  * may hang therefore run one at a time, which leaves a thread for the application. A name skips that queue if
@@ -8,6 +8,10 @@
  * This module imports only types from Node.js, so that it builds for any target.
  */
 import type { LookupFunction } from 'node:net';
+import { MAX_RTT_MS } from '../model/base/supported-links.js';
+
+/** The longest supported round trip, with a margin. */
+const ADDRESS_TIMEOUT_MS = 1.5 * MAX_RTT_MS;
 
 export const QUERY_OPTIONS = { timeout: 2000, tries: 2 };
 /** The error codes with which a server states that a name has no such records. */
@@ -25,8 +29,22 @@ const queued = new Set<Lookup>();
 /** The one running lookup that may hang. */
 let running: Lookup | undefined;
 
+/**
+ * Returns the socket option for a name with several addresses. By default, Node.js abandons each address but the
+ * last after 500 ms, which is less than a slow round trip.
+ */
+export function getAddressTimeout(): { autoSelectFamilyAttemptTimeout: number } {
+  const processMs = globalThis.process.getBuiltinModule('net').getDefaultAutoSelectFamilyAttemptTimeout();
+  return { autoSelectFamilyAttemptTimeout: Math.max(processMs, ADDRESS_TIMEOUT_MS) };
+}
+
 /** @param signal the end of the dial. It withdraws a lookup that has not started. */
-export function createLookup(signal: AbortSignal): LookupFunction {
+export const createDialOptions = (signal: AbortSignal): { lookup: LookupFunction } => ({
+  lookup: createLookup(signal),
+  ...getAddressTimeout(),
+});
+
+function createLookup(signal: AbortSignal): LookupFunction {
   return (host, options, callback) => {
     if (signal.aborted) return;
     const start = (): void => {

@@ -15,10 +15,10 @@ import { describeDisconnect, describeDialFailure, describeRefusedUpgrade } from 
 import { Manager, type NodeWebSocket } from './socket-io-client.cjs';
 import type { SecureChannelProvider } from './secure-channel-provider.js';
 import { createBoundedWebSocket, type RawSocket } from './engine-internals.js';
-import { createLookup, isLookupPending } from '../contract/host-lookup.js';
+import { createDialOptions, isLookupPending } from '../contract/host-lookup.js';
 
 export interface DialOptions {
-  /** The time limit for the whole dial, up to Socket.IO's `connect` event. */
+  /** The time limit up to Socket.IO's `connect` event. Each step of a secure handshake restarts it. */
   timeoutMs: number;
   maxMessageBytes: number;
   secureChannels?: SecureChannelProvider | undefined;
@@ -65,8 +65,13 @@ export function dialPeer(
       closed: () => link?.closed(),
     });
   };
-  const lookup = createLookup(aborter.signal);
-  const webSocket = createBoundedWebSocket(options.maxMessageBytes, () => secureSocket, onCreated, lookup);
+  const tcpOptions = createDialOptions(aborter.signal);
+  const webSocket = createBoundedWebSocket(
+    options.maxMessageBytes,
+    () => secureSocket,
+    onCreated,
+    tcpOptions,
+  );
   const manager = createManager(url, webSocket);
   const timer = setTimeout(() => fail(describeTimeout(url)), options.timeoutMs);
   const socket = manager.socket('/');
@@ -101,7 +106,7 @@ export function dialPeer(
     else socket.connect();
   };
   if (options.secureChannels) {
-    const secured = options.secureChannels.dial(url, aborter.signal);
+    const secured = options.secureChannels.dial(url, aborter.signal, () => timer.refresh());
     secured.then(begin).catch((error: unknown) => fail(describeError(error)));
   } else {
     begin();

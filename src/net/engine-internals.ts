@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
-import type { LookupFunction, Socket as TcpSocket } from 'node:net';
+import type { Socket as TcpSocket, TcpNetConnectOpts } from 'node:net';
 import type { Socket } from 'socket.io';
 import { PacketType } from 'socket.io-parser';
 import { type WebSocket, WebSocketServer } from 'ws';
@@ -170,7 +170,7 @@ export function createBoundedWebSocket(
   maxMessageBytes: number,
   getSecureSocket: () => TcpSocket | undefined,
   onCreated: (ws: RawSocket) => void,
-  lookup?: LookupFunction,
+  tcpOptions?: Partial<TcpNetConnectOpts>,
 ): typeof NodeWebSocket {
   return class extends NodeWebSocket {
     override createSocket(
@@ -181,7 +181,7 @@ export function createBoundedWebSocket(
       // Make `ws` use the authenticated connection, instead of opening its own.
       const connectionOptions = getSecureSocket()
         ? { agent: undefined, createConnection: getSecureSocket }
-        : { lookup };
+        : tcpOptions;
       const ws = super.createSocket(uri, protocols, {
         ...opts,
         ...connectionOptions,

@@ -14,10 +14,11 @@ export interface SecureChannelProvider {
   readonly innerServer: Server;
   /**
    * Dials a cluster member and authenticates it.
+   * @param onStep called after each step of the handshake, so that the caller can restart its time limit
    * @returns `undefined` if the caller should fall back to an unencrypted link
    * @throws RumeurError
    */
-  dial(url: string, signal: AbortSignal): Promise<Socket | undefined>;
+  dial(url: string, signal: AbortSignal, onStep?: () => void): Promise<Socket | undefined>;
   /**
    * Takes over a connection that requests the TLS upgrade.
    * @returns false if the connection's source address is rate-limited

@@ -15,13 +15,15 @@ import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { describeDialFailure } from '../net/disconnect-reasons.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
 import type { Keyring } from './keyring.js';
-import { createLookup } from '../contract/host-lookup.js';
+import { createDialOptions } from '../contract/host-lookup.js';
 
 export interface MemberDialOptions {
   readonly url: string;
   readonly profile: PeerProfile;
   /** Cancels the dial. It has no effect once the dial has succeeded. */
   readonly signal: AbortSignal;
+  /** Called after the upgrade, the TLS handshake and the authentication. Together, they take six round trips. */
+  readonly onStep?: (() => void) | undefined;
   readonly invited?: HeldInvitation;
 }
 
@@ -34,13 +36,14 @@ export interface MemberDialOptions {
  */
 export async function dialMember(
   keyring: Keyring,
-  { url, profile, signal, invited }: MemberDialOptions,
+  { url, profile, signal, onStep, invited }: MemberDialOptions,
 ): Promise<HandshakeResult & { socket: TLSSocket }> {
   let socket: TLSSocket | undefined;
   const abort = (): unknown => socket?.destroy();
   signal.addEventListener('abort', abort);
   try {
     const plain = await requestTlsUpgrade(url, signal);
+    onStep?.();
     // Skip certificate verification, because the handshake that follows authenticates the remote peer.
     socket = connect({
       socket: plain,
@@ -49,7 +52,9 @@ export async function dialMember(
     });
     socket.on('error', abort);
     await waitForEvent(socket, 'secureConnect');
+    onStep?.();
     const result = await runAuthHandshake(keyring, socket, profile, (context) => dial(context, invited));
+    onStep?.();
     return { socket, ...result };
   } catch (cause) {
     socket?.destroySoon();
@@ -65,7 +70,7 @@ export async function dialMember(
 function requestTlsUpgrade(url: string, signal: AbortSignal): Promise<Socket> {
   const headers = { connection: 'upgrade', upgrade: TLS_UPGRADE };
   // A proxy's certificate need not be verified, because the tunnelled traffic has its own TLS layer.
-  const options = { headers, signal, lookup: createLookup(signal), agent: false, rejectUnauthorized: false };
+  const options = { headers, signal, ...createDialOptions(signal), agent: false, rejectUnauthorized: false };
   const client = url.startsWith('https') ? https : http;
   return new Promise((resolve, reject) => {
     const request = client.get(url + PEERS_PATH, options);

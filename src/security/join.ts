@@ -2,7 +2,7 @@ import { getDialTimeoutMs } from '../config/config.js';
 import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { PeerProfile } from '../protocol/peer-authentication.js';
 import { parseInvitation, type ParsedInvitation } from '../protocol/invitation.js';
-import { dialMember } from './dial-member.js';
+import { dialMember, type MemberDialOptions } from './dial-member.js';
 import type { Keyring } from './keyring.js';
 import type { JoinResult } from '../model/security/join-result.js';
 
@@ -34,14 +34,7 @@ export async function join(
   }
   try {
     if (!merge) await refuseMerge(keyring, invited, { name, cluster });
-    const signal = AbortSignal.timeout(getDialTimeoutMs(gossip));
-    const { socket, profile } = await dialMember(keyring, {
-      url,
-      invited,
-      signal,
-      profile: { name, cluster },
-    });
-    socket.destroySoon();
+    const profile = await runHandshake(keyring, { url, invited, profile: { name, cluster } });
     const { name: admittedName = name, members = [], buckets = {} } = profile.welcome ?? {};
     const { state, self } = keyring.trustStore;
     return {
@@ -58,6 +51,23 @@ export async function join(
   }
 }
 
+/** Dials a member, hangs up, and returns the member's profile. Each step has the time limit of a dial. */
+async function runHandshake(
+  keyring: Keyring,
+  target: Omit<MemberDialOptions, 'signal'>,
+): Promise<PeerProfile> {
+  const aborter = new AbortController();
+  const timer = setTimeout(() => aborter.abort(), getDialTimeoutMs(keyring.config.gossip));
+  try {
+    const onStep = (): void => void timer.refresh();
+    const { socket, profile } = await dialMember(keyring, { ...target, signal: aborter.signal, onStep });
+    socket.destroySoon();
+    return profile;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
 /** Throws if this peer has a cluster, and the inviter is not a member of it. It does not use the invitation. */
 async function refuseMerge(
   keyring: Keyring,
@@ -69,9 +79,7 @@ async function refuseMerge(
   if (names.length === 0 || state.isTrusted(key)) return;
   // The inviter may have joined while this peer was offline. An ordinary handshake then proves its membership.
   try {
-    const signal = AbortSignal.timeout(getDialTimeoutMs(keyring.config.gossip));
-    const { socket } = await dialMember(keyring, { url, signal, profile });
-    socket.destroySoon();
+    await runHandshake(keyring, { url, profile });
   } catch (error) {
     if (toRumeurError(error).details?.['refused'] !== 'stranger') throw error;
     const members = names.slice(0, MAX_LISTED_MEMBERS).map((name) => JSON.stringify(name));

@@ -64,11 +64,12 @@ export class PeerAuthenticator implements SecureChannelProvider {
     return identity !== undefined && isTrusted(this.#keyring.trustStore.state, identity);
   }
 
-  async dial(url: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
+  async dial(url: string, signal: AbortSignal, onStep?: () => void): Promise<TLSSocket | undefined> {
     try {
       const { socket, key, isGuest } = await dialMember(this.#keyring, {
         url,
         signal,
+        onStep,
         profile: this.#profile,
       });
       this.#identities.set(socket, { key, url, isGuest });

@@ -1,6 +1,7 @@
 /** Loads and configures the AWS SDK, which finds the credentials, signs the requests and retries them. */
 import { Readable } from 'node:stream';
 import type { S3, S3ClientConfig } from '@aws-sdk/client-s3';
+import { getAddressTimeout } from '../../contract/host-lookup.js';
 import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
@@ -42,8 +43,8 @@ export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3
     requestHandler: {
       connectionTimeout: timeoutMs,
       socketTimeout: timeoutMs,
-      httpAgent: { keepAlive: false },
-      httpsAgent: { keepAlive: false },
+      httpAgent: { keepAlive: false, ...getAddressTimeout() },
+      httpsAgent: { keepAlive: false, ...getAddressTimeout() },
     },
   });
   // The SDK's retries and time limit end at the headers. Reading the body within the attempt extends both.

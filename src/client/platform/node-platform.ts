@@ -7,7 +7,7 @@ import { useSmallTlsRecords } from '../../model/base/tls-records.js';
 import type { ClientPlatform } from './client-platform.js';
 import { type FailedAttempt, injectProgress, setAgent } from './socket-internals.js';
 import { explainHttpFailure } from './http-failure.js';
-import { createLookup } from '../../contract/host-lookup.js';
+import { createDialOptions } from '../../contract/host-lookup.js';
 
 /** How long the peer has to complete a graceful close, in milliseconds. */
 const LINGER_MS = 500;
@@ -60,7 +60,7 @@ function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
       // Unlike `on`, `prependListener` does not start the stream before the WebSocket listens.
       socket.prependListener('data', onData);
     });
-    inner.addRequest(request, { ...options, signal, lookup: createLookup(signal) });
+    inner.addRequest(request, { ...options, signal, ...createDialOptions(signal) });
   };
   const destroyAll = (): void => {
     isReleased = true;

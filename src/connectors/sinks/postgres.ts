@@ -18,6 +18,7 @@ import type {
 import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
 import { toKeyText } from '../records.js';
 import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
+import { PostgresSocket } from './postgres-socket.js';
 import { createPostgresTimedQuery, type PostgresQuery } from './postgres-timed-query.js';
 import { createTables, encodeRows, type PostgresStatements, readStatements } from './postgres-table.js';
 import { createPostgresRowVerifier } from './postgres-row-verifier.js';
@@ -71,7 +72,11 @@ export class PostgresSink implements Sink {
     const connectionString = await addTlsFiles(configuredUrl, this.#options);
     signal.throwIfAborted();
     try {
-      const client = new pg.Client({ connectionString, application_name: `rumeur ${connector}` });
+      const client = new pg.Client({
+        connectionString,
+        application_name: `rumeur ${connector}`,
+        stream: () => new PostgresSocket(),
+      });
       // After an error on an idle connection, the next query fails.
       client.on('error', () => undefined);
       this.#client = client;

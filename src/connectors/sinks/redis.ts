@@ -18,6 +18,7 @@ import type {
 } from '../../contract/connectors/sink.js';
 import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
 import type { RedisSinkOptions } from '../../contract/connectors/sink-options.js';
+import { getAddressTimeout } from '../../contract/host-lookup.js';
 import { explainTlsError, readTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';
 
@@ -205,7 +206,7 @@ export class RedisSink implements Sink {
     const tls = await readTlsOptions(url, this.#options);
     sinkSession.signal.throwIfAborted();
     // The runner reconnects through `open`, because a restarted server may have an older checkpoint.
-    const plain = { reconnectStrategy: false, signal: sinkSession.signal } as const;
+    const plain = { reconnectStrategy: false, signal: sinkSession.signal, ...getAddressTimeout() } as const;
     const socket = tls ? { ...plain, ...tls, tls: true as const } : plain;
     const client = createClient({ url: url.href, RESP: 2, socket });
     // The pending or next command reports the failure.

@@ -22,6 +22,7 @@ import type {
   SinkSession,
 } from '../../contract/connectors/sink.js';
 import type { WebhookSinkOptions } from '../../contract/connectors/sink-options.js';
+import { getAddressTimeout } from '../../contract/host-lookup.js';
 import { explainTlsError, readTlsOptions, type TargetTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';
 
@@ -193,7 +194,7 @@ export class WebhookSink implements Sink {
 /** Sends a request, and discards the body of the response. `fetch` has no option for a private CA. */
 async function send(url: URL, options: RequestOptions, body: string): Promise<IncomingMessage> {
   const startRequest = url.protocol === 'https:' ? requestHttps : requestHttp;
-  const request = startRequest(url, options);
+  const request = startRequest(url, { ...options, ...getAddressTimeout() });
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request.on('response', resolve).on('error', reject).end(body);

@@ -1,5 +1,9 @@
 /** The two places from which a peer loads the keys that verify JWTs. */
 import { Buffer } from 'node:buffer';
+import { get as getHttp, type IncomingMessage } from 'node:http';
+import { get as getHttps } from 'node:https';
+import { getAddressTimeout } from '../../contract/host-lookup.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { readConfiguredFile } from '../credentials.js';
 import { readIfExists, writeAtomically } from '../key-files.js';
@@ -82,13 +86,12 @@ async function download(url: string, closed: AbortSignal): Promise<string> {
   const timer = setTimeout(abort, STALL_MS);
   closed.addEventListener('abort', abort);
   try {
+    const response = await sendRequest(new URL(url), request.signal);
     // A redirect could lead to an unencrypted URL.
-    const response = await fetch(url, { redirect: 'manual', signal: request.signal });
-    if (!response.ok) throw new Error(`HTTP ${response.status}`);
+    if (response.statusCode !== HTTP_STATUS.ok) throw new Error(`HTTP ${response.statusCode}`);
     return await readBody(response, () => timer.refresh());
   } catch (thrown) {
-    // The message of `fetch` itself is only "fetch failed".
-    const { message } = toRumeurError((thrown as Error).cause ?? thrown);
+    const { message } = toRumeurError(request.signal.reason ?? thrown);
     throw new Error(`cannot fetch security.jwt.jwksUrl: ${message}`, { cause: thrown });
   } finally {
     clearTimeout(timer);
@@ -98,8 +101,16 @@ async function download(url: string, closed: AbortSignal): Promise<string> {
   }
 }
 
-async function readBody({ body }: Response, onProgress: () => void): Promise<string> {
-  if (!body) return '';
+/** `fetch` takes no socket options. */
+function sendRequest(url: URL, signal: AbortSignal): Promise<IncomingMessage> {
+  const get = url.protocol === 'https:' ? getHttps : getHttp;
+  const headers = { accept: '*/*', 'user-agent': 'rumeur' };
+  return new Promise((resolve, reject) => {
+    get(url, { headers, signal, ...getAddressTimeout() }, resolve).on('error', reject);
+  });
+}
+
+async function readBody(body: IncomingMessage, onProgress: () => void): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of body as AsyncIterable<Uint8Array>) {

@@ -5,7 +5,7 @@ import { addAbortSignal, type Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
 import { formatAuthority, stripBrackets } from '../../model/base/host-formats.js';
-import { createLookup } from '../../contract/host-lookup.js';
+import { createDialOptions } from '../../contract/host-lookup.js';
 
 /** The default time limit for connecting to a server and verifying it. */
 const VERIFY_TIMEOUT_MS = 10_000;
@@ -45,7 +45,7 @@ export async function connectVerified(
   // Node's check.
   const socket = connect({
     host,
-    lookup: createLookup(closed.signal),
+    ...createDialOptions(closed.signal),
     port: Number(port || HTTPS_PORT),
     servername: isIP(host) ? '' : host,
     ca: verifier.ca,

@@ -8,7 +8,7 @@ import type { SecureChannelProvider } from '../../net/secure-channel-provider.js
 import { PEERS_PATH } from '../../net/url-paths.js';
 import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
-import { createLookup } from '../../contract/host-lookup.js';
+import { createDialOptions } from '../../contract/host-lookup.js';
 
 /** The unvalidated response body, or the reason why there is none. */
 type FetchResult = { readonly text: string } | DialFailure;
@@ -42,7 +42,7 @@ async function readBody(
 ): Promise<string | undefined> {
   const transport = url.startsWith('https') ? https : http;
   const connection = secureSocket ? { createConnection: () => secureSocket } : { agent: false };
-  const request = transport.get(url, { signal, lookup: createLookup(signal), ...connection });
+  const request = transport.get(url, { signal, ...createDialOptions(signal), ...connection });
   // Prevent an unhandled 'error' event. An error that occurs after the response headers is still thrown when
   // the body is read.
   request.on('error', () => undefined);
