@@ -13,6 +13,8 @@ import { PATIENT, type SampleCluster, waitForSync } from '../sample/sample-clust
 import { createBuckets, listConfigBuckets, PLACED_LABELS, writeValues } from '../sample/values.js';
 
 const LARGE_BYTES = 700_000;
+/** An election on a busy machine would fail a write of the samples. */
+const LEADER = { electionTimeoutMs: 4000 };
 const SINK_FILE = 'delivered.txt';
 const SINK_MODULE = `import { appendFileSync } from 'node:fs';
 export default ({ file }) => ({
@@ -61,7 +63,7 @@ export async function startRelease(cluster: SampleCluster, build: Build): Promis
   const connectors = { copy: { from: { bucket: 'features', prefix: 'copied:' }, lockTtlMs: 3000, to } };
   const peers = ports.map((port, i) => {
     const labels = i < 2 ? PLACED_LABELS : {};
-    const config = { port, peers: ports, labels, buckets: listConfigBuckets(3), connectors };
+    const config = { port, peers: ports, labels, buckets: listConfigBuckets(3), leader: LEADER, connectors };
     return cluster.configureMember(`peer${i + 1}`, config);
   });
   await Promise.all(peers.map((peer) => cluster.startWith(build, peer)));
