@@ -14,7 +14,7 @@ import { createBuckets, listConfigBuckets, PLACED_LABELS, writeValues } from '..
 
 const LARGE_BYTES = 700_000;
 /** An election on a busy machine would fail a write of the samples. */
-const LEADER = { electionTimeoutMs: 4000 };
+const LEADER = { electionTimeoutMs: 2500 };
 const SINK_FILE = 'delivered.txt';
 const SINK_MODULE = `import { appendFileSync } from 'node:fs';
 export default ({ file }) => ({
