@@ -323,7 +323,7 @@ export const configSchema = z
       port: integerField(
         0,
         MAX_PORT,
-        'The TCP port to listen on; 0 lets the system choose. The command line requires it. In the library, the default is a free port, unless host or advertise is set, or a permanent peer on disk has peers.',
+        'The TCP port to listen on; 0 lets the system choose. The command line requires it. So does the library if host or advertise is set, or a permanent peer on disk has peers. Otherwise a peer without a port listens only if it has a security setting, on a free port.',
       ),
       host: host
         .default('127.0.0.1')

@@ -55,10 +55,12 @@ test('a leader bucket stays writable after a restart on another port', async () 
 });
 
 test('two data directories get two ports, and neither is PORT', async () => {
-  const one = await open({ ...QUIET, dataDir: 'one' });
+  const one = await open({ ...QUIET, port: 0, dataDir: 'one' });
   jest.replaceProperty(process, 'env', { ...process.env, PORT: String(one.port) });
-  const two = await open({ ...QUIET, dataDir: 'two' });
+  const two = await open({ ...QUIET, port: 0, dataDir: 'two' });
   expect(two.port).not.toBe(one.port);
+  const three = await open({ ...QUIET, dataDir: 'three' });
+  expect(three.port).toBe(0);
 });
 
 test('a second open of one directory names it, and offers openShared and memory', async () => {
