@@ -159,9 +159,9 @@ const explainNotMembers = (ends: LinkEnds): LinkFailure => ({
 /** A cluster invites the newcomer, provided that the newcomer can dial it. */
 function describeInvitation(ends: LinkEnds): string {
   if (ends.hasMembers && !listensOnLoopback(ends)) {
-    return 'run `rumeur <config> invite` here, then `rumeur <its config> join "<invitation>"` there';
+    return 'run `rumeur <config> invite` here, then `rumeur <its config> join` there and paste the invitation';
   }
-  return 'run `rumeur <its config> invite` there, then `rumeur <config> join "<invitation>"` here';
+  return 'run `rumeur <its config> invite` there, then `rumeur <config> join` here and paste the invitation';
 }
 
 function explainOtherCluster(message: string, { url }: LinkEnds): LinkFailure {
