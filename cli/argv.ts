@@ -114,7 +114,7 @@ function checkInvitation(argv: readonly string[], positions: readonly number[]):
   const command = resolveCommand(positionals[index - 2] ?? '');
   if (command === 'set' || command === 'publish') return;
   throw new RumeurError('ARGUMENT_INVALID', 'an invitation can only be passed to the "join" command', {
-    hint: `the invitation is still valid; run ${PROGRAM_NAME} [config] join <invitation>`,
+    hint: `the invitation is still valid; run ${PROGRAM_NAME} [config] join, and paste it`,
   });
 }
 

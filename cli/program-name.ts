@@ -4,9 +4,6 @@ import process from 'node:process';
 /** The command that the user types to run this CLI, such as `node cli.js` in a clone. */
 export const PROGRAM_NAME = detectProgramName(process.argv[1] ?? '');
 
-/** Whether the user runs the launcher of a clone, and not an installed package. */
-export const IS_CLONE = PROGRAM_NAME.startsWith('node ');
-
 function detectProgramName(path: string): string {
   if (basename(path) === 'cli.js') return `node ${relative('', path)}`;
   const isLocalInstall = /node_modules[\\/]\.bin/.test(path);

@@ -18,7 +18,7 @@ export const command: CommandModule = {
     details: `Works on a running peer, or before the first start. Without a config, it writes rumeur.json,
       which later commands in this directory use by default. Prefer stdin, because other users of this machine
       can briefly see arguments. With a peer address instead of an invitation, join is an alias of addPeer.`,
-    examples: ['join', 'config2 join "rumeur://host1:3001/#k7Qm..."', 'config1 join http://10.0.0.7:3001'],
+    examples: ['join', 'config2 join < invitation.txt', 'config1 join http://10.0.0.7:3001'],
   },
 
   async run(context) {

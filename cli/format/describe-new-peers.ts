@@ -7,7 +7,7 @@ import type { CliSession } from '../cli-session.js';
 import { PROGRAM_NAME } from '../program-name.js';
 import { PACKAGE_ROOT } from '../target-peer.js';
 
-const JOIN = `${PROGRAM_NAME} join "<invitation>"`;
+const JOIN = `${PROGRAM_NAME} join`;
 const START = `${PROGRAM_NAME} start`;
 
 /**

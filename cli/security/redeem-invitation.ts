@@ -17,7 +17,7 @@ import { listBuckets } from '../import-export/list-buckets.js';
 import { parseInvitation } from '../../src/protocol/invitation.js';
 import { printDiagnostic, escapeControlCharacters, formatName } from '../output.js';
 import { findNextFreePort } from '../free-ports.js';
-import { IS_CLONE, PROGRAM_NAME } from '../program-name.js';
+import { PROGRAM_NAME } from '../program-name.js';
 import type { CliSession } from '../cli-session.js';
 import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
 import { DEFAULT_CONFIG_FILE } from '../find-default-config.js';
@@ -145,8 +145,6 @@ async function draftConfig(url: string): Promise<ConfigInput> {
     // Use a fixed directory instead of one named after the peer. The peer's name may change, and another
     // config on this machine may use the same name.
     dataDir: '.rumeur/rumeur',
-    // A student who joins a class should see the writes arrive. In production, keys can be secrets.
-    ...(IS_CLONE && { log: { writes: true } }),
   }) as ConfigInput;
 }
 

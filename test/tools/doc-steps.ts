@@ -63,14 +63,17 @@ function splitOutput(output: string | undefined, commandCount: number): string[]
  */
 export class Clipboard {
   readonly #copied = new Map<string, string>();
+  #invitation = '';
 
   copy(command: string, printed: string): void {
-    if (/ invite( --.*)?$/.test(command)) this.#copied.set('<invitation>', printed.trim());
+    if (/ invite( --.*)?$/.test(command)) this.#invitation = printed.trim();
     if (command.endsWith(' invite list')) this.#copied.set('<id>', /^[\da-f]{8}/m.exec(printed)?.[0] ?? '');
     if (/ fingerprint( --cluster)?$/.test(command)) this.#copied.set('<fingerprint>', printed.trim());
   }
 
   pasteInto(command: string): string {
+    // `join` asks for the invitation. As a builtin of the shell, `echo` shows it in no process list.
+    if (command.endsWith(' join')) return `echo '${this.#invitation}' | ${command}`;
     return command.replace(/<\w+>/g, (gap) => this.#copied.get(gap) ?? gap);
   }
 }

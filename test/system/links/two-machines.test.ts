@@ -81,8 +81,8 @@ async function expectCause(cause: string, exitCode: number): Promise<string> {
   expect(added).toEqual({ code: exitCode, stdout: '', stderr: expect.stringContaining(`(${cause})`) });
   // Each step has a line of its own.
   const fix = /fix: (.*(?:\n {7}.*)*)/.exec(added.stderr)?.[1]?.replace(/\s+/g, ' ') ?? '';
-  // cmd.exe would pass single quotes on to the command.
-  expect(fix).not.toContain("'<invitation>'");
+  // Other users can see the arguments of a command.
+  expect(fix).not.toContain('<invitation>');
   for (const { stdout } of await Promise.all([here.cli('getPeers'), here.cli('doctor')])) {
     expect(stdout.replace(/\s+/g, ' ')).toContain(`(${cause}) fix: ${fix}`);
   }
@@ -190,7 +190,7 @@ describeAsRoot('two machines (root only)', () => {
     expect(fix).toContain('disconnects each other peer whose security is off, until it gets the same change');
     await neighbour.start(SECURE);
     await there.run('node cli.js two invite');
-    await neighbour.run('node cli.js three join "<invitation>"');
+    await neighbour.run('node cli.js three join');
     await neighbour.run('node cli.js three set country France --acks 3');
     await expectLinked();
   });
@@ -208,7 +208,7 @@ describeAsRoot('two machines (root only)', () => {
       const host = where === 'here' ? here : there;
       // The new peer runs beside the old one.
       if (command.endsWith(' start')) host.peer = undefined;
-      if (command.includes(' join ')) joiner = host;
+      if (command.endsWith(' join')) joiner = host;
       await host.run(command.replace('<its config>', 'two'));
     }
     await joiner.run('node cli.js wait --synced');

@@ -42,6 +42,12 @@ test('laptops with one host name join at once, and get different names', async (
   expect(late.stderr).toContain('no uses left');
 });
 
+test('join reads the invitation from stdin, and writes a config that logs no keys', async () => {
+  const cwd = createLaptop();
+  expect(await cli(['join'], { cwd, input: await invite(1) })).toMatchObject({ code: 0 });
+  expect(JSON.parse(readFileSync(join(cwd, 'rumeur.json'), 'utf8'))).not.toHaveProperty('log');
+});
+
 test('join warns if a config has the name of a member', async () => {
   const [port = 0] = await findFreePorts(1);
   const twin = cluster.configure('twin', {
