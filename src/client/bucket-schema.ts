@@ -6,7 +6,7 @@ import type { SchemaIssue, StandardSchema } from '../contract/types/standard-sch
 import { MAX_LISTED_ISSUES, MAX_QUOTED_KEY_LENGTH } from './client-limits.js';
 
 const ROUND_TRIP_HINT =
-  'the schema must accept its own output after a JSON round trip: for a date, use z.coerce.date() or a string';
+  'the schema must keep its own output after a JSON round trip: for a date, use z.coerce.date() or a string';
 
 /** @throws `ARGUMENT_INVALID` */
 export function checkSchema(schema: unknown): void {
@@ -25,15 +25,18 @@ export function checkSchema(schema: unknown): void {
 export function applySchema(schema: StandardSchema, key: unknown, value: unknown, hint?: string): unknown {
   return andThen(schema['~standard'].validate(value), (result) => {
     if (!result.issues) return result.value;
-    const shortKey = String(key).slice(0, MAX_QUOTED_KEY_LENGTH);
-    const message = `the value of ${JSON.stringify(shortKey)} does not match the schema`;
-    throw new RumeurError('VALUE_INVALID', `${message}: ${formatIssues(result.issues)}`, { hint });
+    throw createValueError(key, `does not match the schema: ${formatIssues(result.issues)}`, hint);
   });
+}
+
+function createValueError(key: unknown, problem: string, hint?: string): RumeurError {
+  const shortKey = String(key).slice(0, MAX_QUOTED_KEY_LENGTH);
+  return new RumeurError('VALUE_INVALID', `the value of ${JSON.stringify(shortKey)} ${problem}`, { hint });
 }
 
 /**
  * Returns the stored text of the schema's output.
- * @throws `VALUE_INVALID` if the schema rejects the value, or would reject that text in a read
+ * @throws `VALUE_INVALID` if the schema rejects the value, or would reject or change that text in a read
  */
 export function encodeWithSchema(
   schema: StandardSchema,
@@ -43,7 +46,10 @@ export function encodeWithSchema(
 ): MaybePromise<string> {
   const checkReadable = (text: string): MaybePromise<string> => {
     const read = applySchema(schema, key, decodeValue(text), ROUND_TRIP_HINT);
-    return andThen(read, () => text);
+    return andThen(read, (output) => {
+      if (toText(output) === text) return text;
+      throw createValueError(key, 'would change in each read', ROUND_TRIP_HINT);
+    });
   };
   const encoded = andThen(applySchema(schema, key, value), toText);
   return encoded instanceof Promise ? encoded.then(checkReadable) : checkReadable(encoded);

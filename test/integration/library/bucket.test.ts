@@ -38,6 +38,17 @@ describe('a bucket with a schema', () => {
     });
   });
 
+  test.each([
+    ['a transform', z.number().transform((euros) => euros * 100)],
+    ['an asynchronous transform', z.number().transform((euros) => Promise.resolve(euros * 100))],
+  ])('refuses %s that would change the value again in each read', async (_name, schema) => {
+    await expect(peer.bucket('users', { schema }).set('price', 3)).rejects.toMatchObject({
+      code: 'VALUE_INVALID',
+      message: 'the value of "price" would change in each read',
+    });
+    expect(await peer.has('price', { bucket: 'users' })).toBe(false);
+  });
+
   test('writes nothing if one value of a batch fails validation', async () => {
     const rows = [
       ['eve', { name: 'Eve' }],
