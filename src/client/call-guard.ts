@@ -26,6 +26,8 @@ import { OPERATION_TABLE } from '../contract/operations/operation-table.js';
 import type { Lifetime } from './lifetime.js';
 import { isRecord } from '../model/base/is-json.js';
 import { selectDefaults } from './bucket-defaults.js';
+import { listCallKeys } from './flow/call-keys.js';
+import { CallOrder, type KeyAccess } from './flow/call-order.js';
 
 /**
  * Wire protocol options that library users must not set, either because they change the shape of a result, or
@@ -47,6 +49,9 @@ const RESERVED_OPTIONS = new Set([
  * The arguments of a call. Pass a function instead of an array if building them can throw or is asynchronous.
  */
 type Args<N extends OperationName> = ArgsOf<N> | (() => MaybePromise<ArgsOf<N>>);
+
+/** A key in the options of a call that is a step of a `take`, and so must not wait for it. */
+export const TAKE_STEP = Symbol();
 
 export type CallOptions<N extends OperationName> = (OptionsOf<N> & AbortOption) | undefined;
 
@@ -109,7 +114,7 @@ export class CallGuard {
       const reply =
         list instanceof Promise
           ? this.#invokeLater(name, list, prepared, signal)
-          : this.#invoke(name, list, prepared, signal);
+          : this.#invoke(name, list, prepared, signal, options);
       return reply instanceof Promise ? reply.then(toResult, rethrow) : toResult(reply);
     });
   }
@@ -132,15 +137,48 @@ export class CallGuard {
     args: ArgsOf<OperationName>,
     options: unknown,
     signal?: AbortSignal,
+    userOptions?: unknown,
   ): MaybePromise<Reply> {
     const traits = OPERATION_TABLE[name];
     const defaults = this.defaults && selectDefaults(traits, this.defaults);
     const allOptions = defaults && isRecord(options) ? { ...defaults, ...options } : options;
-    const reply = this.invoker.call(name, args, allOptions, signal && { signal });
+    const context = signal && { signal };
+    const mayFollowTake = this.lifetime.takeOrder?.size && !(TAKE_STEP in Object(userOptions));
+    const reply = mayFollowTake
+      ? this.runInTurn(
+          listCallKeys(name, args[0], options),
+          traits.subject === 'prefix' ? 'clear' : 'exclusive',
+          () => {
+            signal?.throwIfAborted();
+            return this.invoker.call(name, args, allOptions, context);
+          },
+        )
+      : this.invoker.call(name, args, allOptions, context);
     if (!(reply instanceof Promise) || traits.isBlocking) return reply;
     // `close` does not wait for a call that its caller has aborted.
     this.lifetime.track(signal ? unlessAborted(signal, () => reply) : reply);
     return reply;
+  }
+
+  /**
+   * Runs `start` after the earlier calls of its keys. The invoker orders the calls that have started, but cannot keep
+   * them from coming between the steps of a `take`.
+   * @param access `read` for a `take`, which holds its key until it settles. Consecutive takes overlap.
+   */
+  runInTurn<T>(keys: readonly string[], access: KeyAccess, start: () => MaybePromise<T>): Promise<T> {
+    this.lifetime.takeOrder ??= new CallOrder();
+    const order = this.lifetime.takeOrder;
+    const ticket = order.enter(keys, access);
+    const leave = (): void => order.leave(ticket);
+    return new Promise((resolve) => {
+      ticket.onFree = () => {
+        const result = new Promise<T>((settle) => settle(start()));
+        resolve(result);
+        if (access === 'read') result.then(leave, leave);
+        else leave();
+      };
+      if (ticket.isFree) ticket.onFree();
+    });
   }
 
   /** Runs `action` unless the database is closed or the signal in `options` is aborted. */

@@ -4,6 +4,7 @@ import { RumeurError } from '../model/base/errors.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
 import { ConditionVariable } from '../contract/condition-variable.js';
 import { CLOSE_GRACE_MS } from './client-limits.js';
+import type { CallOrder } from './flow/call-order.js';
 
 /** `close` counts its wait in steps, so that a pause of this process counts as one step at most. */
 const CLOSE_STEP_MS = 500;
@@ -30,6 +31,8 @@ export class Lifetime {
   readonly session: DatabaseSession | undefined;
   /** Receives the problems that fail no call. */
   readonly onWarning: (warning: RumeurError) => void;
+  /** Orders the calls of the keys that a `take` is using. The first `take` creates it. */
+  takeOrder: CallOrder | undefined;
   /** Each listener, with the function that removes it from the parent. */
   readonly #listeners = new Map<() => void, (() => void) | undefined>();
   readonly #flushes = new Set<() => void>();

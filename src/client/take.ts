@@ -2,7 +2,8 @@ import type { KeyValueStore } from '../contract/database.js';
 import { checkOptionNames } from '../contract/key-value-validation.js';
 import type { BucketOption } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
-import type { CallGuard } from './call-guard.js';
+import { type CallGuard, TAKE_STEP } from './call-guard.js';
+import { listCallKeys } from './flow/call-keys.js';
 import type { Lifetime } from './lifetime.js';
 
 /** A key that other callers keep overwriting must not hold a call forever. */
@@ -19,8 +20,7 @@ export function createTake(
   // With `acks: 1`, a change of leader could undo the delete, and a second caller could take the value.
   // A larger quorum could fail after the delete, and lose the value.
   const acks = guard.defaults?.acks === 'visible' ? 'visible' : 'majority';
-  return async <T>(key: string, options: BucketOption = {}) => {
-    checkOptionNames(options, ['bucket', 'signal']);
+  const readAndDelete = async <T>(key: string, options: BucketOption) => {
     const deletes = DELETES.get(guard.lifetime.root) ?? new Map<string, Promise<unknown>>();
     DELETES.set(guard.lifetime.root, deletes);
     for (let attempt = 1; ; attempt++) {
@@ -48,6 +48,13 @@ export function createTake(
       }
     }
   };
+  return <T>(key: string, options: BucketOption = {}) =>
+    guard.run(options, () => {
+      checkOptionNames(options, ['bucket', 'signal']);
+      const keys = listCallKeys('delete', key, guard.prepareOptions(options));
+      const stepOptions = { ...options, [TAKE_STEP]: true };
+      return guard.runInTurn(keys, 'read', () => readAndDelete<T>(key, stepOptions));
+    });
 }
 
 function rethrowPolicyError(cause: unknown): never {

@@ -155,8 +155,6 @@ export interface KeyValueStore extends KeyReader {
   /**
    * Returns the value of a key and deletes it, like `GETDEL` in Redis. Among concurrent callers at all peers, at
    * most one gets the value, and the others get `undefined`. The bucket must have the policy `leader`.
-   *
-   * The call is a read followed by a delete, so await it before you use the key again.
    * @throws `UNSUPPORTED_BY_POLICY`; `OUTCOME_UNKNOWN` if the value may be deleted although no caller got it;
    *   `PRECONDITION_FAILED` if the key has changed during each of 100 attempts; the errors of `get` and `delete`
    */

@@ -78,6 +78,29 @@ describe('take', () => {
     }
   });
 
+  test.each(['embedded', 'remote'] as const)(
+    'keeps its place among the calls of an %s database',
+    async (kind) => {
+      const bucket = { embedded: near, remote: client }[kind].bucket('once');
+      const [, first, afterTake, , , second] = await Promise.all([
+        bucket.set('order:a', 'first'),
+        bucket.take('order:a'),
+        bucket.get('order:a', { consistency: 'linearizable' }),
+        bucket.setMany([
+          ['order:a', 'second'],
+          ['order:b', 'early'],
+        ]),
+        bucket.set('order:b', 'late'),
+        bucket.take('order:a'),
+        bucket.clear({ prefix: 'order:a' }),
+      ]);
+      expect(first).toBe('first');
+      expect(afterTake).toBeUndefined();
+      expect(second).toBe('second');
+      expect(await bucket.get('order:b', { consistency: 'linearizable' })).toBe('late');
+    },
+  );
+
   test('returns the value that has replaced the one that it has read', async () => {
     await hub.bucket('once').set('link', 'old');
     const schema = z
