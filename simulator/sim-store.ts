@@ -5,7 +5,7 @@ import { CorruptionError } from '../src/storage/log/corruption-error.js';
 import { Log, type LogLimits } from '../src/storage/log/log.js';
 import { type ReplayResult, Replay } from '../src/storage/log/replay.js';
 import { Salvage } from '../src/storage/log/salvage.js';
-import { chooseIds } from '../src/storage/choose-ids.js';
+import { chooseIds, renewVoterIds } from '../src/storage/choose-ids.js';
 import { loadStoredState } from '../src/storage/load-stored-state.js';
 import type { SimDisk } from './disk/sim-disk.js';
 import { type DiskScheduler, SimFileSystem } from './disk/sim-file-system.js';
@@ -72,6 +72,8 @@ export class SimLog implements SimStore {
       onFailure();
       return error as Error;
     };
+    if (disk.isMoved) renewVoterIds(found, newId);
+    disk.isMoved = false;
     disk.isRolledBack = false;
     const markReliable = (): void => {
       disk.isUnreliable = false;

@@ -103,6 +103,8 @@ export class SimDisk {
   isInspected = false;
   /** True if a backup was restored in a way that the peer cannot detect. */
   isRolledBack = false;
+  /** Whether the next start takes the files for a moved data directory. */
+  isMoved = false;
 
   get files(): ReadonlyMap<string, SimFile> {
     return this.#files;

@@ -38,9 +38,9 @@ export interface BootstrapConfig {
   readonly writerId: WriterId;
   /** The voters until the first configuration change. */
   readonly voters: readonly Voter[];
-  /** One element per quorum recovery. `upTo` is the last log index that the recovery kept. */
+  /** The latest quorum recoveries, oldest first. `upTo` is the last log index that the recovery kept. */
   readonly recoveries: readonly { readonly id: string; readonly upTo: number }[];
-  /** The log index that precedes the first write under this config. Only a rebuilt cluster sets it. */
+  /** The log index that precedes the first write under this config. A recovery or a rebuild sets it. */
   readonly baseIndex?: number;
   /** A fencing token is a log index plus this number. Default: 0. */
   readonly tokenOffset?: number;

@@ -100,7 +100,7 @@ export const MAX_SENT_INTERVALS = 10 * 2 ** 16;
 /** Vectors are packed into messages of at most this many intervals. A single large vector can exceed it. */
 export const TARGET_PART_INTERVALS = 2 ** 14;
 
-/** The maximum number of voters in a leader bucket, and the maximum number of its quorum recoveries. */
+/** The maximum number of voters in a leader bucket, and of the quorum recoveries that it remembers. */
 export const MAX_VOTERS = 15;
 export const MAX_RECOVERIES = 1024;
 /** The maximum number of lock holders and waiters listed in one response. */

@@ -1,6 +1,7 @@
 // Separate from open-store.ts because the simulator uses it in the browser, without a file system.
 import { assert, RumeurError } from '../model/base/errors.js';
 import { isId, type WriterId, type PeerId } from '../model/base/ids.js';
+import { toCopiedVoterId } from '../model/consensus/voter-ids.js';
 import type { ReplayResult } from './log/replay.js';
 import { COPY_HINT, type CopyRule } from '../model/copy-answers.js';
 
@@ -44,4 +45,17 @@ export function chooseIds(
   // The log may lack writes that other peers have received, and their versions must not be used again.
   if (!found.isUntouched) return { peer, writerId: fresh() as WriterId };
   return { peer, writerId };
+}
+
+/**
+ * Gives a copied store new voter ids, because no answer can prove that the copy is current. Call it before the
+ * state is loaded. The checkpoint that turns the copy into an original then stores them.
+ */
+export function renewVoterIds({ state }: Pick<ReplayResult, 'state'>, newId: () => string): void {
+  for (const bucket of state.buckets.values()) {
+    const { raftLog } = bucket;
+    if (!raftLog?.hardState.voterId) continue;
+    const voterId = toCopiedVoterId(raftLog.hardState.voterId, newId());
+    bucket.raftLog = { ...raftLog, hardState: { ...raftLog.hardState, voterId } };
+  }
 }

@@ -24,7 +24,7 @@ import type { Provenance, ReadableStore, Store, StoreSizes } from './store-types
 import { loadStoredState } from './load-stored-state.js';
 import { checkManifest, recordManifest, type Manifest } from './manifest.js';
 import { rejectPartialRestore } from './restore-marker.js';
-import { chooseIds, rejectUnexplainedCopy } from './choose-ids.js';
+import { chooseIds, rejectUnexplainedCopy, renewVoterIds } from './choose-ids.js';
 import type { CopyRule } from '../model/copy-answers.js';
 import { rejectForeignLog } from './foreign-files.js';
 import { replaceInodeMarker } from './inode-marker.js';
@@ -77,6 +77,7 @@ export async function openStore(options: StoreOptions): Promise<ReadableStore> {
       rejectPartialRestore(fs, directory);
       const found = await replay(fs, options);
       if (options.manifest) checkManifest(found, options.manifest, directory);
+      if (found.isCopy) renewVoterIds(found, options.newId);
       const setup = { ...options, directory, isReadOnly: lock.isReadOnly, release };
       return new ReadableLog(fs, found, await loadIfPresent(found), setup);
     } catch (error) {

@@ -9,7 +9,7 @@ import type { Salvage } from './log/salvage.js';
  * - `untouched`: closed cleanly and not modified since. Both ids are kept.
  * - `unclean`: the store was not closed cleanly, its files were overwritten after it closed, or it was
  *   replaced after corruption. The writer id is new.
- * - `moved`: the files are a copy that replaces its original. The writer id is new.
+ * - `moved`: the files are a copy that replaces its original. The writer id and the voter ids are new.
  * - `restored`: the files are a copy that may be old, or whose original is running. Both ids are new.
  */
 export type Provenance = 'new' | 'untouched' | 'unclean' | 'moved' | 'restored';

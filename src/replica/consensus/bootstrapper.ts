@@ -11,7 +11,8 @@ import { getClockOffset } from '../core/clock-offset.js';
 import { checkHoldersMet, checkSeedsMet, checkNeighboursReady } from './bootstrap-checks.js';
 import { BootstrapPoll } from './bootstrap-poll.js';
 import type { GroupContext } from './group-context.js';
-import { chooseBaseIndex, getBaseIndex } from './raft-log.js';
+import { chooseBaseIndex } from './raft-log.js';
+import { createRecovery, findConflict, formatGroupId, getBaseIndex } from './recoveries.js';
 import { LEADER_KEY } from './system-keys.js';
 import {
   resolveVoterUrl,
@@ -115,6 +116,12 @@ export class Bootstrapper {
     if (!this.#isUnflushed) this.#sendHelloToAll(turn);
   }
 
+  /** Gives up this peer's vote for good, and tells the neighbours. */
+  yieldVote(turn: Turn): void {
+    this.#context.log.yieldVote(turn);
+    this.#sendHelloToAll(turn);
+  }
+
   #sendHelloToAll(turn: Turn): void {
     for (const link of this.#context.core.links.values()) this.sendHello(turn, link);
   }
@@ -163,6 +170,10 @@ export class Bootstrapper {
     const { log } = this.#context;
     const tokenOffset = this.#chooseTokenOffset(turn, config);
     const baseIndex = getBaseIndex(config);
+    // A repair may have purged values whose deletes never arrived. No feed can report those.
+    const unknownDeletes = log.bucket.gcWatermark.minus(log.bucket.vector);
+    if (unknownDeletes.size > 0)
+      turn.editRemovals(log.bucket).addForgotten({ dots: unknownDeletes, expiredUpTo: 0 });
     if (baseIndex > 0) turn.cover(log.bucket, config.writerId, [1, baseIndex]);
     if (config.baseIndex !== undefined && !log.hardState.bootstrapConfig) {
       // The lost cluster may have used any skipped index. The watermark expires its feed cursors.
@@ -254,8 +265,8 @@ export class Bootstrapper {
     if (!core.generation) return { writerId: core.random.id() as WriterId, voters, recoveries: [] };
     const writerId = log.findStoredWriterId() ?? (core.random.id() as WriterId);
     const upTo = highest(log.bucket.vector.get(writerId));
-    const recoveries = [{ id: core.random.id(), upTo }];
-    return { writerId, voters, recoveries, baseIndex: chooseBaseIndex(turn, upTo) };
+    const baseIndex = chooseBaseIndex(turn, upTo);
+    return { writerId, voters, recoveries: [createRecovery(core.random.id(), upTo, baseIndex)], baseIndex };
   }
 
   /** Returns the configured voters or, if they cannot be resolved yet, a string that gives the reason. */
@@ -336,31 +347,4 @@ export class Bootstrapper {
     const setting = formatBucketSetting(toUserName(this.#context.log.bucket.name), 'leader', suggestedVoters);
     return `the config must set "voters", ${condition}: write ${setting}. ${VOTERS_ADVICE}`;
   }
-}
-
-/** Formats the group id. Each quorum recovery appends to the id, so older ids are prefixes of newer ones. */
-function formatGroupId({ writerId, recoveries }: BootstrapConfig): string {
-  const recoveryIds = recoveries.map(({ id }) => `${id}/`).join('');
-  return `${writerId}/${recoveryIds}`;
-}
-
-/**
- * Returns why this peer cannot adopt the remote config, or `undefined` if it can.
- * @param lastIndex The highest index in the local store.
- */
-function findConflict(
-  remote: BootstrapConfig,
-  local: BootstrapConfig,
-  lastIndex: number,
-): string | undefined {
-  if (formatGroupId(local).startsWith(formatGroupId(remote))) {
-    return 'this peer has adopted a quorum recovery that the other peer has not adopted';
-  }
-  if (!formatGroupId(remote).startsWith(formatGroupId(local))) {
-    return 'the bucket was bootstrapped twice, and the two copies cannot be merged: export one copy, then empty the data directories of the peers that hold that copy';
-  }
-  const missedRecoveries = remote.recoveries.slice(local.recoveries.length);
-  const kept = Math.min(...missedRecoveries.map(({ upTo }) => upTo));
-  if (lastIndex <= kept) return undefined;
-  return `a quorum recovery discarded the last ${lastIndex - kept} writes that this peer holds: export the bucket, then empty the data directory of this peer`;
 }

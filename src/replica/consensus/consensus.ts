@@ -43,8 +43,7 @@ export class Consensus implements Component {
   #hasTables = false;
 
   readonly handlers: MessageHandlers = {
-    voterHello: (turn, link, hello) =>
-      this.#findSharedGroup(link, hello)?.bootstrapper.onHello(turn, link, hello),
+    voterHello: (turn, link, hello) => this.#findSharedGroup(link, hello)?.onHello(turn, link, hello),
     bootstrapQuery: (turn, _link, query) => this.#answerPoll(turn, query),
     bootstrapReply: (turn, _link, reply) =>
       this.#markDirty(reply.bucket)?.bootstrapper.poll.onReply(turn, reply),

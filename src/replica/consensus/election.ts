@@ -4,6 +4,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { RequestVote, Vote } from '../../protocol/messages.js';
 import { canStore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
+import { findRecoveringVoters, hasFetchedAll } from './copied-voters.js';
 import { getResponseTimeoutMs, type GroupContext } from './group-context.js';
 import { isMajority, type VoterSets, listVoters } from './raft-log.js';
 
@@ -24,7 +25,11 @@ interface Campaign {
    */
   readonly voterSets: VoterSets;
   readonly granted: Set<string>;
+  /** Whether the winner must recover the quorum instead of leading (rule "copied voters"). */
+  readonly isRecovery: boolean;
 }
+
+type OnWon = (turn: Turn, voterSets: VoterSets, isRecovery: boolean) => void;
 
 /**
  * Runs Raft elections: starts a campaign when the election timer fires, and answers vote requests. Elections
@@ -35,12 +40,12 @@ export class Election {
   /** The time at which the election timer fires. */
   dueAt = Infinity;
   readonly #context: GroupContext;
-  readonly #onWon: (turn: Turn, voterSets: VoterSets) => void;
+  readonly #onWon: OnWon;
   #campaign: Campaign | undefined;
   /** The last term in which this voter has given way to another candidate. */
   #yieldedTerm = 0;
 
-  constructor(context: GroupContext, onWon: (turn: Turn, voterSets: VoterSets) => void) {
+  constructor(context: GroupContext, onWon: OnWon) {
     this.#context = context;
     this.#onWon = onWon;
   }
@@ -81,7 +86,9 @@ export class Election {
   /** Starts an election. The first phase is a pre-vote, which changes no state (rule "pre-vote"). */
   campaign(turn: Turn, { preVote = true } = {}): void {
     const { log, peers } = this.#context;
-    const { voterSets, lastIndex, bucket, hardState } = log;
+    const { lastIndex, bucket, hardState } = log;
+    const recoveringVoters = findRecoveringVoters(this.#context);
+    const voterSets = recoveringVoters ?? log.voterSets;
     if (preVote) this.resetTimer(turn, PRE_VOTE_DELAY_TIMEOUTS);
     else this.#waitForResult(turn);
     const isVoter = listVoters(voterSets).some(peers.isSelf);
@@ -101,7 +108,8 @@ export class Election {
       logTerm: hardState.logTerm,
       last: lastIndex,
     };
-    const campaign = { request, voterSets, granted: new Set([log.voterId]) };
+    const isRecovery = recoveringVoters !== undefined;
+    const campaign = { request, voterSets, granted: new Set([log.voterId]), isRecovery };
     this.#campaign = campaign;
     if (!preVote) log.saveHardState(turn, { term, votedFor: log.voterId });
     // After a crash, this peer must still know that it has voted for itself (rule "persist before reply").
@@ -175,11 +183,12 @@ export class Election {
     this.#countVotes(turn, campaign);
   }
 
-  #countVotes(turn: Turn, { request, voterSets, granted }: Campaign): void {
+  #countVotes(turn: Turn, { request, voterSets, granted, isRecovery }: Campaign): void {
     const hasVoted = ({ voterId }: Voter): boolean => granted.has(voterId);
     // The first election must be unanimous, which proves that every voter has stored the bootstrap config.
     const isFirst = request.last <= this.#context.log.baseIndex;
-    const hasWon = isFirst ? listVoters(voterSets).every(hasVoted) : isMajority(voterSets, hasVoted);
+    const isUnanimous = isFirst || isRecovery;
+    const hasWon = isUnanimous ? listVoters(voterSets).every(hasVoted) : isMajority(voterSets, hasVoted);
     if (!hasWon) return;
     if (request.preVote) {
       this.campaign(turn, { preVote: false });
@@ -190,8 +199,13 @@ export class Election {
       this.resetTimer(turn);
       return;
     }
+    // A holder with further writes has connected during the election.
+    if (isRecovery && !hasFetchedAll(this.#context)) {
+      this.resetTimer(turn);
+      return;
+    }
     this.#campaign = undefined;
     this.dueAt = Infinity;
-    this.#onWon(turn, voterSets);
+    this.#onWon(turn, voterSets, isRecovery);
   }
 }

@@ -5,7 +5,7 @@ import { MAX_VOTERS } from '../../protocol/limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Flood } from '../sync/flood.js';
 import type { HeartbeatOutbox } from './heartbeat-outbox.js';
-import { listVoters, type RaftLog } from './raft-log.js';
+import { isMajority, listVoters, type RaftLog } from './raft-log.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { VoterHello } from '../../protocol/messages.js';
@@ -60,6 +60,14 @@ export interface GroupContext {
   readonly isSuspect: (peer: PeerId) => boolean;
   /** Returns whether every neighbour has sent its member records. */
   readonly areMembersKnown: (now: number) => boolean;
+}
+
+/** Whether the connected voters suffice to elect a leader. */
+export function canElect({ log, peers }: GroupContext): boolean {
+  if (!log.hardState.bootstrapConfig) return false;
+  // The first election must be unanimous.
+  if (log.lastIndex <= log.baseIndex) return log.voters.every(peers.isConnected);
+  return isMajority(log.voterSets, peers.isConnected);
 }
 
 /** Candidates split the vote unless their jitter, which is half a timeout, exceeds a round trip. */

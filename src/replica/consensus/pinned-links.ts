@@ -47,7 +47,8 @@ export class PinnedLinks {
     const { core, log, peers } = this.#context;
     const { voterSets, bucket } = log;
     const pinned: VoterCandidate[] = log.hardState.bootstrapConfig ? [] : [...peers.selected];
-    const isVoter = voterSets.some((voters) => voters.some(peers.isSelf));
+    // A copy of a voter has another voter id, but needs the same links.
+    const isVoter = voterSets.some((voters) => voters.some(({ peer }) => peer === core.self.peer));
     if (isVoter) {
       for (const list of voterSets) pinned.push(...list);
     }

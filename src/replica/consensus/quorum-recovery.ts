@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { WriterId } from '../../model/base/ids.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
-import { highest, NO_INTERVALS, prefix } from '../../model/base/intervals.js';
+import { highest, prefix } from '../../model/base/intervals.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { toIndexStamp } from '../../model/policies/leader.js';
 import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
@@ -13,8 +13,9 @@ import { activeLinks } from '../core/replica-core.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import type { Bootstrapper } from './bootstrapper.js';
-import type { GroupContext } from './group-context.js';
-import { chooseBaseIndex, getBaseIndex, isMajority, listVoters } from './raft-log.js';
+import { canElect, type GroupContext } from './group-context.js';
+import { chooseBaseIndex, listVoters, type RaftLog, type VoterSets } from './raft-log.js';
+import { createRecovery, getBaseIndex, INDEXES_PER_EPOCH } from './recoveries.js';
 import { LEADER_KEY, VOTERS_KEY } from './system-keys.js';
 
 /** How many election timeouts to wait for the other voters before treating them as lost. */
@@ -53,21 +54,20 @@ export class QuorumRecovery {
    * @param hearsLeader Whether this peer is the leader or is in contact with one.
    */
   finish(turn: Turn, bootstrapper: Bootstrapper, hearsLeader: boolean): void {
-    const { log, peers } = this.#context;
+    const { core, log, peers } = this.#context;
     const error = this.#findError(hearsLeader);
     if (error) {
       turn.reply(this.request, error);
       return;
     }
-    const config = this.#buildNextConfig(turn);
-    const kept = this.#listUncommitted(turn);
-    const { writerId } = config;
-    const base = getBaseIndex(config);
+    const self = peers.toVoter(core.self.peer) as Voter;
+    const config = buildNextConfig(this.#context, turn, [self]);
+    const kept = listUncommitted(log, turn);
     const missing = listVoters(log.voterSets)
       .filter((voter) => !peers.isConnected(voter))
       .map(({ name }) => name);
     // Without a bootstrap config, only an empty store is known to be consistent.
-    const complete = log.hardState.bootstrapConfig ? log.isConsistent : base === 0;
+    const complete = log.hardState.bootstrapConfig ? log.isConsistent : config.recoveries.length === 0;
     const result: QuorumRecoveryResult = {
       commitIndex: config.recoveries.at(-1)?.upTo ?? 0,
       uncommitted: kept.length,
@@ -78,80 +78,17 @@ export class QuorumRecovery {
       turn.reply(this.request, { kind: 'quorumRecovered', result });
       return;
     }
-    const entries = kept.map(({ key, value, meta }, i) => {
-      const seq = base + 1 + i;
-      const isLast = i === kept.length - 1;
-      return sealEntry({ key, value, meta, writerId, seq, stamp: toIndexStamp(seq, isLast) });
-    });
-    bootstrapper.bootstrap(turn, config, buildFrames(log.bucket.name, entries));
+    continueLog(this.#context, turn, bootstrapper, config);
     log.whenDurable(turn, (later) => later.reply(this.request, { kind: 'quorumRecovered', result }));
-  }
-
-  /**
-   * Builds the new bootstrap config. Log indexes under the new config start above the indexes of all stored
-   * writes, even if the old config was lost.
-   */
-  #buildNextConfig(turn: Turn): BootstrapConfig {
-    const { core, log, peers } = this.#context;
-    const previous = log.hardState.bootstrapConfig;
-    const stored = log.findStoredWriterId();
-    const covered = stored ? log.bucket.vector.get(stored) : NO_INTERVALS;
-    const writerId = previous?.writerId ?? stored ?? (core.random.id() as WriterId);
-    const config = {
-      writerId,
-      recoveries: [...(previous?.recoveries ?? [])],
-      voters: [peers.toVoter(core.self.peer) as Voter],
-    };
-    const createRecovery = (): BootstrapConfig['recoveries'][number] => ({
-      id: core.random.id(),
-      upTo: prefix(covered),
-    });
-    if (core.generation) {
-      config.recoveries.push(createRecovery());
-      const highestUsed = Math.max(highest(covered), log.baseIndex);
-      return { ...config, baseIndex: chooseBaseIndex(turn, highestUsed) };
-    }
-    if (previous) config.recoveries.push(createRecovery());
-    // A lost config may have had several recoveries. Each recovery raises the base index.
-    while (getBaseIndex(config) < highest(covered)) config.recoveries.push(createRecovery());
-    return config;
-  }
-
-  /**
-   * Returns the uncommitted entries that the recovery must keep, because the old leader may have acknowledged
-   * them to clients. Entries that later writes have superseded are left out.
-   */
-  #listUncommitted(turn: Turn): Entry[] {
-    const { bucket, uncommitted, lastLeader, hardState, isBehindGcWatermark } = this.#context.log;
-    // An old entry could bring back a key whose tombstone this peer has missed.
-    if (isBehindGcWatermark) return [];
-    // A later leader has either committed or discarded these entries.
-    if (lastLeader && lastLeader.term > hardState.logTerm) return [];
-    return collectEntries(uncommitted).filter((entry) => {
-      // The recovery replaces the voters and the leader.
-      if (entry.key === VOTERS_KEY || entry.key === LEADER_KEY) return false;
-      if (bucket.vector.covers(entry)) return false;
-      const [stored] = turn.get(bucket, entry.key);
-      return !stored || entry.seq > stored.seq;
-    });
-  }
-
-  /** Whether the connected voters suffice to elect a leader. */
-  #canElect(): boolean {
-    const { log, peers } = this.#context;
-    if (!log.hardState.bootstrapConfig) return false;
-    // The first election must be unanimous.
-    if (log.lastIndex <= log.baseIndex) return log.voters.every(peers.isConnected);
-    return isMajority(log.voterSets, peers.isConnected);
   }
 
   #findError(hearsLeader: boolean): RumeurError | undefined {
     const { core, log } = this.#context;
-    const { bucket, hardState } = log;
+    const { bucket } = log;
     if (core.options.temporary) {
       return createStateError('a temporary peer cannot be a voter', 'run the recovery at a permanent peer');
     }
-    if (hearsLeader || this.#canElect()) {
+    if (hearsLeader || canElect(this.#context)) {
       return createStateError(
         `a majority of the voters of '${bucket.name}' is reachable, so no recovery is needed`,
         `run \`rumeur <config> voters ${bucket.name} <peer>...\` instead; it changes the voters without losing writes`,
@@ -161,12 +98,6 @@ export class QuorumRecovery {
       return createStateError(
         `${this.#newerVoter} has more recent writes to '${bucket.name}' than this peer`,
         `run \`rumeur <its config> voters ${bucket.name} --recover-quorum\` at that peer`,
-      );
-    }
-    if (hardState.bootstrapConfig?.recoveries.length === MAX_RECOVERIES) {
-      return createStateError(
-        `'${bucket.name}' has reached the limit of ${MAX_RECOVERIES} quorum recoveries`,
-        'export the bucket, and import it under another name',
       );
     }
     const isSynced = activeLinks(core).every((link) => findMissingDots(link, bucket).size === 0);
@@ -179,6 +110,82 @@ export class QuorumRecovery {
       },
     );
   }
+}
+
+/**
+ * Recovers the quorum at the winner of a unanimous election among copied voters. It has the best log of all
+ * voters, so the recovery loses nothing that any of them has.
+ */
+export function recoverCopies(
+  context: GroupContext,
+  turn: Turn,
+  bootstrapper: Bootstrapper,
+  voterSets: VoterSets,
+): void {
+  const { log } = context;
+  // The only voter has committed whatever is on its disk, so those writes keep their versions.
+  if (listVoters(voterSets).length === 1) {
+    for (const frame of log.uncommitted) log.commit(turn, frame, []);
+  }
+  // The uncommitted entries are in this peer's log, so it must remain a voter.
+  const voters = voterSets.findLast((list) => list.some(context.peers.isSelf)) as readonly Voter[];
+  continueLog(context, turn, bootstrapper, buildNextConfig(context, turn, voters));
+}
+
+/** Starts the group under a new config, and gives the uncommitted entries the first indexes of that config. */
+function continueLog(
+  { log }: GroupContext,
+  turn: Turn,
+  bootstrapper: Bootstrapper,
+  config: BootstrapConfig,
+): void {
+  const { writerId } = config;
+  const base = getBaseIndex(config);
+  const kept = listUncommitted(log, turn);
+  const entries = kept.map(({ key, value, meta }, i) => {
+    const seq = base + 1 + i;
+    const isLast = i === kept.length - 1;
+    return sealEntry({ key, value, meta, writerId, seq, stamp: toIndexStamp(seq, isLast) });
+  });
+  bootstrapper.bootstrap(turn, config, buildFrames(log.bucket.name, entries));
+}
+
+/**
+ * Builds the config of a recovery. Its base index follows the clock, because the store may be an old copy that
+ * lacks earlier recoveries.
+ */
+function buildNextConfig({ core, log }: GroupContext, turn: Turn, voters: readonly Voter[]): BootstrapConfig {
+  const previous = log.hardState.bootstrapConfig;
+  const stored = log.findStoredWriterId();
+  const writerId = previous?.writerId ?? stored ?? (core.random.id() as WriterId);
+  const isNewBucket = !previous && !stored && !core.generation;
+  if (isNewBucket) return { writerId, voters, recoveries: [] };
+  const covered = log.bucket.vector.get(writerId);
+  const knownIndex = Math.max(highest(covered), log.baseIndex);
+  // If the clock is still at 1970, a whole epoch exceeds the number of lost writes.
+  const baseIndex = Math.max(chooseBaseIndex(turn, knownIndex), INDEXES_PER_EPOCH);
+  const recovery = createRecovery(core.random.id(), prefix(covered), baseIndex);
+  const recoveries = [...(previous?.recoveries ?? []), recovery].slice(-MAX_RECOVERIES);
+  return { writerId, voters, recoveries, baseIndex };
+}
+
+/**
+ * Returns the uncommitted entries that the recovery must keep, because the old leader may have acknowledged
+ * them to clients. Entries that later writes have superseded are left out.
+ */
+function listUncommitted(log: RaftLog, turn: Turn): Entry[] {
+  const { bucket, uncommitted, lastLeader, hardState, isBehindGcWatermark } = log;
+  // An old entry could bring back a key whose tombstone this peer has missed.
+  if (isBehindGcWatermark) return [];
+  // A later leader has either committed or discarded these entries.
+  if (lastLeader && lastLeader.term > hardState.logTerm) return [];
+  return collectEntries(uncommitted).filter((entry) => {
+    // The recovery replaces the voters and the leader.
+    if (entry.key === VOTERS_KEY || entry.key === LEADER_KEY) return false;
+    if (bucket.vector.covers(entry)) return false;
+    const [stored] = turn.get(bucket, entry.key);
+    return !stored || entry.seq > stored.seq;
+  });
 }
 
 const createStateError = (message: string, hint: string): RumeurError =>

@@ -11,6 +11,7 @@ import type {
   Append,
   GroupHeartbeat,
   Vote,
+  VoterHello,
 } from '../../protocol/messages.js';
 import { MIN_PAUSE_MS } from '../core/pause-detector.js';
 import type { Turn } from '../core/turn.js';
@@ -25,7 +26,8 @@ import type { LockUsage } from './proposals/lock-table.js';
 import { ProposalHandler } from './proposals/proposal-handler.js';
 import { ReadBarrier } from './read-barrier.js';
 import type { LeaderRecord } from './system-keys.js';
-import { QuorumRecovery } from './quorum-recovery.js';
+import { QuorumRecovery, recoverCopies } from './quorum-recovery.js';
+import { mustYield } from './rival-groups.js';
 import { buildLeadership, createNotLeaderError } from './status.js';
 import { isStillLeader } from './voter-health.js';
 import { awaitsVote, hasVacancy, listAssigned, reportProgress } from './voter-maintenance.js';
@@ -74,7 +76,10 @@ export class RaftGroup {
         this.bootstrapper.needsVoters,
       ),
     );
-    this.#election = new Election(context, (turn, voterSets) => this.#becomeLeader(turn, voterSets));
+    this.#election = new Election(context, (turn, voterSets, isRecovery) => {
+      if (isRecovery) recoverCopies(context, turn, this.bootstrapper, voterSets);
+      else this.#becomeLeader(turn, voterSets);
+    });
     this.bootstrapper = new Bootstrapper(context, (turn, isOwn) => {
       this.stepDown(turn);
       // Make `#readSystemKeys` reload the voters, which depend on the bootstrap config.
@@ -181,6 +186,14 @@ export class RaftGroup {
     };
   }
 
+  onHello(turn: Turn, link: Link, hello: VoterHello): void {
+    this.bootstrapper.onHello(turn, link, hello);
+    this.#readSystemKeys(turn);
+    if (!mustYield(this.context, hello)) return;
+    this.stepDown(turn);
+    this.bootstrapper.yieldVote(turn);
+  }
+
   onVoteRequest(turn: Turn, link: Link, request: RequestVote): void {
     const voterId = this.context.peers.getHello(link)?.voterId;
     this.#quorumRecovery?.onVoteRequest(link, request);
@@ -212,7 +225,7 @@ export class RaftGroup {
   onVote(turn: Turn, link: Link, vote: Vote): void {
     this.#readSystemKeys(turn);
     if (vote.granted) this.#election.onVote(turn, link, vote);
-    else if (this.#isVoterLink(link)) this.#observeTerm(turn, vote.term);
+    else if (this.#isVoterPeer(link)) this.#observeTerm(turn, vote.term);
   }
 
   onAppend(turn: Turn, link: Link, append: Append): void {
@@ -277,6 +290,11 @@ export class RaftGroup {
 
   onHeartbeatAck(turn: Turn, link: Link, term: number): void {
     if (term === this.#leader?.leaderRecord.term) this.#leader.onHeartbeatAck(turn, link);
+  }
+
+  /** Unlike `#isVoterLink`, it accepts a copy of a voter, which has another voter id. */
+  #isVoterPeer({ hello }: Link): boolean {
+    return listVoters(this.context.log.voterSets).some(({ peer }) => peer === hello?.peer);
   }
 
   #isVoterLink(link: Link): boolean {

@@ -10,6 +10,7 @@ import {
   prefix,
   subtract,
 } from '../../model/base/intervals.js';
+import { toYieldedVoterId } from '../../model/consensus/voter-ids.js';
 import { endsTransaction } from '../../model/policies/leader.js';
 import { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link-state.js';
@@ -18,6 +19,7 @@ import type { ReplicaCore } from '../core/replica-core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import { EMPTY_HARD_STATE, type HardState, type StoredRaftLog } from '../core/raft-hard-state.js';
 import type { Turn } from '../core/turn.js';
+import { findSkippedIndexes, getBaseIndex } from './recoveries.js';
 import { LEADER_KEY, parseVoters, type LeaderRecord, parseLeaderRecord, VOTERS_KEY } from './system-keys.js';
 import type { RequestVote, RepairStart } from '../../protocol/messages.js';
 
@@ -55,24 +57,14 @@ export function listVoters(voterSets: VoterSets): Voter[] {
   return [...byId.values()];
 }
 
-/**
- * Each quorum recovery starts a new range of this many log indexes. This ensures that no index is reused, no
- * matter how many writes were lost.
- */
-export const INDEXES_PER_EPOCH = 2 ** 40;
-
-/** Returns the log index that precedes the first write made under this bootstrap config. */
-export const getBaseIndex = ({ recoveries, baseIndex }: BootstrapConfig): number =>
-  baseIndex ?? recoveries.length * INDEXES_PER_EPOCH;
-
 /** A new base index exceeds the highest known index by at least this much, even if the clock is behind. */
 const BASE_INDEX_MARGIN = 2 ** 20;
 
 /**
- * Returns a base index for a rebuilt cluster, which cannot know the last index of the lost cluster.
+ * Returns a base index for a recovery or a rebuild, which cannot know the last index of the lost history.
  *
- * It uses the time in microseconds, which is a safe integer until 2255. That is above all indexes of a cluster
- * that was never rebuilt. It is also above those of a rebuilt one, unless that cluster has averaged over a
+ * It uses the time in microseconds, which is a safe integer until 2255. That is above all indexes of a bucket
+ * that was never recovered. It is also above those of a recovered one, unless that bucket has averaged over a
  * million writes per second.
  * @param highestUsed the highest index that is known to be used
  */
@@ -119,7 +111,8 @@ function chooseVoterId(core: ReplicaCore, bucket: BucketState, stored: StoredRaf
  */
 export class RaftLog {
   readonly bucket: BucketState;
-  readonly voterId: string;
+  /** Only `yieldVote` changes it. */
+  voterId: string;
   /** The committed voter set and the last leader record, as read from the store. */
   voters: readonly Voter[] = [];
   lastLeader: LeaderRecord | undefined;
@@ -149,6 +142,7 @@ export class RaftLog {
     this.#uncommitted = storedFrames.map(([, frame]) => Frame.open(Buffer.from(frame, 'base64')));
     this.#changes = findVoterChanges(this.#uncommitted);
     this.voterId = chooseVoterId(core, bucket, stored);
+    bucket.skippedIndexes = findSkippedIndexes(this.#hardState.bootstrapConfig);
   }
 
   get hardState(): HardState {
@@ -286,6 +280,7 @@ export class RaftLog {
   saveHardState(turn: Turn, change: Partial<HardState>, entries?: readonly Frame[]): void {
     const isNewId = this.#hardState.voterId !== this.voterId;
     this.#hardState = { ...this.#hardState, voterId: this.voterId, ...change };
+    if (change.bootstrapConfig) this.bucket.skippedIndexes = findSkippedIndexes(change.bootstrapConfig);
     if (entries) {
       this.#uncommitted = entries;
       this.#changes = findVoterChanges(entries);
@@ -298,6 +293,12 @@ export class RaftLog {
     this.whenDurable(turn, () => {
       this.bucket.hasUnflushedVoterId = false;
     });
+  }
+
+  /** Takes a voter id that is not among the voters. */
+  yieldVote(turn: Turn): void {
+    this.voterId = toYieldedVoterId(this.#core.self.peer, this.#core.random.id());
+    this.saveHardState(turn, {});
   }
 
   append(turn: Turn, frames: readonly Frame[]): void {

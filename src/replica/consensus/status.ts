@@ -6,7 +6,9 @@ import {
   type VoterInfo,
 } from '../../model/consensus/leadership.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
-import type { GroupContext } from './group-context.js';
+import { hasYielded } from '../../model/consensus/voter-ids.js';
+import { findVoterOrCopy } from './copied-voters.js';
+import { canElect, type GroupContext } from './group-context.js';
 import type { LeaderRecord } from './system-keys.js';
 import { countFailureTolerance, describeMissingVoters, getVoterState } from './voter-health.js';
 import { toUserName } from '../../model/placement/stored-names.js';
@@ -58,12 +60,37 @@ export function buildLeadership(
 function findWarning(context: GroupContext, voters: readonly VoterInfo[]): string | undefined {
   const { core, log, peers } = context;
   const bucket = toUserName(log.bucket.name);
-  const missing = describeMissingVoters(bucket, voters);
+  const missing =
+    describeYielded(context) ?? describeCopies(context) ?? describeMissingVoters(bucket, voters);
   if (missing !== undefined) return missing;
   const sizeWarning = describeVacancies(context) ?? describeEvenVoters(voters.length);
   if (sizeWarning !== undefined) return sizeWarning;
   const isInMemoryVoter = !core.options.durable && log.voters.some(peers.isSelf);
   return isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined;
+}
+
+/** Describes a group whose only voter has given up its vote (rule "one group"). */
+function describeYielded({ log, peers }: GroupContext): string | undefined {
+  const [voter] = log.voters;
+  const current = voter && peers.toVoter(voter.peer);
+  if (!current || peers.isConnected(voter) || !hasYielded(current.voterId)) return undefined;
+  const bucket = toUserName(log.bucket.name);
+  return (
+    `the bucket was bootstrapped twice, so ${current.name} has stopped leading its copy: export that copy, then empty the data directories of the peers that hold it. ` +
+    `To keep it instead, empty those of the other copy, and run \`rumeur <config> voters ${bucket} --recover-quorum\` at ${current.name}`
+  );
+}
+
+/** Describes a group that needs all its voters, because too many are copies (rule "copied voters"). */
+function describeCopies(context: GroupContext): string | undefined {
+  const { log, peers } = context;
+  const copies = log.voters.filter((voter) => !peers.isConnected(voter) && findVoterOrCopy(context, voter));
+  if (copies.length === 0 || canElect(context)) return undefined;
+  const names = copies.map((voter) => peers.getName(voter)).join(', ');
+  return (
+    `${names} started from a copied data directory, which may be old, so the next election needs every voter: start all voters. ` +
+    `Only if one is lost for good, run \`rumeur <config> voters ${toUserName(log.bucket.name)} --recover-quorum\` at the peer with the latest data`
+  );
 }
 
 function findVoterUrl(context: GroupContext, voter: Voter): string | null {
@@ -126,5 +153,7 @@ export function explainMissingLeader(
   const inspect = `at each voter, run \`rumeur <its config> voters ${bucket}\``;
   if (voters.length === 0) return `the bucket has no leader because ${warning}; ${inspect}`;
   const missing = failureTolerance < 0 ? describeMissingVoters(bucket, voters) : undefined;
-  return missing ?? `an election is in progress: try again in a moment. If this persists, ${inspect}`;
+  // The warning may know more about the missing voters.
+  if (missing !== undefined) return warning ?? missing;
+  return `an election is in progress: try again in a moment. If this persists, ${inspect}`;
 }

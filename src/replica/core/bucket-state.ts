@@ -1,4 +1,5 @@
-import type { BucketName, LinkId, PeerId } from '../../model/base/ids.js';
+import type { BucketName, LinkId, PeerId, WriterId } from '../../model/base/ids.js';
+import type { Intervals } from '../../model/base/intervals.js';
 import type { SetHash } from '../../model/state-hash.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
 import { getPolicy } from '../../model/policies/get-policy.js';
@@ -26,6 +27,15 @@ interface DeferredWrites {
   readonly until: number;
 }
 
+/** The log indexes that the recoveries of a leader bucket have skipped. The version vector covers them. */
+export interface SkippedIndexes {
+  readonly writerId: WriterId;
+  /** The index that precedes the first write after the last recovery. */
+  readonly baseIndex: number;
+  /** A reader whose highest index is among these has seen a write that the bucket has lost. */
+  readonly lost: Intervals;
+}
+
 /**
  * The in-memory state of a bucket. It does not include the entries or the index of entries by version, which
  * are in the store.
@@ -43,6 +53,8 @@ export interface BucketState {
   hasUnflushedVoterId: boolean;
   /** Leader buckets only. Returns whether a neighbour is known not to be a voter, and so may drop its copy. */
   mayRelease: ((peer: PeerId) => boolean) | undefined;
+  /** Only a leader bucket that has been recovered or rebuilt has them. */
+  skippedIndexes: SkippedIndexes | undefined;
   readonly vector: VersionVector;
   readonly recentWriters: RecentWriters;
   /** The set of versions whose tombstones this peer may have garbage-collected (rule "watermark update"). */
@@ -120,6 +132,7 @@ export function openBucket(
     idleSince: -Infinity,
     hasUnflushedVoterId: false,
     mayRelease: undefined,
+    skippedIndexes: undefined,
     vector: stored?.vector.clone() ?? new VersionVector(),
     recentWriters: new RecentWriters(stored?.recentWriters),
     gcWatermark,

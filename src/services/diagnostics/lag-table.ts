@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { computeMedianOffset } from '../../replica/core/clock-offset.js';
-import { INDEXES_PER_EPOCH } from '../../replica/consensus/raft-log.js';
+import { INDEXES_PER_EPOCH } from '../../replica/consensus/recoveries.js';
 import type { PeerResponse } from './response-collector.js';
 import type { ClusterPeer } from '../../contract/schemas/diagnostics.js';
 import type { DialCode } from '../../model/links/dial-failures.js';

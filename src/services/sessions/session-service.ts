@@ -6,9 +6,10 @@ import type { SpecWithTraits } from '../../contract/operations/operation-table.j
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { highest, within } from '../../model/base/intervals.js';
+import { has, highest, within } from '../../model/base/intervals.js';
 import {
   addRows,
+  createInvalidSessionError,
   formatSession,
   formatWithin,
   isRecent,
@@ -209,6 +210,7 @@ export class SessionService implements EngineListener {
 
   #execute<R extends Reply>(call: SessionCall<R>): MaybePromise<R> {
     const { operation, request, bucket, handle } = call;
+    this.#rejectLostWrites(call);
     const isGossipWrite = operation.access === 'write' && !bucket.policy.usesConsensus;
     const recordsCauses = isGossipWrite && !request.isPlain;
     const reply = recordsCauses ? this.#writeCauses.run(request.session, bucket, handle) : handle();
@@ -216,6 +218,19 @@ export class SessionService implements EngineListener {
     if (operation.httpStream) return reply;
     if (reply instanceof Promise) return reply.then((settled) => this.#extend(call, settled));
     return this.#readsNothingNew(call) ? reply : this.#extend(call, reply);
+  }
+
+  /** The vector of a recovered leader bucket covers its lost writes, so no call waits for them. */
+  #rejectLostWrites({ options, request, bucket }: SessionCall<Reply>): void {
+    const { name, skippedIndexes } = bucket;
+    // A plain client gives up lost writes, and a call with `consistency` does not rely on the session.
+    if (!skippedIndexes || request.isPlain || options.consistency !== undefined) return;
+    const { writerId, lost } = skippedIndexes;
+    const isLost = (row: SessionRow): boolean =>
+      row.bucket === name && row.writerId === writerId && has(lost, highest(row.seqs));
+    if (this.#listRecentRows(request.session).some(isLost)) {
+      throw createInvalidSessionError('has seen writes that a recovered leader bucket has lost');
+    }
   }
 
   /** Adds the writes that a call has made or read to its session. */

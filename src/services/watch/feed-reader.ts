@@ -1,3 +1,4 @@
+import { has, highest } from '../../model/base/intervals.js';
 import type { Cell } from '../../model/cell.js';
 import { dotFromText, isSameDot } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
@@ -121,9 +122,17 @@ export class FeedReader {
   /**
    * Whether the client has seen writes that this peer lacks. Reading from this peer would then return older
    * state than the client already has.
+   * @throws `CURSOR_EXPIRED` if a leader bucket has lost those writes
    */
-  isAheadOf({ vector }: BucketState): boolean {
+  isAheadOf(bucket: BucketState): boolean {
     if (!this.#progress.resolve()) return true;
+    if (mayHaveSeenLostWrites(this.#progress, bucket)) {
+      throw createCursorExpiredError(
+        'rollback',
+        'the bucket was recovered, and may have lost writes that its reader has received',
+      );
+    }
+    const { vector } = bucket;
     const { floor, position } = this.#progress;
     if (floor && !isWithin(floor, vector)) return true;
     return !isWithin(position, vector);
@@ -388,9 +397,24 @@ export class FeedReader {
   }
 }
 
-function isWithin({ covered, initial, scans = [] }: WritePosition, vector: VersionVector): boolean {
-  const seenVectors = [covered, initial, ...scans.map((scan) => scan.vector)];
-  return seenVectors.every((seen) => seen.within(vector));
+const listSeen = ({ covered, initial, scans = [] }: WritePosition): VersionVector[] => [
+  covered,
+  initial,
+  ...scans.map((scan) => scan.vector),
+];
+
+const isWithin = (position: WritePosition, vector: VersionVector): boolean =>
+  listSeen(position).every((seen) => seen.within(vector));
+
+function mayHaveSeenLostWrites({ position, floor, reader }: FeedProgress, bucket: BucketState): boolean {
+  if (!bucket.skippedIndexes) return false;
+  const { writerId, baseIndex, lost } = bucket.skippedIndexes;
+  const seen = floor ? [...listSeen(position), ...listSeen(floor)] : listSeen(position);
+  const lastIndex = Math.max(...seen.map((vector) => highest(vector.get(writerId))));
+  if (has(lost, lastIndex)) return true;
+  // The stored cursor of a durable consumer may have been rolled back too, unlike its target.
+  const hasSkipped = highest(bucket.vector.get(writerId)) >= baseIndex;
+  return reader.kind === 'consumer' && hasSkipped && lastIndex < baseIndex;
 }
 
 /** Returns the new writes of the given keys, in the order in which `MissingEntries` would find them. */

@@ -138,7 +138,11 @@ describe('bad input', () => {
     });
     expect(refusal).toMatch(/bootstrapped twice/);
     expect(await one.get('k', LINEARIZABLE)).toBe('one');
-    expect(await other.get('k', LINEARIZABLE)).toBe('other');
+    expect(await other.get('k')).toBe('other');
+    await expect(other.set('k', 'again', { timeoutMs: 200 })).rejects.toMatchObject({
+      code: 'NOT_LEADER',
+      hint: expect.stringContaining('bootstrapped twice'),
+    });
   });
 });
 

@@ -56,8 +56,8 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('configured majority: counts only reachable voters', SPLIT_BRAIN, [
     'election',
-    'const { voterSets, lastIndex, bucket, hardState } = log;',
-    'const { lastIndex, bucket, hardState } = log, voterSets = log.voterSets.map((list) => list.filter(peers.isConnected));',
+    'recoveringVoters ?? log.voterSets',
+    'log.voterSets.map((list) => list.filter(peers.isConnected))',
   ]),
   mutant('atomic log replacement: sends only some uncommitted entries', SPLIT_BRAIN, [
     'leader',
