@@ -230,7 +230,13 @@ async function addTlsFiles(url: string, { caFile, certFile, keyFile }: PostgresS
   if (parameters.size === 0) return url;
   parameters.set('sslmode', 'verify-full');
   const separator = url.includes('?') ? '&' : '?';
-  return `${url}${separator}${parameters.toString()}`;
+  return `${encodeLikeDriver(url)}${separator}${parameters.toString()}`;
+}
+
+/** The driver encodes a URL with a space or a bare `%` as a whole, which would encode the added paths twice. */
+function encodeLikeDriver(url: string): string {
+  const needsEncoding = / |%(?![\da-f]{2})/i.test(url);
+  return needsEncoding ? encodeURI(url).replace(/%25(?=\d\d)/g, '%') : url;
 }
 
 /** Bisects the records until `attempt` accepts a part or rejects a single record. */

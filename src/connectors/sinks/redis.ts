@@ -208,7 +208,9 @@ export class RedisSink implements Sink {
     // The runner reconnects through `open`, because a restarted server may have an older checkpoint.
     const plain = { reconnectStrategy: false, signal: sinkSession.signal, ...getAddressTimeout() } as const;
     const socket = tls ? { ...plain, ...tls, tls: true as const } : plain;
-    const client = createClient({ url: url.href, RESP: 2, socket });
+    // The runner limits each call by `timeoutMs`. The driver would drop a command that waits 5 s to be sent.
+    const commandOptions = { timeout: 0 };
+    const client = createClient({ url: url.href, RESP: 2, socket, commandOptions });
     // The pending or next command reports the failure.
     client.on('error', () => undefined);
     const destroy = (): void => {
