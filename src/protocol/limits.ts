@@ -2,7 +2,7 @@ import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.js';
 
 /** The lowest and highest protocol version that this build supports. */
 export const PROTOCOL_MIN = 18;
-export const PROTOCOL_MAX = 18;
+export const PROTOCOL_MAX = 19;
 
 /**
  * The limits in this file apply to data received from other peers. The `limits` section of the config
@@ -23,6 +23,8 @@ export const MAX_LABELS = 16;
 /** The maximum number of records in a `trust` message. */
 export const MAX_SENT_TRUST_RECORDS = 500;
 export const MAX_ADDRESSES = 1024;
+/** The maximum length of `knownPeers` in a `hello`. Each peer takes two hashes. */
+export const MAX_KNOWN_PEER_HASHES = 256;
 /** The maximum number of addresses in a `shuffle` or `shuffled` message. */
 export const MAX_SHUFFLE_ADDRESSES = 16;
 /**

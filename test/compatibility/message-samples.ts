@@ -91,6 +91,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
     { large: ['default'], temporary: true },
     { generation, emptyAt: 1_800_000_000_000 },
     { copies: [['orders@k3x9ab12.7', 'joining']], zone: 'eu' },
+    { knownPeers: [7, 4_000_000_000], expectsMember: true },
   ],
   voterHello: [
     {
