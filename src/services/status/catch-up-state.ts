@@ -23,6 +23,12 @@ const POLL_MS = 20;
 /** The details of an error that the catch-up of a starting peer may cure. The call has changed nothing. */
 export const STARTING = { reason: 'starting' } as const;
 
+export const describeVersionRefusal = (urls: readonly string[]): NotReady =>
+  describeWait(
+    'other peers refuse this peer with PROTOCOL_MISMATCH: run their version here, and upgrade one minor version at a time',
+    urls,
+  );
+
 /** This file exists until the first catch-up of a peer that has seeds, and started empty or from a backup. */
 export const getNewPeerMarkerPath = (dataDir: string): string => join(dataDir, 'new-peer');
 
@@ -125,6 +131,11 @@ export class CatchUpState implements EngineListener {
     if (source !== undefined) {
       this.lastBehindAt = wallClock();
       return { reason: `${CATCHING_UP_TEXT} with ${source}`, waitingFor: [source] };
+    }
+    const { versionRefusal } = engine.inspector;
+    if (versionRefusal) {
+      this.lastBehindAt = wallClock();
+      return describeVersionRefusal(versionRefusal.urls);
     }
     const unresolved = dns?.status.filter(({ addresses }) => addresses.length === 0) ?? [];
     const waitingFor = [...progress.waitingFor, ...unresolved.map(({ name }) => name)];
