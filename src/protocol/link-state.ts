@@ -62,8 +62,8 @@ export interface Link {
   readonly traffic: LinkTraffic;
   /** The versions that the remote peer is known to have, per bucket. */
   readonly vectors: Map<BucketName, VersionVector>;
-  /** The versions of the large values that this peer has recently requested on this link. */
-  readonly requestedValues: Map<BucketName, VersionVector>;
+  /** The large values that this peer has recently requested on this link. */
+  requestedValues: RequestedValues[];
   /** The state for sending version vectors as patches. */
   readonly patches: LinkPatches;
   /** The buckets for which `vectors` holds the remote peer's whole version vector. */
@@ -86,6 +86,12 @@ export interface Link {
    * The cluster size that the remote peer last reported, or 0 if the remote peer does not use a partial view.
    */
   partialViewPeers: number;
+}
+
+interface RequestedValues {
+  readonly bucket: BucketName;
+  readonly dots: VersionVector;
+  readonly askedAt: number;
 }
 
 /** A ping that awaits its pong. */
@@ -214,7 +220,7 @@ export function openLink(
     },
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
     vectors: new Map(),
-    requestedValues: new Map(),
+    requestedValues: [],
     patches: new LinkPatches(),
     completeVectors: new Set(),
     goodbye: undefined,

@@ -102,6 +102,7 @@ export class Replica {
   readonly overlay: Overlay;
   readonly relay: Relay;
   readonly #membership: Membership;
+  readonly #antiEntropy: AntiEntropy;
   readonly #components: ComponentHost;
   readonly #receiver: MessageReceiver;
   readonly #writerReuse: WriterReuse | undefined;
@@ -144,6 +145,7 @@ export class Replica {
     this.#writerReuse = settings.reusesWriterIds ? new WriterReuse(core, isSuspect) : undefined;
     const reuseComponents = this.#writerReuse ? [this.#writerReuse] : [];
     this.relay = new Relay(core);
+    this.#antiEntropy = new AntiEntropy(core);
     const sharing = new BucketSharing(core);
     this.#components = new ComponentHost([
       this.overlay,
@@ -155,7 +157,7 @@ export class Replica {
       // The consensus component must come before every component that sends writes, so that a newly connected
       // peer receives the bootstrap config before any write.
       consensus,
-      new AntiEntropy(core),
+      this.#antiEntropy,
       new GraftHandler(core, broadcast),
       new Broadcast(core, broadcast),
       new Repair(core),
@@ -282,13 +284,15 @@ export class Replica {
     const wakeAt = this.#components.scheduleWake(turn);
     core.pauses.afterInput(wakeAt);
     this.#storedWriterId = core.writerId;
-    return turn.finish(wakeAt, {
+    const effects = turn.finish(wakeAt, {
       clock: core.clock.last === oldClock ? undefined : core.clock.last,
       writerId: core.writerId === oldWriterId ? undefined : core.writerId,
       writerHistory: core.writerHistory.takeChanges(core.writerId),
       generation: core.generation === oldGeneration ? undefined : core.generation,
       addresses: core.addresses.takeChanges(),
     });
+    if (effects.persist) this.#antiEntropy.beforeCommit(effects.persist);
+    return effects;
   }
 
   #detectClockJump(turn: Turn): void {

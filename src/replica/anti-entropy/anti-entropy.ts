@@ -1,6 +1,7 @@
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
+import type { StoreBatch } from '../state/store-interface.js';
 import { DigestExchange } from './digest-exchange.js';
 import { PullScheduler } from './pull-scheduler.js';
 import { DeltaPull } from './delta-pull.js';
@@ -70,6 +71,11 @@ export class AntiEntropy implements Component {
         if (report.mode === 'repair' && !link.closing) rounds.sendDigest(turn, link);
       },
     };
+  }
+
+  /** The replica calls it with the changes of each turn, which the store does not have yet. */
+  beforeCommit(batch: StoreBatch): void {
+    this.#source.keepRemoved(batch);
   }
 
   wake(turn: Turn): void {

@@ -288,9 +288,9 @@ export class DeltaPull {
     if (pull.hasSkipped) {
       this.#deferWrites(turn, pull);
       if (entries === 0) bucket.backoff.add(link, turn.now);
-    } else if (findMissingDots(link, bucket).size > 0) {
-      // The last chunk claims the source's whole version vector, so nothing should be missing now. The source
-      // has advertised writes that it does not have.
+    } else if (findMissingDots(link, bucket, pull.wanted).size > 0) {
+      // The last chunk claims all that the source had when the request arrived. The source has therefore
+      // advertised writes that it does not have.
       backOffFromSource(turn, pull);
     }
     if (entries === 0) return;

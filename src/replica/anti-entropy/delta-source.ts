@@ -15,7 +15,8 @@ import { findLink, getSharedBucket, type ReplicaCore } from '../core/replica-cor
 import { checkRemoteVector, mergeRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import { subtract, atLeast, atMost } from '../../model/base/intervals.js';
-import { MissingEntries } from './missing-entries.js';
+import type { StoreBatch } from '../state/store-interface.js';
+import { BucketSnapshot } from './bucket-snapshot.js';
 import { findCurrentPeer, logSyncWait } from '../sync/outdated-neighbours.js';
 import { compressResponse } from '../../protocol/vector-patches.js';
 
@@ -28,12 +29,15 @@ const TARGET_CHUNK_WRITES = 1024;
 /** A turn sends no further chunk after this many bytes, so that many buckets do not block the event loop. */
 const TARGET_TURN_BYTES = 64 * 2 ** 10;
 
+/** The memory that all snapshots may use for entries which the store has removed. It fits the largest value. */
+const MAX_KEPT_BYTES = 16 * 2 ** 20;
+
 interface OutgoingDelta {
   readonly link: Link;
   readonly bucket: BucketState;
   readonly request: DeltaRequest;
   /**
-   * The versions that need not be sent (rule "fresh scan"). They consist of the requester's version vector,
+   * The versions that need not be sent. They consist of the requester's version vector,
    * plus every version that earlier chunks of this delta sent or reported as superseded.
    */
   readonly covered: VersionVector;
@@ -43,7 +47,8 @@ interface OutgoingDelta {
    * later writes can be skipped as well.
    */
   readonly beyond: Map<WriterId, number>;
-  readonly missing: MissingEntries;
+  /** Taken for the first chunk, because the store may lack the writes of the turn that brings the request. */
+  snapshot: BucketSnapshot | undefined;
   /** The number of chunks that the requester is ready to receive. */
   credit: number;
   nextChunk: number;
@@ -54,8 +59,8 @@ interface OutgoingDelta {
 }
 
 /**
- * Serves delta requests in chunks. A write is always sent before the writes that it supersedes, and the store
- * is scanned again for each chunk. The rules are under "Deltas" in docs/internals/replication.md.
+ * Serves delta requests in chunks. A delta sends a snapshot of the bucket, so later writes cannot prolong it.
+ * A write is always sent before the writes that it supersedes. The rules are under "Deltas" in docs/internals/replication.md.
  */
 export class DeltaSource {
   readonly #core: ReplicaCore;
@@ -83,15 +88,13 @@ export class DeltaSource {
     mergeRemoteVector(link, bucket.name, request.vector);
     if (lacksRequiredLog(bucket, request)) return refuseOutdated(turn, link, request);
     this.stop(link, bucket);
-    const covered = request.vector.clone();
-    const beyond = new Map<WriterId, number>();
     this.#serving.push({
       link,
       bucket,
       request,
-      covered,
-      beyond,
-      missing: new MissingEntries(this.#core.view, bucket, covered, beyond),
+      covered: request.vector.clone(),
+      beyond: new Map(),
+      snapshot: undefined,
       credit: Math.min(request.credit, DELTA_WINDOW_CHUNKS),
       nextChunk: 0,
       hasSkipped: false,
@@ -111,6 +114,23 @@ export class DeltaSource {
 
   onCancel(link: Link, request: number): void {
     this.#serving = this.#serving.filter((delta) => !matchesRequest(delta, link, request));
+  }
+
+  /** Keeps the snapshots whole. Call it with each batch, before the store commits that batch. */
+  keepRemoved(batch: StoreBatch): void {
+    if (this.#serving.length === 0 || batch.areNew) return;
+    const changes = Map.groupBy(batch.puts, ({ bucket }) => bucket);
+    let keptBytes = 0;
+    for (const { snapshot } of this.#serving) keptBytes += snapshot?.keptBytes ?? 0;
+    for (const { bucket, snapshot } of this.#serving) {
+      if (!snapshot) continue;
+      const otherBytes = keptBytes - snapshot.keptBytes;
+      for (const change of changes.get(bucket.name) ?? []) {
+        snapshot.keepRemoved(change);
+        if (otherBytes + snapshot.keptBytes > MAX_KEPT_BYTES) snapshot.discard();
+      }
+      keptBytes = otherBytes + snapshot.keptBytes;
+    }
   }
 
   /** Whether a chunk could be sent now. */
@@ -155,13 +175,24 @@ export class DeltaSource {
       refuseOutdated(turn, link, request);
       return false;
     }
+    serving.snapshot ??= new BucketSnapshot(this.#core, bucket, serving.covered, serving.beyond);
+    const { snapshot } = serving;
+    // The next request shows which of the newer writes the requester has, so it is cheaper than a new snapshot.
+    if (!snapshot.isIntact) {
+      turn.send(link, {
+        type: 'cancel',
+        request: request.request,
+        reason: 'the bucket has changed too much',
+      });
+      return false;
+    }
     // Check before every chunk, because tombstones may be garbage-collected during a delta (rule "watermark
     // check").
-    if (isBehindGcWatermark(serving)) {
+    if (isBehindGcWatermark(serving, snapshot)) {
       turn.send(link, { type: 'repairRequired', request: request.request });
       return false;
     }
-    const chunk = this.#buildChunk(serving);
+    const chunk = this.#buildChunk(serving, snapshot);
     serving.credit--;
     const bytes = encodeMessage(compressResponse(chunk, bucket.name, link.patches));
     turn.sendBytes(link, bytes);
@@ -172,18 +203,19 @@ export class DeltaSource {
     return !chunk.last;
   }
 
-  #buildChunk(serving: OutgoingDelta): Chunk {
+  #buildChunk(serving: OutgoingDelta, snapshot: BucketSnapshot): Chunk {
     const { bucket, covered, request } = serving;
-    const { entries, exhausted } = this.#scan(serving);
+    const { entries, exhausted } = this.#scan(serving, snapshot);
     const frames = buildFrames(bucket.name, entries);
     const sent = collectDots(frames);
     // Claims need not repeat the sent versions. The final claim does, so that it is a short patch of the vector.
     if (!exhausted) cover(serving, sent);
     // For the same reason, the final claim of a large vector also repeats the earlier chunks.
-    const known = exhausted && bucket.vector.isLarge ? request.vector : covered;
-    const claims = serving.hasSkipped ? new VersionVector() : buildClaims(bucket, known, entries, exhausted);
+    const known = exhausted && snapshot.vector.isLarge ? request.vector : covered;
+    const scanned = { vector: snapshot.vector, policy: bucket.policy };
+    const claims = serving.hasSkipped ? new VersionVector() : buildClaims(scanned, known, entries, exhausted);
     const history = bucket.removals.select(claims, covered);
-    if (exhausted) recordEnd(serving, sent);
+    if (exhausted) recordEnd(serving, snapshot, sent);
     else cover(serving, claims);
     return {
       type: 'chunk',
@@ -201,16 +233,16 @@ export class DeltaSource {
 
   /**
    * Returns the next entries that the requester lacks, in scan order: each write comes before the writes that
-   * it supersedes. Only current entries are returned. The scan stops when the chunk is full, but never in the
+   * it supersedes. The scan stops when the chunk is full, but never in the
    * middle of an atomic batch.
    */
-  #scan(serving: OutgoingDelta): { entries: Entry[]; exhausted: boolean } {
-    const { missing, request } = serving;
+  #scan(serving: OutgoingDelta, snapshot: BucketSnapshot): { entries: Entry[]; exhausted: boolean } {
+    const { request } = serving;
     const budget = new ChunkBudget(this.#core.options.deltaChunkBytes);
     const cutter = new BatchCutter();
     const horizon = createStamp(request.horizon, MAX_COUNTER);
     const entries: Entry[] = [];
-    for (const entry of missing.scan()) {
+    for (const entry of snapshot.scan()) {
       const isFull = !budget.has(entry);
       if (cutter.endsBefore(entries.at(-1), entry, isFull)) return { entries, exhausted: false };
       if (entries.length === MAX_OPERATIONS) return { entries, exhausted: false };
@@ -307,16 +339,25 @@ function cover({ link, bucket, covered }: OutgoingDelta, dots: VersionVector): v
  * sent an older vector in the meantime, and that vector would have replaced the local copy.
  * @param sent the versions of the entries in the last chunk
  */
-function recordEnd({ link, bucket, covered, hasSkipped }: OutgoingDelta, sent: VersionVector): void {
-  // The final claim includes the whole local vector. A copy of that vector shares its memory.
-  const delivered = hasSkipped ? sent : bucket.vector.clone();
+function recordEnd(
+  { link, bucket, covered, hasSkipped }: OutgoingDelta,
+  { vector }: BucketSnapshot,
+  sent: VersionVector,
+): void {
+  // The final claim includes the whole vector of the snapshot. A copy of that vector shares its memory.
+  const delivered = hasSkipped ? sent : vector.clone();
   delivered.merge(covered);
   mergeRemoteVector(link, bucket.name, delivered);
 }
 
 /** Returns whether this peer has garbage-collected tombstones that the requester may not have received. */
-const isBehindGcWatermark = ({ bucket, covered, request }: OutgoingDelta): boolean =>
-  !bucket.gcWatermark.minus(request.gcWatermark).within(covered);
+function isBehindGcWatermark({ bucket, covered, request }: OutgoingDelta, snapshot: BucketSnapshot): boolean {
+  const collected = bucket.gcWatermark.minus(request.gcWatermark);
+  if (collected.within(covered)) return false;
+  // The delta claims no write that followed its snapshot.
+  const laterWrites = bucket.vector.minus(snapshot.vector);
+  return !collected.minus(laterWrites).within(covered);
+}
 
 /**
  * Builds the *claims* of a chunk. These are versions that the requester may add to its version vector, in
@@ -331,7 +372,7 @@ const isBehindGcWatermark = ({ bucket, covered, request }: OutgoingDelta): boole
  * @param sent the entries of the chunk, in scan order
  */
 export function buildClaims(
-  { vector, policy }: BucketState,
+  { vector, policy }: Pick<BucketState, 'vector' | 'policy'>,
   covered: VersionVector,
   sent: readonly Entry[],
   exhausted: boolean,

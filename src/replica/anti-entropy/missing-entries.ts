@@ -40,7 +40,7 @@ type Scanned = Pick<BucketState, 'name' | 'vector'> & { readonly policy: Pick<Po
  * `fww`, where it is oldest first (rule "oldest first"). A heap merges one cursor per writer id. The result
  * is fully sorted, because a writer's timestamps never decrease as its sequence numbers increase.
  *
- * Each scan sees the current store (rule "fresh scan"). It visits only the writers that it reaches, those that
+ * Each scan sees the current store. It visits only the writers that it reaches, those that
  * the previous scan left unfinished, and those with new entries, so its cost does not grow with past writers.
  */
 export class MissingEntries {

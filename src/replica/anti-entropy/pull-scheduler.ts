@@ -1,4 +1,5 @@
 import { LogThrottle } from '../../model/base/log-throttle.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
 import { isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
@@ -39,6 +40,8 @@ const MAX_PULLS_PER_LINK = 8;
 
 /** A slow message counts as arriving for this long after its last progress. */
 const ARRIVING_MS = 1_000;
+/** A requested value counts as arriving for this many round trips after the request. */
+const ARRIVING_ROUND_TRIPS = 2;
 
 /** Returns the number of missing writes that a link can supply, discounted if it leads to another zone. */
 const weighSource = (link: Link, bucket: BucketState): number =>
@@ -137,12 +140,15 @@ export class PullScheduler {
 
   /** Whether a delta from `source` would only repeat large values that are already arriving. */
   #isAlreadyArriving({ now }: Turn, bucket: BucketState, source: Link): boolean {
-    let missing = findMissingDots(source, bucket);
-    for (const { requestedValues, receivingAt } of this.#core.links.values()) {
-      const requested = requestedValues.get(bucket.name);
-      if (requested && now - receivingAt < ARRIVING_MS) missing = missing.minus(requested);
+    const arriving = new VersionVector();
+    for (const { requestedValues, receivingAt, rttMs } of this.#core.links.values()) {
+      const isReceiving = now - receivingAt < ARRIVING_MS;
+      for (const { bucket: name, dots, askedAt } of requestedValues) {
+        const isRecent = now - askedAt < ARRIVING_ROUND_TRIPS * (rttMs ?? 0);
+        if (name === bucket.name && (isReceiving || isRecent)) arriving.merge(dots);
+      }
     }
-    return missing.size === 0;
+    return findMissingDots(source, bucket).within(arriving);
   }
 
   /**

@@ -189,11 +189,12 @@ export class GraftRequester {
   }
 
   #recordRequestedValues({ now }: Turn): void {
-    for (const { requestedValues } of this.#core.links.values()) requestedValues.clear();
+    for (const link of this.#core.links.values()) link.requestedValues = [];
     for (const { link, bucket, writerId, set, isLarge, askedAt } of this.#pending) {
       // A recorded request delays deltas. It must expire, because the link may be busy with unrelated data.
       if (!isLarge || now - askedAt > MAX_VALUE_TRANSFER_MS) continue;
-      getOrCreate(link.requestedValues, bucket.name, () => new VersionVector()).addAll(writerId, set);
+      const dots = new VersionVector([[writerId, set]]);
+      link.requestedValues.push({ bucket: bucket.name, dots, askedAt });
     }
   }
 

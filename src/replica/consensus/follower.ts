@@ -16,8 +16,9 @@ const MAX_BUFFERED_BYTES = 4 * MAX_TRANSACTION_BYTES;
 
 /**
  * The follower role for one term. The follower buffers the leader's uncommitted entries in memory, and
- * appends them to its log once it has all earlier entries. A lagging follower keeps buffering new entries
- * while it fetches the missing ones. It can therefore catch up regardless of the leader's write rate.
+ * appends them to its log once it has all earlier entries. A lagging follower keeps buffering and committing
+ * new entries while a delta fetches the missing ones. That delta omits the new entries, so the follower catches up
+ * as long as its link carries both.
  */
 export class Follower {
   readonly leaderRecord: LeaderRecord;

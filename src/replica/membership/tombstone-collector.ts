@@ -135,7 +135,11 @@ export class TombstoneCollector {
   #findCollectable(turn: Turn, bucket: BucketState): Collectable | undefined {
     // The member table may still lack a member.
     if (!this.#sync.isSettled(turn.now)) return undefined;
-    const announced = [...this.#members.listAnnouncedVectors(bucket.name)].map(([, vector]) => vector);
+    const announcements = [...this.#members.listAnnouncedVectors(bucket.name)];
+    // A running delta may still deliver a value that its source has deleted. Only a member announces that value.
+    const source = bucket.activeSync?.link.hello?.peer;
+    if (source && !announcements.some(([{ peer }]) => peer === source)) return undefined;
+    const announced = announcements.map(([, vector]) => vector);
     const hasNoMembers = announced.length === 0;
     const vectors = hasNoMembers ? this.#listRemoteVectors(bucket) : announced;
     // A write that this peer lacks could arrive later and resurrect a key.

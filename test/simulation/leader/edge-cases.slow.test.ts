@@ -41,9 +41,9 @@ const getToken = (result: unknown): number => (result as CommandResult).held?.fe
 const listIds = (...peers: SimPeer[]): PeerId[] => peers.map(({ replica }) => replica.peerId);
 const DONE = { rows: [expect.objectContaining({ version: expect.any(String) })] };
 
-function startCluster(voters: number, all = voters, settings = {}): Peers {
+function startCluster(voters: number, all = voters): Peers {
   const voterIndexes = Array.from({ length: voters }, (_, index) => index);
-  const peers = Array.from({ length: all }, () => cluster.add(voterIndexes, { settings }));
+  const peers = Array.from({ length: all }, () => cluster.add(voterIndexes));
   cluster.within(1_000);
   expect(cluster.leaders.map(({ index }) => index)).toEqual([0]);
   return peers as Peers;
@@ -140,8 +140,7 @@ describe('a voter', () => {
   });
 
   test('catches up after a restart while writes continue', () => {
-    // The simulator's 40 bytes hold only one value with its `writtenAt`, and one for each chunk is too slow.
-    const [one, two, three] = startCluster(3, 3, { deltaChunkBytes: 70 });
+    const [one, two, three] = startCluster(3);
     three.crash();
     for (let i = 0; i < 1_500; i++) {
       cluster.world.after(i, () => cluster.send(one, write({ key: `k${i % 100}`, value: String(i) })));

@@ -1,6 +1,5 @@
 import { atLeast } from '../../../src/model/base/intervals.js';
-import { compareWrites } from '../../../src/model/entry.js';
-import type { Stamp } from '../../../src/model/timestamp.js';
+import { findByDot } from '../../../src/model/cell.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
@@ -35,25 +34,15 @@ function downToNextUnsent(chunk: Chunk, from: SimPeer): VersionVector {
   return result;
 }
 
-/**
- * Makes a delta continue from a cursor instead of rescanning. The delta then misses the writes made between
- * two chunks.
- */
-function resumeFromCursor(): (world: World) => void {
-  const reached = new Map<string, Stamp>();
-  return rewriteChunks((chunk, from, to) => {
-    const key = `${from.url} ${to.url} ${chunk.request}`;
-    const former = reached.get(key);
-    const all = collectEntries(chunk.frames).sort((a, b) => compareWrites(b, a));
-    const entries = former === undefined ? all : all.filter(({ stamp }) => stamp < former);
-    const last = entries.at(-1);
-    if (last) reached.set(key, last.stamp);
-    if (entries.length === all.length) return chunk;
-    // The cursor has passed the omitted entries, so the chunk claims them.
-    const claims = chunk.exact ? new VersionVector() : VersionVector.fromDots(all);
-    claims.merge(chunk.claims);
-    return { ...chunk, claims, frames: buildFrames(getOnlyBucket(from).name, entries) };
-  });
+/** Makes a delta claim the entries that its source has replaced since the snapshot, instead of sending them. */
+function omitReplaced(chunk: Chunk, from: SimPeer): Chunk {
+  const { name } = getOnlyBucket(from);
+  const all = collectEntries(chunk.frames);
+  const stored = all.filter((entry) => findByDot(from.view.get(name, entry.key), entry));
+  if (chunk.exact || stored.length === all.length) return chunk;
+  const claims = VersionVector.fromDots(all);
+  claims.merge(chunk.claims);
+  return { ...chunk, claims, frames: buildFrames(name, stored) };
 }
 
 /** Delivers a stale chunk to a restarted peer. The peer had requested that chunk before it crashed. */
@@ -110,10 +99,10 @@ function lateClaims(world: World): void {
 /** Mutants of the delta rules. */
 export const DELTA_MUTANTS: readonly Mutant[] = [
   {
-    name: 'fresh scan: a delta continues from a cursor',
+    name: 'snapshot: a delta omits the entries that were replaced since it began',
     faults: LINK_FAULTS,
-    draw: { keys: 60, setup: { delayMs: [50, 400], deltaChunkBytes: 40 } },
-    inject: (world) => resumeFromCursor()(world),
+    draw: { keys: 25, actions: 300, setup: { delayMs: [300, 600], deltaChunkBytes: 40, lostPushes: 0.5 } },
+    inject: rewriteChunks(omitReplaced),
     expected: LOST_WRITE,
   },
   {

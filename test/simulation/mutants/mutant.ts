@@ -21,7 +21,7 @@ export interface Mutant {
   /** The policy of the plan's only bucket. Default `lww`. */
   readonly policy?: PolicyName;
   /** Plan parameters that expose the bug sooner. */
-  readonly draw?: Pick<DrawOptions, 'keys' | 'setup' | 'batches' | 'retries'>;
+  readonly draw?: Pick<DrawOptions, 'keys' | 'actions' | 'setup' | 'batches' | 'retries'>;
   /** A scripted plan, for a bug that only a specific sequence of events exposes. */
   readonly plan?: (seed: number) => Plan;
   readonly inject: (world: World) => void;

@@ -132,7 +132,7 @@ describe('serving a delta', () => {
     expect(readRemainingChunks(source, link)).toEqual(['b2 | ', 'a2 | ', 'a1 | a:1-1 b:1-1 last']);
   });
 
-  test('includes writes made between two chunks (rule "fresh scan")', () => {
+  test('omits the writes made between two chunks, and sends what they replaced (rule "snapshot")', () => {
     const { source, link, other } = createSource(
       op('d', 5, 10, 'k'),
       op('a', 1, 15, 'x'),
@@ -140,10 +140,32 @@ describe('serving a delta', () => {
     );
     source.receive(link, request());
     expect(nextChunk(source, link)).toBe('a2 | ');
-    // The new write e.1 supersedes write d.5, which has not been sent yet. The source must send e.1 before it
-    // lets the requester mark d.5 as received.
+    // The new write e.1 supersedes write d.5, which has not been sent yet. The requester may never receive
+    // e.1, so it must not mark d.5 as received without that write.
     source.receiveWrites(other, op('e', 1, 30, 'k'));
-    expect(readRemainingChunks(source, link)).toEqual(['e1 | ', 'a1 | a:1-1 d:5-5 last']);
+    expect(readRemainingChunks(source, link)).toEqual(['a1 | ', 'd5 | d:5-5 last']);
+  });
+
+  test('sends replaced and stored entries in one order (rule "total order")', () => {
+    const keys = ['v', 'w', 'x', 'y', 'z'];
+    const { source, link, other } = createSource(...keys.map((key, i) => op('a', i + 1, i + 1, key)));
+    source.receive(link, request());
+    expect(nextChunk(source, link)).toBe('a5 | ');
+    source.receiveWrites(other, op('e', 1, 30, 'w'), op('e', 2, 31, 'z'), op('e', 3, 32, 'y', null));
+    source.receiveWrites(other, op('e', 4, 33, 'w'));
+    expect(readRemainingChunks(source, link)).toEqual(['a4 | ', 'a3 | ', 'a2 | ', 'a1 | a:1-1 last']);
+  });
+
+  test('cancels a delta whose replaced entries need too much memory', () => {
+    const large = JSON.stringify('x'.repeat(6 * 2 ** 20));
+    const keys = ['w', 'x', 'y', 'z'];
+    const { source, link, other } = createSource();
+    for (const [i, key] of keys.entries()) source.receiveWrites(other, op('a', i + 1, i + 1, key, large));
+    source.receive(link, request());
+    expect(nextChunk(source, link)).toBe('a4 | ');
+    source.receiveWrites(other, ...keys.map((key, i) => op('e', i + 1, 30 + i, key)));
+    expect(readRemainingChunks(source, link)).toEqual([]);
+    expect(source.sent('cancel', link)).toMatchObject([{ reason: 'the bucket has changed too much' }]);
   });
 
   test('waits until the last chunk to claim a writer id that has no entries to send (rule "bounded claims")', () => {
@@ -250,6 +272,15 @@ describe('the GC watermark (rule "watermark check")', () => {
     expect(nextChunk(source, link)).toBe('');
     expect(source.sent('repairRequired')).toHaveLength(1);
   });
+
+  test('ignores collected writes that followed the snapshot', () => {
+    const { source, link, other } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
+    source.receive(link, request());
+    expect(nextChunk(source, link)).toBe('a2 | ');
+    source.receiveWrites(other, op('b', 1, 3, 'z', null));
+    raiseWatermark(source, 'b:1-1');
+    expect(readRemainingChunks(source, link)).toEqual(['a1 | a:1-1 last']);
+  });
 });
 
 describe('writes whose timestamps are too far in the future for the requester (rule "deferred writes")', () => {
@@ -265,12 +296,12 @@ describe('writes whose timestamps are too far in the future for the requester (r
     expect(readRemainingChunks(source, link)).toEqual(['a2 |  exact last']);
   });
 
-  test('also skips such writes if they arrive between two chunks', () => {
+  test('sends what such a write replaces between two chunks', () => {
     const { source, link, other } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
     source.receive(link, request({ horizon: EPOCH + 1000 }));
     expect(nextChunk(source, link)).toBe('a2 | ');
     source.receiveWrites(other, op('b', 1, 50_000, 'x'));
-    expect(readRemainingChunks(source, link)).toEqual([' |  exact last']);
+    expect(readRemainingChunks(source, link)).toEqual(['a1 | a:1-1 last']);
   });
 
   test('does not rescan skipped writes, even when sending oldest first', () => {

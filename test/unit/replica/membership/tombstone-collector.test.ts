@@ -12,7 +12,7 @@ import type { ReplicaSettings } from '../../../../src/replica/replica.js';
 import type { Effects } from '../../../../src/replica/core/inputs-and-effects.js';
 import { findGcBlockers } from '../../../../src/runtime/inspection/bucket-status.js';
 import { Turn } from '../../../../src/replica/core/turn.js';
-import { BUCKET, EPOCH, op, peerId, push, formatVector, TestReplica, vector } from '../builders.js';
+import { BUCKET, chunk, EPOCH, op, peerId, push, formatVector, TestReplica, vector } from '../builders.js';
 import { evicted, member, receiveMembers } from './builders.js';
 import { TestStore } from '../store.js';
 
@@ -328,6 +328,21 @@ describe('scheduling', () => {
   });
 });
 
+test('a tombstone stays while a delta from a peer that is not a member may deliver the deleted value', () => {
+  const fixture = createFixture();
+  const { subject, link } = fixture;
+  receiveVector(fixture, 'b:1-1');
+  subject.advance(0);
+  const request = subject.sent('deltaRequest')[0]?.request ?? 0;
+  subject.receiveWrites(link, op('a', 1, 5, 'x', null));
+  receiveMembers(subject, link, member('B', 1000, 'a:1-1'));
+  subject.advance(GC_CHECK_MS);
+  subject.receive(link, chunk({ request, entries: [op('b', 1, 3, 'x')], last: true }));
+  expect(formatStore(fixture)).toBe('-x');
+  subject.advance(GC_CHECK_MS);
+  expect(formatStore(fixture)).toBe('');
+});
+
 describe('tombstones with a causal context', () => {
   const settings = { buckets: { [DEFAULT_BUCKET]: { policy: 'siblings' } } } as const;
 
@@ -339,7 +354,7 @@ describe('tombstones with a causal context', () => {
       op('a', 2, 6, 'y', null),
     );
     receiveVector(fixture, 'a:1-2 b:1-1');
-    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-2'));
+    receiveMembers(fixture.subject, fixture.link, member('A', 1000, 'a:1-2'));
     fixture.subject.advance(GC_CHECK_MS);
     expect(formatStore(fixture)).toBe('-x');
     fixture.subject.receiveWrites(fixture.link, op('b', 1, 3, 'x', 'seen by the delete'));
@@ -363,7 +378,7 @@ describe('tombstones with a causal context', () => {
     );
     fixture.subject.receive(fixture.link, push(...held, op('a', 1501, 2000, 'x', null)));
     receiveVector(fixture, 'a:1-1501 b:1-1');
-    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1501'));
+    receiveMembers(fixture.subject, fixture.link, member('A', 1000, 'a:1-1501'));
     fixture.subject.advance(GC_CHECK_MS, 20);
     expect(fixture.subject.bucket.collectable).toBe(1500);
   });
