@@ -249,7 +249,7 @@ function* checkConnectors(cluster: ClusterStatus, { local }: Facts): Iterable<Fi
   }
 }
 
-function* checkLinks({ cluster, peers }: RunningFacts): Iterable<Finding> {
+function* checkLinks({ cluster, peers, status: { refusedPeers = [] } }: RunningFacts): Iterable<Finding> {
   const silent = cluster.peers.filter(({ status }) => !status);
   const reported = new Set<string | null>();
   for (const { failure, ...peer } of peers) {
@@ -261,6 +261,14 @@ function* checkLinks({ cluster, peers }: RunningFacts): Iterable<Finding> {
     if (!isStillFailing) continue;
     reported.add(id);
     yield reportLink(peer, failure);
+  }
+  for (const { code, reason, ...peer } of refusedPeers) {
+    // This peer has dialled the address, so the loop above has reported it.
+    if (code !== 'CLUSTER_MISMATCH' || peers.some(({ url, failure }) => failure && url === peer.url))
+      continue;
+    const fix =
+      'run `doctor` at the peer that has dialled, which shows how to merge the clusters or keep them apart';
+    yield reportLink(peer, { cause: code, message: reason, fix });
   }
   // No dial to these peers has failed: they are frozen, or only other peers dial them.
   for (const { id, name, url, lastError: reason = 'no response', dialCode } of silent) {

@@ -203,10 +203,8 @@ export class AddressBook {
       if (address.record.id === undefined) this.setIdentity(address, id, name);
       return false;
     }
-    const { readmits = false, ...withoutReadmits } = address.record;
-    if (!readmits) return false;
-    address.record = withoutReadmits;
-    this.#changed = true;
+    const wasAdded = this.#endReadmission(address);
+    if (!wasAdded) return false;
     this.#forgetRemoved((removal) => removal.id === id);
     return true;
   }
@@ -351,8 +349,20 @@ export class AddressBook {
       const presumedPeer = address.record.id ?? address.claimedBy?.peer;
       if (presumedPeer === id) address.failingSince = undefined;
       if (!refused && presumedPeer === id) address.lastFailure = undefined;
-      if (address.record.id === id) address.dueAt = now + this.#computeBackoff(countedFailures);
+      if (address.record.id !== id) continue;
+      address.dueAt = now + this.#computeBackoff(countedFailures);
+      // An address that was added while its peer was linked has had no dial, and must not admit a later stranger.
+      if (!refused) this.#endReadmission(address);
     }
+  }
+
+  /** Returns whether the address had the flag `readmits`. */
+  #endReadmission(address: KnownAddress): boolean {
+    const { readmits = false, ...withoutReadmits } = address.record;
+    if (!readmits) return false;
+    address.record = withoutReadmits;
+    this.#changed = true;
+    return true;
   }
 
   #computeBackoff(failures: number): number {

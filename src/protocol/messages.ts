@@ -8,6 +8,7 @@ import {
   MAX_BLOCKS,
   MAX_BUCKETS,
   MAX_GRAFT_DOTS,
+  MAX_KNOWN_PEER_HASHES,
   MAX_LABELS,
   MAX_SENT_TRUST_RECORDS,
   MAX_LISTED_ENTRIES,
@@ -238,6 +239,9 @@ export const MESSAGE_TABLE = {
         copies: byBucket(copyState),
         zone: text,
         onDemand: flag,
+        // Since protocol 19.
+        knownPeers: listOf(uint32, MAX_KNOWN_PEER_HASHES),
+        expectsMember: flag,
       },
     ),
   ],

@@ -23,11 +23,12 @@ import { findCurrentPeer } from '../../src/replica/sync/outdated-neighbours.js';
 const OPERATOR_INTERVAL_MS = 10_000;
 const MAX_DISK_BACKLOG_MS = 120_000;
 
-/** Starts a simulated operator, which periodically evicts lost members and readmits running ones. */
+/** Starts a simulated operator, which periodically evicts lost members, readmits running ones and merges clusters. */
 export function startOperator(world: World): void {
   world.after(OPERATOR_INTERVAL_MS, () => {
     evictLost(world);
     readmitPresent(world);
+    mergeUnrelated(world);
     replaceStranded(world);
     startOperator(world);
   });
@@ -62,6 +63,15 @@ function readmitPresent(world: World): void {
       if (peer.replica.members.isBanned(other.replica.peerId)) {
         peer.request({ kind: 'addPeer', url: other.url });
       }
+    }
+  }
+}
+
+/** A wiped peer and a new one may have formed a cluster of their own, which the other peers refuse. */
+function mergeUnrelated(world: World): void {
+  for (const peer of world.running) {
+    for (const { url, code } of peer.replica.overlay.refusedPeers.list) {
+      if (code === 'CLUSTER_MISMATCH' && url !== null) peer.request({ kind: 'addPeer', url });
     }
   }
 }

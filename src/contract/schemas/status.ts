@@ -356,8 +356,8 @@ export const status = z.strictObject({
   /** The id of the backup from which the cluster was rebuilt. Absent if it was never rebuilt. */
   restoredBackup: text.exactOptional(),
   /**
-   * The peers of another generation that have recently tried to link, at most 16. `reason` says what to do.
-   * Absent if there are none.
+   * The recently refused peers of another generation or an unrelated cluster, at most 16. `reason` says what to
+   * do. Absent if there are none.
    */
   refusedPeers: z
     .array(
@@ -365,7 +365,7 @@ export const status = z.strictObject({
         id: peerId,
         name: text,
         url: text.nullable(),
-        code: z.literal('GENERATION_MISMATCH'),
+        code: z.enum(['GENERATION_MISMATCH', 'CLUSTER_MISMATCH']),
         reason: text,
       }),
     )

@@ -30,6 +30,8 @@ const REPEAT_AT_OTHERS =
 export interface FailedLink extends DialFailure {
   /** The code of the `goodbye` message. Absent if the dial itself failed. */
   readonly code?: string;
+  /** Set if the two peers have no protocol version in common: the id of that peer, or else its address. */
+  readonly incompatiblePeer?: string;
 }
 
 interface LinkEnds {
@@ -59,6 +61,7 @@ export function explainLinkFailure(failed: FailedLink, ends: LinkEnds): LinkFail
   if (code === 'EVICTED') return { ...explainRefusal(reason), fix: START_OVER_HINT };
   if (code === undefined) return explainFailedDial(failed, ends);
   if (code === 'CLUSTER_MISMATCH') return explainOtherCluster(reason, ends);
+  if (code === 'UNRELATED_CLUSTER') return explainUnrelatedCluster(reason, ends);
   if (code === 'GENERATION_MISMATCH') return explainGenerationMismatch(reason);
   if (code === 'TIMEOUT') return explainUnreachable(reason, ends);
   return explainRefusal(reason);
@@ -170,6 +173,12 @@ function explainOtherCluster(message: string, { url }: LinkEnds): LinkFailure {
   const fix = `if the address is wrong, run \`rumeur <config> removePeer ${url}\`. Otherwise restart the new peer with the cluster.name of the other and an empty dataDir`;
   return { cause: 'CLUSTER_MISMATCH', message, fix: isDemo ? STOP_DEMO_HINT : fix };
 }
+
+const explainUnrelatedCluster = (message: string, { url }: LinkEnds): LinkFailure => ({
+  cause: 'CLUSTER_MISMATCH',
+  message,
+  fix: `to keep the clusters apart, start the former neighbour at another address, or run \`rumeur <config> removePeer ${url}\` if it is gone. To merge them, run \`rumeur <config> addPeer ${url}\``,
+});
 
 export const explainGenerationMismatch = (message: string): LinkFailure => ({
   cause: 'GENERATION_MISMATCH',

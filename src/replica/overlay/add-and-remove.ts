@@ -4,7 +4,7 @@ import type { Link } from '../../protocol/link-state.js';
 import { findLinkUrl, resolvePeerId } from '../core/peer-addresses.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { RefusedPeer } from './generation-check.js';
+import type { RefusedPeer } from './refused-peers.js';
 
 /**
  * @param target an address, or the id of a removed peer

@@ -1,15 +1,11 @@
 import { equalBytes } from '../../model/base/bytes.js';
-import { isSystemBucket, type PeerId } from '../../model/base/ids.js';
+import { isSystemBucket } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-
-/** A refused peer is reported for this long after its last handshake, plus the longest dial backoff. */
-const REPORT_MS = 30_000;
-const MAX_REFUSED_PEERS = 16;
 
 const hasData = ({ buckets }: ReplicaCore): boolean =>
   [...buckets.values()].some(({ name, vector }) => !isSystemBucket(name) && vector.size > 0);
@@ -36,21 +32,9 @@ export function isUnjoined({ generation, isRecovered, buckets, links, writerId }
   return true;
 }
 
-/** A peer whose link was refused because it belongs to another generation. */
-export interface RefusedPeer {
-  readonly id: PeerId;
-  readonly name: string;
-  readonly url: string | null;
-  readonly reason: string;
-  /** When to stop reporting the peer, on the monotonic clock. */
-  readonly until: number;
-}
-
 /** Refuses links between different generations. See "Generations" in docs/internals/replication.md. */
 export class GenerationCheck {
   readonly #core: ReplicaCore;
-  /** Oldest first. */
-  refusedPeers: readonly RefusedPeer[] = [];
   /** When this peer started, in milliseconds since 1970, or `null` if its store had data at that time. */
   emptyAt: number | null | undefined;
 
@@ -86,29 +70,14 @@ export class GenerationCheck {
    */
   check(turn: Turn, link: Link, hello: Hello): string | undefined {
     const core = this.#core;
-    const { generation, peer, name, url } = hello;
-    const dialled = link.url ?? url;
-    // This handshake replaces any earlier refusal of the same peer, which may have restarted with a new id.
-    this.refusedPeers = this.refusedPeers.filter((refused) => {
-      if (refused.id === peer || refused.url === link.url) return false;
-      return url === null || refused.url !== url || refused.name !== name;
-    });
+    const { generation, name } = hello;
     if (generation && this.#mayAdopt(generation)) adopt(core, turn, link, generation);
     if (generation?.id === core.generation?.id) return undefined;
     if (willRemoteAdopt(core, hello)) return undefined;
-    const reason =
+    return (
       `${name} ${describeData(generation)}, but ${core.options.name} ${describeData(core.generation)}; ` +
-      'stop the peer with the unwanted data, and empty its data directory';
-    const [, maxBackoffMs] = core.options.dialBackoffMs;
-    const refused = { id: peer, name, url: dialled, reason, until: turn.now + REPORT_MS + maxBackoffMs };
-    this.refusedPeers = [...this.refusedPeers, refused].slice(-MAX_REFUSED_PEERS);
-    return reason;
-  }
-
-  /** Stops reporting the peers that no longer try to connect. Returns when to call it again. */
-  expireRefusedPeers(now: number): number {
-    this.refusedPeers = this.refusedPeers.filter(({ until }) => until > now);
-    return this.refusedPeers[0]?.until ?? Infinity;
+      'stop the peer with the unwanted data, and empty its data directory'
+    );
   }
 }
 

@@ -5,6 +5,8 @@ import { checkHello, type Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import { activeLinks, gossipLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
+import { describeCluster, findUnrelatedCluster } from './cluster-check.js';
+import type { RefusedPeers } from './refused-peers.js';
 import type { GenerationCheck } from './generation-check.js';
 import type { PartialView } from './partial-view.js';
 import { mayShare } from '../sync/bucket-sharing.js';
@@ -39,12 +41,21 @@ export class HelloExchange {
   readonly #core: ReplicaCore;
   readonly #view: PartialView;
   readonly #generations: GenerationCheck;
+  readonly #refusedPeers: RefusedPeers;
+  /** The `hello` that this peer has sent on each link, until the remote one arrives. */
+  readonly #sent = new WeakMap<Link, Hello>();
   readonly #logThrottle = new LogThrottle();
 
-  constructor(core: ReplicaCore, view: PartialView, generations: GenerationCheck) {
+  constructor(
+    core: ReplicaCore,
+    view: PartialView,
+    generations: GenerationCheck,
+    refusedPeers: RefusedPeers,
+  ) {
     this.#core = core;
     this.#view = view;
     this.#generations = generations;
+    this.#refusedPeers = refusedPeers;
   }
 
   /** Sends the `hello`, and records in the link what it has announced. */
@@ -60,7 +71,7 @@ export class HelloExchange {
     const { zone } = this.#core.placement.getLabels(self.peer);
     link.zone = zone;
     const emptyAt = this.#generations.findEmptyAt();
-    turn.send(link, {
+    const hello: Hello = {
       type: 'hello',
       protocol: self.protocol,
       cluster: self.cluster,
@@ -80,7 +91,10 @@ export class HelloExchange {
       ...(copies.length > 0 && { copies }),
       ...(zone !== undefined && { zone }),
       ...(link.isOnDemand && { onDemand: true }),
-    });
+      ...describeCluster(this.#core, link),
+    };
+    this.#sent.set(link, hello);
+    turn.send(link, hello);
   }
 
   /**
@@ -101,6 +115,9 @@ export class HelloExchange {
     if (link.identity?.isGuest && !hello.temporary) {
       return { code: 'PEER_REFUSED', reason: 'the peer was admitted as a temporary peer' };
     }
+    this.#refusedPeers.forget(link, hello);
+    const unrelated = this.#checkCluster(turn, link, hello);
+    if (unrelated) return unrelated;
     if (link.url !== undefined) {
       const isReadmitted = addresses.identify(link.url, hello.peer, hello.name);
       if (isReadmitted) turn.emit({ kind: 'readmitted', peer: hello.peer });
@@ -113,7 +130,21 @@ export class HelloExchange {
     if (addresses.isRemoved(null, hello.peer)) return rejectRemoved(name, `\`addPeer -- ${hello.peer}\``);
     if (addresses.isRemoved(link.advertisedUrl, hello.peer, hello.name)) return rejectRemoved(name);
     const reason = this.#generations.check(turn, link, hello);
-    return reason === undefined ? undefined : { code: 'GENERATION_MISMATCH', reason };
+    if (reason === undefined) return undefined;
+    const mismatch = { code: 'GENERATION_MISMATCH', reason } as const;
+    this.#refusedPeers.add(turn.now, link, hello, mismatch);
+    return mismatch;
+  }
+
+  #checkCluster(turn: Turn, link: Link, hello: Hello): LinkRejection | undefined {
+    const own = this.#sent.get(link);
+    if (!own) return undefined;
+    this.#sent.delete(link);
+    const reason =
+      link.direction === 'out' ? findUnrelatedCluster(own, hello) : findUnrelatedCluster(hello, own);
+    if (reason === undefined) return undefined;
+    this.#refusedPeers.add(turn.now, link, hello, { code: 'CLUSTER_MISMATCH', reason });
+    return { code: 'UNRELATED_CLUSTER', reason };
   }
 
   /**

@@ -23,6 +23,8 @@ import { FirstStart } from './first-start.js';
 import { GenerationCheck } from './generation-check.js';
 import { HelloExchange, createDuplicateIdError } from './hello-exchange.js';
 import { getRemoteHost, isReachableFrom } from '../core/remote-host.js';
+import { RefusedPeers } from './refused-peers.js';
+import { markIncompatible } from './version-refusal.js';
 import { Shuffles } from './shuffles.js';
 import { RingLinks } from './ring-links.js';
 import { SuccessorCheck } from './successor-check.js';
@@ -68,6 +70,7 @@ export class Overlay implements Component {
   readonly views: PartialView;
   readonly heartbeat: Heartbeat;
   readonly generations: GenerationCheck;
+  readonly refusedPeers: RefusedPeers;
   /** The replica registers it as a component of its own. */
   readonly firstStart: FirstStart;
   /** Whether a neighbour has closed its link because this peer was evicted, and no link has opened since. */
@@ -115,7 +118,8 @@ export class Overlay implements Component {
     this.#unlinkedProbes = new UnlinkedProbes(core, failureDetector);
     this.generations = new GenerationCheck(core);
     this.firstStart = new FirstStart(core, view);
-    this.#hellos = new HelloExchange(core, view, this.generations);
+    this.refusedPeers = new RefusedPeers(core);
+    this.#hellos = new HelloExchange(core, view, this.generations, this.refusedPeers);
     this.handlers = {
       // Pings and pongs do not clear the cached wake time, because they schedule nothing.
       ping: (turn, link, message) => heartbeat.onPing(turn, link, message),
@@ -151,8 +155,7 @@ export class Overlay implements Component {
     } satisfies InputHandlers);
     this.on = this.#withReschedule({
       linksPinned: (_turn, { bucket, peers }) => pinLinks(core, bucket.name, peers),
-      malformed: (turn, { link, reason }) =>
-        this.#refuse(turn, link, 'PROTOCOL_MISMATCH', `malformed message: ${reason}`),
+      malformed: (turn, { link, reason }) => this.#onMalformed(turn, link, reason),
       bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
       // The pongs measure the clock offsets again.
       clockJumped: (turn) => activeLinks(core).forEach((link) => heartbeat.ping(turn, link)),
@@ -197,12 +200,18 @@ export class Overlay implements Component {
   }
 
   #removePeer(turn: Turn, target: string): void {
-    for (const link of removePeer(this.#core, turn, target, this.generations.refusedPeers)) {
+    for (const link of removePeer(this.#core, turn, target, this.refusedPeers.list)) {
       this.#refuse(turn, link, 'PEER_REFUSED', 'this peer was removed with removePeer', 'debug');
       // The transport reports the close later. Until then, the link would keep `addPeer` from dialling,
       // and its close would give the added address the longest backoff.
       this.#onClosed(turn, link.id, 'removed');
     }
+  }
+
+  #onMalformed(turn: Turn, link: Link, reason: string): void {
+    this.#refuse(turn, link, 'PROTOCOL_MISMATCH', `malformed message: ${reason}`);
+    // The `hello` of another protocol version may have other fields.
+    if (!link.hello) markIncompatible(this.#core, link);
   }
 
   #onMemberDown(turn: Turn, peer: PeerId): void {
@@ -241,6 +250,7 @@ export class Overlay implements Component {
     if (rejection) {
       const level = rejection.level ?? this.#logThrottle.level(hello.peer, rejection.code, turn.now);
       this.#refuse(turn, link, rejection.code, rejection.reason, level);
+      if (rejection.code === 'PROTOCOL_MISMATCH') markIncompatible(this.#core, link, hello.peer);
       return;
     }
     this.failureDetector.onHello(hello.peer);
@@ -479,7 +489,7 @@ export class Overlay implements Component {
       this.#shuffles.wake(turn),
       this.heartbeat.wake(turn),
       this.failureDetector.wake(turn),
-      this.generations.expireRefusedPeers(turn.now),
+      this.refusedPeers.expire(turn.now),
     );
     this.#unlinkedProbes.wake(turn);
     for (const link of this.#core.links.values()) {

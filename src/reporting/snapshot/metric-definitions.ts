@@ -142,7 +142,7 @@ export const GAUGES: readonly MetricDefinition[] = [
   },
   {
     name: 'refused_peers',
-    help: 'Peers of another generation, such as survivors of a rebuilt cluster, that have recently tried to link.',
+    help: 'Recently refused peers of an unrelated cluster, or of another generation after a rebuild.',
     read: ({ refusedPeers = [] }) => single(refusedPeers.length),
   },
   {

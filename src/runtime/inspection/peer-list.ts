@@ -291,7 +291,9 @@ export function describeLabels({ placement }: ReplicaCore, peer: PeerId | null):
 /** Adds the peers of other generations, with the reason for their refusal. */
 export function addRefusedPeers({ overlay }: Replica, rows: PeerInfo[]): PeerInfo[] {
   let result = rows;
-  for (const { id, name, url, reason } of overlay.generations.refusedPeers) {
+  for (const { id, name, url, code, reason } of overlay.refusedPeers.list) {
+    // A peer of an unrelated cluster is not missing from this one.
+    if (code !== 'GENERATION_MISMATCH') continue;
     const isSame = (row: PeerInfo): boolean => {
       // A linked peer has not been refused.
       if (row.direction !== null) return false;
@@ -311,8 +313,8 @@ export function describeGeneration({
   core,
   overlay,
 }: Replica): Pick<Status, 'restoredBackup' | 'refusedPeers'> {
-  const refusedPeers = overlay.generations.refusedPeers.map(({ id, name, url, reason }) => {
-    return { id, name, url, code: 'GENERATION_MISMATCH' as const, reason };
+  const refusedPeers = overlay.refusedPeers.list.map(({ id, name, url, code, reason }) => {
+    return { id, name, url, code, reason };
   });
   return {
     ...(core.generation && { restoredBackup: core.generation.id }),

@@ -10,7 +10,7 @@ const has = (peer: SimPeer, key: string): boolean => {
   return typeof entry?.value === 'string';
 };
 const listRefused = (peer: SimPeer): string[] =>
-  peer.replica.overlay.generations.refusedPeers.map(({ name }) => name);
+  peer.replica.overlay.refusedPeers.list.map(({ name }) => name);
 
 /** Starts peers that each dial the one before them. The key `lost` is newer than the backup. */
 function startChain(seed: number, length: number, { discovery = true } = {}) {
