@@ -289,6 +289,8 @@ export class Dialer {
     if (isLinkMissing && !this.#isUrgent(address)) this.#consecutiveFailures++;
     // Other addresses may be stale too, and only renewals test them.
     if (this.#core.isPartialView && address.failures === 1) this.#renewSoon(now);
+    // The address shows that this peer is refused for its version.
+    if (address.lastFailure?.incompatiblePeer !== undefined) return;
     const maxFailures = address.isVerified ? MAX_VERIFIED_FAILURES : 1;
     const hasFailedTooOften = this.#core.isPartialView && address.failures >= maxFailures;
     if (address.record.temporary || hasFailedTooOften || this.#isAbandoned(address, now)) {

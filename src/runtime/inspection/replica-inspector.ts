@@ -30,6 +30,7 @@ import { isEvicted } from '../../protocol/member-records.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { activeLinks, canStore, findLink, type ReplicaCounters } from '../../replica/core/replica-core.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
+import { findVersionRefusal, type VersionRefusal } from '../../replica/overlay/version-refusal.js';
 import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import { RelayLinks } from './relay-links.js';
 import type { Replica } from '../../replica/replica.js';
@@ -122,6 +123,10 @@ export class ReplicaInspector {
   get isEvicted(): boolean {
     const { core, overlay } = this.#replica;
     return overlay.isEvicted && activeLinks(core).length === 0;
+  }
+
+  get versionRefusal(): VersionRefusal | undefined {
+    return findVersionRefusal(this.#replica.core);
   }
 
   get writerId(): WriterId {

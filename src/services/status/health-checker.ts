@@ -5,7 +5,12 @@ import { describeWait } from '../../contract/wait-errors.js';
 import type { Engine } from '../../runtime/engine.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
-import { CATCHING_UP_TEXT, type CatchUpState, MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.js';
+import {
+  CATCHING_UP_TEXT,
+  type CatchUpState,
+  describeVersionRefusal,
+  MAX_UNREACHABLE_WAIT_MS,
+} from './catch-up-state.js';
 import { START_OVER_HINT } from '../../model/base/absent-peer-hints.js';
 
 /**
@@ -55,12 +60,16 @@ export class HealthChecker {
     const evicted = inspector.isEvicted
       ? `the peer was evicted from its cluster: ${START_OVER_HINT}`
       : undefined;
+    const { versionRefusal } = inspector;
+    const refused = versionRefusal?.isOutnumbered
+      ? describeVersionRefusal(versionRefusal.urls).reason
+      : undefined;
     const recovering = state.isComplete ? undefined : 'store is recovering from corruption';
     const stale = isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : undefined;
     return {
       replica: isBroken ? 'the peer failed to recover from an internal error' : undefined,
       store: state.error?.message ?? recovering,
-      sync: writeRefusal?.message ?? stopping ?? evicted ?? stale,
+      sync: writeRefusal?.message ?? stopping ?? evicted ?? refused ?? stale,
     };
   }
 

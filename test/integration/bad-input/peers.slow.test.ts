@@ -1,12 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { LinkId } from '../../../src/model/base/ids.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.js';
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
-import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
+import { FuturePeer } from '../../tools/future-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 
@@ -154,44 +151,3 @@ describe('a peer with another protocol version', () => {
     raw.destroy();
   });
 });
-
-/**
- * A peer from a future release. It accepts connections and sends a HELLO with an unknown protocol version.
- */
-class FuturePeer {
-  dials = 0;
-  readonly #server = new StandaloneHttpServer({ host: '127.0.0.1' });
-  readonly #transport: SocketIoTransport;
-
-  private constructor(hello: Uint8Array) {
-    const ignore = (): void => undefined;
-    this.#transport = new SocketIoTransport(
-      { server: this.#server },
-      {
-        opened: (link: LinkId) => {
-          this.dials++;
-          this.#transport.send(link, hello);
-        },
-        received: ignore,
-        closed: ignore,
-        dialFailed: ignore,
-      },
-    );
-  }
-
-  static async listen(): Promise<FuturePeer> {
-    const hello = RawPeer.buildHello({ protocol: [NEXT_PROTOCOL, NEXT_PROTOCOL] });
-    const future = new FuturePeer(encodeMessage(hello));
-    await future.#server.listen('127.0.0.1', 0);
-    return future;
-  }
-
-  get url(): string {
-    return `http://127.0.0.1:${this.#server.port}`;
-  }
-
-  async close(): Promise<void> {
-    await this.#transport.stop();
-    await this.#server.close();
-  }
-}
