@@ -73,8 +73,10 @@ test('a scheduled backup without a bucket fails, and the last complete one stays
 });
 
 test('a retry within the interval stores only a complete backup', async () => {
-  const config = { backup: { to, everyMs: 3_600_000 } };
-  let office = await fixture.open('office');
+  // With a neighbour, a restarted peer is ready at once.
+  const peers = [(await fixture.open('desk')).url];
+  const config = { peers, backup: { to, everyMs: 3_600_000 } };
+  let office = await fixture.open('office', { peers });
   await loseHolder(office);
   // A restarted peer retries at once.
   for (let attempt = 0; attempt < 2; attempt++) {
@@ -83,8 +85,6 @@ test('a retry within the interval stores only a complete backup', async () => {
     await waitForFailure(office);
   }
   expect(await listUnconfirmed()).toEqual([['orders']]);
-  await office.close();
-  office = await fixture.open('office');
   const shop = await openShop(office);
   await waitForHolders(office, 'orders', ['shop']);
   await office.close();
