@@ -1,6 +1,5 @@
 import type { ValueLimits } from '../../src/contract/key-value-validation.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { getOrCreate } from '../../src/model/base/collections.js';
 import type { Connection } from '../../src/client/connection.js';
 import {
   getArgument,
@@ -36,9 +35,10 @@ import {
   isInvalidRecord,
   type ParsedRecord,
 } from '../import-export/record-format.js';
-import { BulkLoader } from '../bulk-load/bulk-loader.js';
-import type { CallPipeline } from '../bulk-load/call-pipeline.js';
-import { createImportPipeline, ImportWriter } from '../import-export/import-writer.js';
+import { ImportLoaders, type Routed, startsValue } from '../import-export/import-loaders.js';
+import { LastRecords } from '../import-export/last-records.js';
+import { getMode, MODES, type Mode } from '../restore/mode.js';
+import { countOutcome, formatOutcomes } from '../restore/summary.js';
 import { DuplicateKeys } from '../import-export/duplicate-keys.js';
 import { getKeyField, shorten } from '../import-export/key-field.js';
 import { type InputOptions, readInput } from '../import-export/read-input.js';
@@ -64,10 +64,11 @@ export const command: CommandModule = {
         'csv: quotes enclose fields. none: quotes are text (default: csv; detected if tabs separate the fields)',
       ],
       ['--allow-short-rows', 'read the missing last fields of any row as empty, without a warning'],
+      ['--mode <mode>', 'missing (default): write only absent keys. replace: also replace different values'],
       ['--strict', 'validate the whole input first, and write nothing if a record is invalid'],
       ['--from-bucket <name>', 'import only this bucket of the file'],
     ],
-    choices: { '--format': FORMATS, '--quoting': QUOTINGS },
+    choices: { '--format': FORMATS, '--quoting': QUOTINGS, '--mode': MODES },
     details: `With --key, the file is CSV or TSV with a header line, a JSON array of records, or one record per line.
       A CSV row becomes an object of strings, and the delimiter can be a comma, a semicolon, a tab or |.
       Without --key, NDJSON has one {"key": ..., "value": ...} per line, and JSON is one object that maps keys
@@ -75,16 +76,16 @@ export const command: CommandModule = {
       Nothing is written if an export is truncated, or if one of its buckets is missing at the peer or has a
       different policy. Invalid records are reported with their line and key, and skipped. If a key occurs
       twice, the last record wins. The command reports such duplicates in CSV, in JSON, and with --key. The
-      exit code is 4 if a record was invalid or a duplicate was reported. Numbers keep their full precision.
-      You can safely interrupt an import and run it again. Counters are set to the value in the file. Set
-      members are added to the existing members.`,
+      exit code is 4 if a record was invalid, if a duplicate was reported, or if a different value was kept
+      and --mode was not given. Numbers keep their full precision. You can safely interrupt an import and run
+      it again. Neither mode deletes a key, and both add set members to the existing members.`,
     examples: [
       'config1 import cities.csv --key id --prefix city:',
       'config1 import users.json --key email',
       'config1 import mongoexport.json --key _id',
       'config1 import films.tsv --key id --quoting none --encoding windows-1252',
       'config1 import data.ndjson',
-      'config1 import data.json --strict',
+      'config1 import data.json --strict --mode replace',
       'config1 import backup.ndjson --from-bucket orders --bucket restored',
       'config1 import - < data.ndjson',
     ],
@@ -97,6 +98,7 @@ export const command: CommandModule = {
     if (!keyField && getTextOption(context, 'prefix') !== undefined) {
       throw new RumeurError('ARGUMENT_INVALID', '--prefix needs --key', { hint: 'add --key <field>' });
     }
+    const mode = getMode(context, 'import');
     const rowOptions = parseRowOptions(context, format);
     const size = path === STDIO ? undefined : await getFileSize(path);
     const source = readChunks(path);
@@ -109,15 +111,15 @@ export const command: CommandModule = {
     const isStrict = context.options['strict'] === true;
     const isExport = format === 'ndjson' && startsWithHeader(head);
     const encoding = detectEncoding(head, getTextOption(context, 'encoding'));
-    const input = { format, encoding, keyField, isStrict, ...rowOptions };
     // Check these first, so that a truncated or malformed file, or a wrong encoding, writes nothing.
     const needsCheck = isStrict || isExport || format === 'json' || encoding !== UTF_8;
-    if (!needsCheck) {
+    const input = { format, encoding, keyField, isStrict, needsCheck, mode, ...rowOptions };
+    if (!needsCheck && mode === 'replace') {
       const job = await Import.open(context, { ...input, file: path, size });
       return job.send(chunks);
     }
-    // The input is read twice, once to check it and once to import it. A pipe can be read only once, so it is
-    // copied to a temporary file first.
+    // The input is read twice, once to check it or to find the last record of each key, and once to import
+    // it. A pipe can be read only once, so it is copied to a temporary file first.
     const isPipe = size === undefined;
     const spool = isPipe ? await spoolToFile(chunks) : undefined;
     // Close the input, because each pass opens the file itself.
@@ -153,6 +155,9 @@ function parseRowOptions(
 interface Input extends Omit<InputOptions, 'limits' | 'warn'> {
   /** Whether a bad record, a duplicate key or a warning must prevent the whole import. */
   readonly isStrict: boolean;
+  /** Whether a truncated input or a wrong bucket must prevent the whole import. */
+  readonly needsCheck: boolean;
+  readonly mode: Mode | undefined;
   /** The size of the input in bytes, or `undefined` for a pipe. */
   readonly size: number | undefined;
 }
@@ -165,17 +170,14 @@ interface Destination {
   readonly clusterClock: () => number;
 }
 
-interface Routed {
-  readonly record: ImportRecord;
-  readonly bucket: string;
-  readonly policy: string;
-}
+/** The outcomes of a key that keeps a value other than the one in the file. */
+const SKIPPED = ['exists', 'ephemeral'] as const;
 
 class Import {
   readonly #input: Input;
   readonly #destination: Destination;
-  readonly #pipeline: CallPipeline;
-  readonly #loaders = new Map<string, BulkLoader<ImportRecord>>();
+  /** Absent if each record replaces the earlier ones of its key. */
+  readonly #lastRecords: LastRecords | undefined;
   /** The keys that `#route` has accepted in the current pass, if each may occur only once. */
   #duplicateKeys: DuplicateKeys | undefined;
   #invalidCount = 0;
@@ -185,7 +187,7 @@ class Import {
   private constructor(input: Input, destination: Destination) {
     this.#input = input;
     this.#destination = destination;
-    this.#pipeline = createImportPipeline(destination.cliSession.options.timeoutMs);
+    this.#lastRecords = input.mode === 'replace' ? undefined : new LastRecords();
   }
 
   /** @throws RumeurError `BUCKET_UNKNOWN`, and the errors of `CliSession.connect` */
@@ -203,7 +205,7 @@ class Import {
   }
 
   /**
-   * Validates the whole input without writing anything.
+   * Reads the whole input without writing anything, and validates it if `needsCheck` is set.
    * @returns false if `isStrict` is set, and a record is invalid or a key is repeated
    * @throws RumeurError if the export is incomplete, if its buckets do not match the peer's, or if the token
    *   may not write to them
@@ -221,12 +223,16 @@ class Import {
           lines++;
           // Only the side effect of `#route` is needed: it reports and counts an invalid line.
           if (isStrict && !isManifest(line)) this.#route(line, progress);
+          if (!isManifest(line)) this.#noteKey(line, lines);
         }
         progress.update(position, lines);
       }
+      this.#lastRecords?.finish();
     } finally {
+      this.#lastRecords?.close();
       progress.end();
     }
+    if (!this.#input.needsCheck) return true;
     completeness.checkComplete();
     // Check the token's write permission on each bucket by sending an empty batch, which writes nothing.
     for (const bucket of targets.check(completeness)) await client.call('setMany', [], { bucket });
@@ -237,28 +243,53 @@ class Import {
     return false;
   }
 
+  /** Adds a record to `#lastRecords`, unless the import is going to skip it. */
+  #noteKey(line: ParsedRecord, index: number): void {
+    if (!this.#lastRecords || isInvalidRecord(line)) return;
+    if (!this.#destination.targets.isSelected(line) || this.#isExpired(line)) return;
+    const routed = this.#findTarget(line);
+    if ('problem' in routed || !startsValue(routed)) return;
+    this.#lastRecords.add(routed.bucket, line.key, index);
+  }
+
   /**
    * @param chunks the open input, if the caller has skipped `check`. By default, the file is read again.
    * @returns the exit code
    */
   async send(chunks?: AsyncIterable<Uint8Array>): Promise<number> {
     const progress = new TransferProgress({ label: 'import', total: this.#input.size });
+    const { client, cliSession } = this.#destination;
+    const loaders = new ImportLoaders({
+      client,
+      timeoutMs: cliSession.options.timeoutMs,
+      replaces: this.#input.mode === 'replace',
+      onInvalid: (record, error) => this.#report(progress, record, `${error.message} (${error.code})`),
+    });
     try {
-      await this.#sendAll(progress, chunks);
+      await this.#sendAll(loaders, progress, chunks);
     } finally {
       progress.end();
-      this.#summarize(progress.seconds);
+      this.#summarize(loaders, progress.seconds);
     }
-    if (this.#destination.cliSession.json) {
+    const skipped = countSkipped(loaders);
+    if (cliSession.json) {
       const seconds = Math.round(progress.seconds * 1000) / 1000;
       const result = {
-        written: this.#written,
+        written: loaders.written,
+        unchanged: countOutcome(loaders.reports, 'unchanged'),
+        skipped,
         bad: this.#invalidCount,
         duplicates: this.#duplicateCount,
         expired: this.#expiredCount,
         seconds,
       };
       await print(`${JSON.stringify(result)}\n`);
+    }
+    if (skipped > 0 && this.#input.mode === undefined) {
+      printDiagnostic(
+        'to overwrite different values, pass --mode replace; to keep them, pass --mode missing',
+      );
+      return EXIT.refused;
     }
     return this.#isClean ? EXIT.done : EXIT.refused;
   }
@@ -300,26 +331,30 @@ class Import {
     return expiresAt !== undefined && expiresAt <= this.#destination.clusterClock();
   }
 
-  async #sendAll(progress: TransferProgress, chunks: AsyncIterable<Uint8Array> | undefined): Promise<void> {
+  async #sendAll(
+    loaders: ImportLoaders,
+    progress: TransferProgress,
+    chunks: AsyncIterable<Uint8Array> | undefined,
+  ): Promise<void> {
     const completeness = new CompletenessCheck();
+    let lines = 0;
     for await (const { entries, position } of this.#read(progress, true, chunks)) {
       for (const line of entries) {
         completeness.add(line);
+        lines++;
         if (isManifest(line)) continue;
         const routed = this.#route(line, progress);
         if (!routed) continue;
         if (this.#isExpired(routed.record)) this.#expiredCount++;
-        else await this.#getLoader(routed, progress).add([routed.record]);
+        else await loaders.add(routed, this.#lastRecords?.isSuperseded(lines) ?? false);
       }
-      progress.update(position, this.#written);
+      progress.update(position, loaders.written);
     }
-    for (const loader of this.#loaders.values()) await loader.flush();
-    await this.#pipeline.drain();
+    await loaders.finish();
     completeness.checkComplete();
     // An input file that has no header is not checked before the import starts. For such input, a mistyped
     // `--from-bucket` can be detected only here.
-    const wasChecked = chunks === undefined;
-    if (!wasChecked && this.#invalidCount === 0) this.#destination.targets.check(completeness);
+    if (!this.#input.needsCheck && this.#invalidCount === 0) this.#destination.targets.check(completeness);
   }
 
   /**
@@ -352,19 +387,6 @@ class Import {
     return isInvalidRecord(checked) ? checked : { record, bucket: target.bucket, policy: target.policy };
   }
 
-  #getLoader({ bucket, policy }: Routed, progress: TransferProgress): BulkLoader<ImportRecord> {
-    return getOrCreate(this.#loaders, bucket, () => {
-      const writer = new ImportWriter(this.#destination.client, bucket, policy);
-      return new BulkLoader<ImportRecord>(this.#pipeline, writer, (record, error) => {
-        this.#report(progress, record, `${error.message} (${error.code})`);
-      });
-    });
-  }
-
-  get #written(): number {
-    return [...this.#loaders.values()].reduce((sum, { written }) => sum + written, 0);
-  }
-
   #report(progress: TransferProgress, place: Place, problem: string): void {
     this.#invalidCount++;
     progress.log(`${formatPlace(place)}: ${escapeControlCharacters(problem)}`);
@@ -374,8 +396,13 @@ class Import {
     return this.#invalidCount === 0 && this.#duplicateCount === 0;
   }
 
-  #summarize(seconds: number): void {
-    const parts = [`${pluralize(this.#written, 'key')} written in ${formatSeconds(seconds)}`];
+  #summarize(loaders: ImportLoaders, seconds: number): void {
+    for (const line of formatOutcomes(loaders.reports, SKIPPED)) printDiagnostic(line);
+    const parts = [`${pluralize(loaders.written, 'key')} written in ${formatSeconds(seconds)}`];
+    const unchanged = countOutcome(loaders.reports, 'unchanged');
+    const skipped = countSkipped(loaders);
+    if (unchanged > 0) parts.push(`${pluralize(unchanged, 'key')} unchanged`);
+    if (skipped > 0) parts.push(`${pluralize(skipped, 'existing key')} skipped`);
     if (this.#expiredCount > 0) parts.push(`${pluralize(this.#expiredCount, 'expired key')} skipped`);
     printDiagnostic([...parts, ...this.#listProblems()].join(', '));
   }
@@ -389,6 +416,9 @@ class Import {
     return problems;
   }
 }
+
+const countSkipped = ({ reports }: ImportLoaders): number =>
+  SKIPPED.reduce((sum, outcome) => sum + countOutcome(reports, outcome), 0);
 
 type Place = Pick<ParsedRecord, 'number' | 'key'>;
 

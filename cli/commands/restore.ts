@@ -3,17 +3,12 @@ import { readHeader } from '../../src/backup/format/read-backup.js';
 import { openSource } from '../../src/backup/targets/locations.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { toUserName } from '../../src/model/placement/stored-names.js';
-import {
-  type CommandContext,
-  type CommandModule,
-  getArgument,
-  getTextOption,
-  usageError,
-} from '../command.js';
+import { type CommandContext, type CommandModule, getArgument, getTextOption } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatSeconds } from '../import-export/progress.js';
 import { formatName, printResult, printDiagnostic, warnIfPattern } from '../output.js';
 import { checkBuckets, checkRange, findTarget, waitUntilCaughtUp } from '../restore/check-cluster.js';
+import { getMode, MODES } from '../restore/mode.js';
 import { RestoreJob } from '../restore/restore-job.js';
 import type { RestorePlan } from '../restore/restore-plan.js';
 import { countOutcome, formatReports, summarize } from '../restore/summary.js';
@@ -32,7 +27,7 @@ export const command: CommandModule = {
       ['--allow-unsynced', 'do not wait until the peer has caught up with the other peers'],
       ['--origin-lost', 'confirm that the peers with the original writes will never join this cluster'],
     ],
-    choices: { '--mode': ['missing', 'replace'] },
+    choices: { '--mode': MODES },
     details: `Restores every bucket of the backup except the state of connectors,
       unless --bucket selects one. The values become new writes, which
       replicate to all peers. Nothing is written unless the whole backup is valid and fits the cluster. You can
@@ -94,11 +89,8 @@ export const command: CommandModule = {
 /** Checks the options, and compares the header of the backup with the cluster. */
 async function prepare(context: CommandContext): Promise<RestorePlan> {
   const { cliSession, options } = context;
-  const mode = getTextOption(context, 'mode') ?? 'missing';
+  const mode = getMode(context, 'restore');
   const prefix = getTextOption(context, 'prefix');
-  if (mode !== 'missing' && mode !== 'replace') {
-    throw usageError('restore', `--mode must be missing or replace, got ${JSON.stringify(mode)}`);
-  }
   warnIfPattern(prefix);
   const { bucket, timeoutMs } = cliSession.options;
   const client = await cliSession.connect();

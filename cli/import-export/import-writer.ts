@@ -17,12 +17,12 @@ const MAX_SET_MEMBERS_PER_CALL = 1000;
 /**
  * An empty causal context. A write with this context adds a sibling and does not replace any existing value.
  */
-const EMPTY_CONTEXT = contextToText({ dots: new VersionVector(), stamp: STAMP_ZERO });
+export const EMPTY_CONTEXT = contextToText({ dots: new VersionVector(), stamp: STAMP_ZERO });
 
-export const createImportPipeline = (retryTimeoutMs: number): CallPipeline =>
-  new CallPipeline({ maxCalls: 4, retryTimeoutMs, comparesWithStore: false });
+export const createImportPipeline = (retryTimeoutMs: number, comparesWithStore = false): CallPipeline =>
+  new CallPipeline({ maxCalls: 4, retryTimeoutMs, comparesWithStore });
 
-/** Writes imported records to one bucket, with the operations that its policy supports. */
+/** Writes imported records over the values of one bucket, with the operations that its policy supports. */
 export class ImportWriter implements BulkWriter<ImportRecord> {
   readonly maxBatchValues = 1000;
   readonly maxBatchBytes = 256 * 1024;
@@ -164,7 +164,7 @@ async function awaitAll(writes: readonly Promise<void>[]): Promise<void> {
   }
 }
 
-function parseCounter(value: ImportRecord['value']): number {
+export function parseCounter(value: ImportRecord['value']): number {
   const sum = typeof value === 'string' ? Number(value) : NaN;
   if (!Number.isInteger(sum)) throw createValueError('a counter value must be an integer', value);
   if (!Number.isSafeInteger(sum)) {

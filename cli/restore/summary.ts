@@ -30,17 +30,22 @@ export function summarize(reports: Reports): object {
 }
 
 /** Formats one line for each bucket and outcome, such as `default: 5 created: a, b, c, ...`. */
-export function formatReports(reports: Reports): string {
+export function formatOutcomes(reports: Reports, outcomes: readonly RestoreOutcome[]): string[] {
   const lines: string[] = [];
   for (const [bucket, report] of reports) {
-    for (const outcome of RESTORE_OUTCOMES) {
+    for (const outcome of outcomes) {
       const row = report[outcome];
       if (!row) continue;
       const keys = row.examples.map(formatName);
       if (row.count > keys.length) keys.push('...');
       const label = LABELS[outcome] ?? outcome;
-      lines.push(`${bucket}: ${formatNumber(row.count)} ${label}: ${keys.join(', ')}\n`);
+      lines.push(`${bucket}: ${formatNumber(row.count)} ${label}: ${keys.join(', ')}`);
     }
   }
-  return lines.join('') || 'no key matches\n';
+  return lines;
+}
+
+export function formatReports(reports: Reports): string {
+  const text = formatOutcomes(reports, RESTORE_OUTCOMES).join('\n');
+  return `${text || 'no key matches'}\n`;
 }

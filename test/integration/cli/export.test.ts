@@ -78,8 +78,8 @@ test('export and import reproduce every bucket with its metadata, even if the im
   // The import must remove the expiry from the counter `home` and add an expiry to the counter `window`.
   await target.incr('home', 1, { bucket: 'visits', ttlMs: 60_000 });
   await target.incr('window', 1, { bucket: 'visits' });
-  for (let i = 0; i < 2; i++) {
-    expect(await run(target, ['import', '-'], backup)).toMatchObject({ code: 0 });
+  for (const mode of [['--mode', 'replace'], ['--mode', 'replace'], []]) {
+    expect(await run(target, ['import', '-', ...mode], backup)).toMatchObject({ code: 0 });
     for (const bucket of ['default', 'orders', 'carts', 'visits', 'groups', 'seats']) {
       expect(await read(target, bucket)).toEqual(await read(source, bucket));
     }
@@ -131,6 +131,13 @@ test('a truncated export is rejected before the first write', async () => {
     }
   }
   expect(await countKeys(target)).toBe(0);
+});
+
+test('an import without --mode reproduces every bucket at an empty peer', async () => {
+  const target = await open();
+  expect(await run(target, ['import', '-'], backup)).toMatchObject({ code: 0 });
+  const { stdout } = await run(target, ['export', '-']);
+  expect(stdout).toBe(backup);
 });
 
 test('import reports missing buckets and policy mismatches, and writes nothing', async () => {

@@ -132,7 +132,13 @@ describe('from another machine', () => {
     expect(await expectSuccess(first.cli('token', 'list'))).toMatch(
       /^web .*carts:k\*; write default:in\/\*$/m,
     );
-    await expectSuccess(cli([...web, 'import', '-'], { input: '{"key":"in/1","value":1}' }));
+    const record = { input: '{"key":"in/1","value":1}' };
+    // To keep an existing value, the import must read it.
+    expect(await expectFailure(cli([...web, 'import', '-'], record))).toContain('--mode replace');
+    await expectSuccess(cli([...web, 'import', '-', '--mode', 'replace'], record));
+    const twoGrants = await token('two', 'read,write default:a/*', 'read,write default:b/*');
+    const records = { input: '{"key":"a/1","value":1}\n{"key":"b/1","value":1}' };
+    await expectSuccess(cli([...twoGrants, 'import', '-'], records));
     await expectSuccess(cli([...web, 'set', 'k', '1', '--bucket', 'carts']));
     const exported = await expectSuccess(cli([...web, 'export', '-', '--prefix', 'k', '--bucket', 'carts']));
     expect(extractRecords(exported)).toBe('{"bucket":"carts","key":"k","value":1}\n');

@@ -93,7 +93,7 @@ async function whileImporting(world: LoadedCluster, slot: PeerSlot, random: Rand
     JSON.stringify({ key: `i${n}`, value: `${nonce} ${n}` }),
   );
   writeFileSync(file, `${lines.join('\n')}\n`);
-  const args = ['import', file, '--bucket', IMPORTED] as const;
+  const args = ['import', file, '--bucket', IMPORTED, '--mode', 'replace'] as const;
   const interrupted = peer.cli(...args);
   await sleep(random.integer(250, 700));
   await end(world, slot);
