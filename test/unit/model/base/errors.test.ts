@@ -41,3 +41,8 @@ describe('errors', () => {
     expect(toRumeurError('text').message).toBe('text');
   });
 });
+
+test('an error without a message, as for a name whose addresses all refuse, is described by its code', () => {
+  const refused = Object.assign(new AggregateError([]), { code: 'ECONNREFUSED' });
+  expect(toRumeurError(refused).message).toBe('ECONNREFUSED');
+});
