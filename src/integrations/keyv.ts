@@ -2,11 +2,20 @@ import { checkOptionNames } from '../contract/key-value-validation.js';
 import { invalidArgument } from '../model/base/errors.js';
 import type { BucketSource, StoreOptions } from './arguments.js';
 import { toOptionalTtl } from './stores/conversions.js';
-import { ItemStore } from './stores/item-store.js';
+import { hasCode } from './stores/has-code.js';
+import { ItemStore, type TaggedItem } from './stores/item-store.js';
 import { StoreBucket } from './stores/store-bucket.js';
 
 /** Ends a namespace, as in `@keyv/redis` and in Keyv 6. */
 const SEPARATOR = '::';
+/** Marks a key that has no namespace although it contains the separator, such as an IPv6 address. */
+const NO_NAMESPACE_TAG = 'keyv:no-namespace';
+
+interface KeyvEntry {
+  readonly key: string;
+  readonly value: unknown;
+  readonly ttl?: number;
+}
 
 /**
  * A store for Keyv. Its keys have the prefix `keyv:`, and any length. TTLs require a bucket with the policy
@@ -21,9 +30,10 @@ export class RumeurKeyvStore {
   readonly opts = { dialect: 'redis', url: '' };
   readonly #items: ItemStore;
   #namespace: string | undefined;
-  #isNamespaceAssigned = false;
+  #hasInstance = false;
   #isShared = false;
   #sharingError: Error | undefined;
+  #isKeyv6 = false;
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: StoreOptions = {}) {
@@ -31,30 +41,44 @@ export class RumeurKeyvStore {
     this.#items = new ItemStore(new StoreBucket(source, options.bucket), 'keyv:');
   }
 
-  /** Keyv 5 assigns its namespace here. Keyv 6 adds its namespace to each key instead. */
+  /**
+   * Only Keyv 6 reads this property. It assigns its namespace only to a store with the bulk methods. Keyv 5
+   * must not see them, because it would then skip the application's hooks.
+   */
+  get capabilities(): undefined {
+    this.#isKeyv6 = true;
+    Object.assign(this, {
+      setMany: (entries: KeyvEntry[]) =>
+        Promise.all(entries.map(({ key, value, ttl }) => this.set(key, value, ttl))),
+      deleteMany: (keys: string[]) => Promise.all(keys.map((key) => this.delete(key))),
+    });
+    return undefined;
+  }
+
+  /** Keyv assigns its namespace here. */
   get namespace(): string {
     return this.#namespace ?? '';
   }
 
   set namespace(namespace: string | undefined) {
-    if (this.#isShared && namespace !== this.#namespace) {
-      this.#sharingError = invalidArgument(
-        'cannot clear a store that two Keyv namespaces share',
-        'create one RumeurKeyvStore for each namespace',
-      );
+    const isConflict = this.#isShared && namespace !== this.#namespace;
+    // The keys of Keyv 6 do not show which instance they belong to.
+    if (isConflict && this.#isKeyv6) throw createSharingError('use');
+    if (this.#isKeyv6) this.#sharingError = undefined;
+    if (isConflict) {
+      this.#sharingError = createSharingError('clear');
       // Keyv hides the errors of `clear` by default.
       process.emitWarning(this.#sharingError);
     }
     this.#namespace = namespace;
-    this.#isNamespaceAssigned = true;
   }
 
-  /**
-   * The store emits no events. Each Keyv instance calls this method before it assigns its namespace, so a call
-   * after an assignment reveals a second instance.
-   */
+  /** The store emits no events. Each Keyv instance calls this method before it assigns its namespace. */
   on(): this {
-    this.#isShared = this.#isNamespaceAssigned;
+    this.#isShared = this.#hasInstance;
+    this.#hasInstance = true;
+    // Keyv 6 assigns nothing if it has no namespace, and would then use that of the first instance.
+    if (this.#isKeyv6 && this.#isShared && this.#namespace) this.#sharingError = createSharingError('use');
     return this;
   }
 
@@ -78,36 +102,57 @@ export class RumeurKeyvStore {
   async set(key: string, value: unknown, ttlMs?: number) {
     // A value that has already expired still replaces the previous one.
     if (ttlMs !== undefined && ttlMs < 0) await this.delete(key);
-    else await this.#items.set(this.#toKey(key), value, toOptionalTtl(ttlMs));
+    else await this.#write(key, value, toOptionalTtl(ttlMs));
+  }
+
+  async #write(key: string, value: unknown, ttlMs: number | undefined): Promise<void> {
+    const write = (tags?: string[]): Promise<void> => this.#items.set(this.#toKey(key), value, ttlMs, tags);
+    const needsTag = !this.#namespace && key.includes(SEPARATOR);
+    if (!needsTag) return write();
+    return write([NO_NAMESPACE_TAG]).catch((error: unknown) => {
+      if (!hasCode(error, 'UNSUPPORTED_BY_POLICY')) throw error;
+      return write();
+    });
   }
 
   delete(key: string) {
     return this.#items.delete(this.#toKey(key));
   }
 
-  /** @throws `ARGUMENT_INVALID` if two namespaces share this store, because Keyv 5 does not say which one to clear */
+  /** @throws `ARGUMENT_INVALID` if two namespaces share this store, because Keyv does not say which one to clear */
   async clear() {
     if (this.#sharingError) throw this.#sharingError;
     if (this.#namespace) {
       await this.#items.clear(toPrefix(this.#namespace));
       return;
     }
-    const keys = await this.#items.listKeys('');
-    await this.#items.deleteMany(keys.filter(hasNoNamespace));
+    const keys = [];
+    for await (const item of this.#items.scan('')) {
+      if (hasNoNamespace(item)) keys.push(item.key);
+    }
+    await this.#items.deleteMany(keys);
   }
 
   async *iterator(namespace = this.#namespace) {
     const addedLength = toPrefix(this.#namespace).length;
-    for await (const { key, value } of this.#items.scan(toPrefix(namespace))) {
-      if (namespace || hasNoNamespace(key)) yield [key.slice(addedLength), value];
+    for await (const item of this.#items.scan(toPrefix(namespace))) {
+      if (namespace || hasNoNamespace(item)) yield [item.key.slice(addedLength), item.value];
     }
   }
 
   #toKey(key: string): string {
+    if (this.#isKeyv6 && this.#sharingError) throw this.#sharingError;
     return toPrefix(this.#namespace) + key;
   }
 }
 
 const toPrefix = (namespace: string | undefined): string => (namespace ? namespace + SEPARATOR : '');
 
-const hasNoNamespace = (key: string): boolean => !key.includes(SEPARATOR);
+const hasNoNamespace = ({ key, tags = [] }: TaggedItem): boolean =>
+  !key.includes(SEPARATOR) || tags.includes(NO_NAMESPACE_TAG);
+
+const createSharingError = (action: 'use' | 'clear'): Error =>
+  invalidArgument(
+    `cannot ${action} a store that two Keyv namespaces share`,
+    'create one RumeurKeyvStore for each namespace',
+  );

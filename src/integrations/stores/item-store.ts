@@ -20,6 +20,10 @@ export interface Item {
   readonly value: unknown;
 }
 
+export interface TaggedItem extends Item {
+  readonly tags: readonly string[] | undefined;
+}
+
 export class ItemStore {
   readonly bucket: StoreBucket;
   readonly #prefix: string;
@@ -44,10 +48,10 @@ export class ItemStore {
     return this.bucket.has(this.toStoredKey(key));
   }
 
-  async set(key: string, value: unknown, ttlMs: number | undefined): Promise<void> {
+  async set(key: string, value: unknown, ttlMs: number | undefined, tags?: readonly string[]): Promise<void> {
     const storedKey = this.toStoredKey(key);
     const storedValue = isHashed(storedKey) ? { key: this.#prefix + key, value } : value;
-    await this.bucket.set(storedKey, storedValue, ttlMs);
+    await this.bucket.set(storedKey, storedValue, ttlMs, tags);
   }
 
   /** Returns whether the key existed. */
@@ -81,11 +85,11 @@ export class ItemStore {
     return keys;
   }
 
-  async *scan(prefix: string): AsyncGenerator<Item> {
+  async *scan(prefix: string): AsyncGenerator<TaggedItem> {
     const bucket = await this.bucket.open();
-    for await (const { key, value } of bucket.entries(this.toRange(prefix))) {
+    for await (const { key, value, tags } of bucket.entries(this.toRange(prefix))) {
       const item = this.toItem(key, value);
-      if (item?.key.startsWith(prefix)) yield item;
+      if (item?.key.startsWith(prefix)) yield { ...item, tags };
     }
   }
 

@@ -42,8 +42,8 @@ export class StoreBucket<T = unknown> {
   readonly has: Bucket<T, T>['has'] = (...args) => this.#call((bucket) => bucket.has(...args));
   readonly incr: Bucket<T, T>['incr'] = (...args) => this.#call((bucket) => bucket.incr(...args));
 
-  async set(key: string, value: T, ttlMs?: number): Promise<void> {
-    await this.#replace([key], (bucket) => bucket.set(key, value, { ttlMs, acks: getAcks(bucket) }));
+  async set(key: string, value: T, ttlMs?: number, tags?: readonly string[]): Promise<void> {
+    await this.#replace([key], (bucket) => bucket.set(key, value, { ttlMs, tags, acks: getAcks(bucket) }));
   }
 
   /** Returns whether the key existed. After an unknown outcome, it can return false for a key that it has deleted. */

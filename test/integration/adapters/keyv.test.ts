@@ -1,4 +1,4 @@
-/** Keyv 6 adds its namespace to each key. keyv-5.test.ts covers Keyv 5, which leaves that to the store. */
+/** keyv-5.test.ts covers Keyv 5. */
 import { afterAll, expect, test } from '@jest/globals';
 import Keyv from 'keyv';
 import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
@@ -23,14 +23,37 @@ test('a value with a TTL expires in the bucket', async () => {
   expect((await peer.entry('keyv:lasting'))?.expiresAt).toBeLessThan(Date.now() + 120_000);
 });
 
-test('two namespaces can share a store, and each lists and clears only its own keys', async () => {
-  const store = new RumeurKeyvStore(peer);
-  const pages = new Keyv({ store, namespace: 'pages' });
-  const carts = new Keyv({ store, namespace: 'carts' });
+const open = (namespace: string): Keyv => new Keyv({ store: new RumeurKeyvStore(peer), namespace });
+
+test('each namespace lists and clears only its own keys', async () => {
+  const pages = open('pages');
+  const carts = open('carts');
   await pages.set('home', 1);
   await carts.set('ada', 2);
   expect(await Array.fromAsync(pages.iterator())).toEqual([['home', 1]]);
+  expect(await peer.has('keyv:pages::home')).toBe(true);
   await pages.clear();
   expect(await pages.has('home')).toBe(false);
   expect(await carts.get('ada')).toBe(2);
+});
+
+test('a Keyv without a namespace lists and clears its keys with "::", and no others', async () => {
+  const users = open('users');
+  await users.set('ada', 1);
+  await cache.clear();
+  const keys = ['::ffff:203.0.113.7', 'Users::find(7)', `long::${'x'.repeat(2000)}`];
+  await cache.setMany(keys.map((key) => ({ key, value: 1 })));
+  expect(await peer.has('keyv:Users::find(7)')).toBe(true);
+  expect(await Array.fromAsync(cache.iterator())).toEqual(keys.map((key) => [key, 1]));
+  await cache.clear();
+  expect(await cache.hasMany(keys)).not.toContain(true);
+  expect(await users.deleteMany(['ada', 'bob'])).toEqual([true, false]);
+});
+
+test('a store serves only one namespace', async () => {
+  const store = new RumeurKeyvStore(peer);
+  await new Keyv({ store, namespace: 'one' }).set('a', 1);
+  expect(await new Keyv({ store, namespace: 'one' }).get('a')).toBe(1);
+  expect(() => new Keyv({ store, namespace: 'two' })).toThrow('two Keyv namespaces share');
+  await expect(new Keyv({ store }).clear()).rejects.toThrow('two Keyv namespaces share');
 });
