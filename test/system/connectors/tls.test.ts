@@ -127,6 +127,11 @@ const TARGETS = {
     table: 't',
     url: `${toTlsUrl(postgres.url, 'postgres')}?sslmode=verify-full`,
   }),
+  'PostgreSQL with a space and a percent sign in its URL': () => ({
+    type: 'postgres',
+    table: 'unencoded',
+    url: `${toTlsUrl(postgres.url, 'postgres')}?sslmode=verify-full&application_name=100% up`,
+  }),
   Redis: () => ({ type: 'redis', url: toTlsUrl(redis.url, 'rediss', redis.tlsPort), certFile, keyFile }),
   NATS: () => ({ type: 'nats', subject: 'shop', url: toTlsUrl(nats.url, 'tls') }),
   'Redis behind a proxy': async () => ({ type: 'redis', url: await startProxy(redis.url, 'rediss') }),
