@@ -162,12 +162,12 @@ describe("a peer that shares an application's HTTP server", () => {
     .flatMap((addresses = []) => addresses)
     .find(({ internal, family }) => !internal && family === 'IPv4');
   const testWithNetwork = outer ? test : test.skip;
-  testWithNetwork('rejects other machines unless security is explicitly off', async () => {
+  testWithNetwork('asks for a token at every address, unless security is explicitly off', async () => {
     await listen();
     const peer = await share({ security: {}, dataDir: fixture.folder });
     const remoteHost = `${outer?.address}:${peer.port}`;
     expect(await fetchText(remoteHost)).toEqual([200, 'the app at /']);
-    expect(await fetchStatus(`${remoteHost}/rumeur/status`)).toBe(403);
+    expect(await fetchStatus(`${remoteHost}/rumeur/status`)).toBe(401);
     await peer.close();
     await share();
     expect(await fetchStatus(`${remoteHost}/rumeur/status`)).toBe(200);
