@@ -2,10 +2,13 @@
  * What a JWT may do, whatever its grants. It belongs to an end user, who may be hostile and may have many
  * accounts. The column `allowsJwt` of the operation table selects its operations.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { MAX_LIST } from '../../contract/limits.js';
 import type { Options } from '../../contract/shared-options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { findCallerGroup } from '../../model/base/fair-share.js';
+import type { Cell } from '../../model/cell.js';
+import { checkPrecondition, type PutOp } from '../../model/write-op.js';
 import { findTraits } from '../../contract/operations/operation-table.js';
 
 /** The `FairShare` group of all subjects. */
@@ -23,7 +26,22 @@ const forbid = (feature: string): RumeurError =>
     hint: 'make this call in your backend, with a token from `rumeur token create`',
   });
 
-const hasTags = (change: unknown): boolean => (change as Options | null | undefined)?.tags !== undefined;
+/** A change with a condition may repeat the tags of the value that it replaces. `checkKeptTags` verifies that. */
+function addsTags(change: unknown): boolean {
+  const { tags, ifVersion } = (change ?? {}) as Options;
+  return tags !== undefined && (typeof ifVersion !== 'string' || ifVersion === '*');
+}
+
+/**
+ * Checks that a write has exactly the tags of the version that it replaces.
+ * @param visible the current values of its key
+ * @throws `PRECONDITION_FAILED`, `FORBIDDEN`
+ */
+export function checkKeptTags(op: PutOp, visible: Cell): void {
+  checkPrecondition(visible, op);
+  if (!isDeepStrictEqual([...(op.tags ?? [])], [...(visible.at(-1)?.meta?.tags ?? [])]))
+    throw forbid('new tags');
+}
 
 const hasSeveralWildcards = (pattern: unknown): boolean =>
   typeof pattern === 'string' && pattern.indexOf('*') !== pattern.lastIndexOf('*');
@@ -37,7 +55,7 @@ export function findEndUserRefusal(
   if (!findTraits(name)?.allowsJwt) return forbid(`the operation "${name}"`);
   const option = FORBIDDEN_OPTIONS.find((candidate) => options[candidate] !== undefined);
   if (option) return forbid(`the option "${option}"`);
-  if (Array.isArray(firstArgument) && firstArgument.some(hasTags)) return forbid('the option "tags"');
+  if (Array.isArray(firstArgument) && firstArgument.some(addsTags)) return forbid('the option "tags"');
   // The peer matches every message against every pattern, and only a second `*` makes it search the topic.
   if (name === 'subscribe' && hasSeveralWildcards(firstArgument)) {
     return forbid('a pattern with more than one "*"');

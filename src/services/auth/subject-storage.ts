@@ -33,6 +33,7 @@ import type { Engine } from '../../runtime/engine.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
 import { measureEntries } from '../kv/reads/rows.js';
+import { checkKeptTags } from './end-user-rules.js';
 import {
   add,
   findExceeded,
@@ -99,7 +100,7 @@ export class SubjectStorage {
 
   /**
    * Runs a subject's call on the keys of a bucket that this peer serves.
-   * @throws `LIMIT_REACHED`, `MEMORY_FULL` or `OVERLOADED` for a write
+   * @throws `LIMIT_REACHED`, `MEMORY_FULL`, `OVERLOADED` or the errors of `checkKeptTags` for a write
    */
   run<R>(call: SubjectCall, start: () => MaybePromise<R>): MaybePromise<R> {
     if (call.operation.access === 'read') return start();
@@ -150,6 +151,9 @@ export class SubjectStorage {
     attempt: Attempt,
   ): Promise<R> {
     const ops = listOps(write, bucket.policy);
+    for (const op of ops as readonly PutOp[]) {
+      if (op.tags) checkKeptTags(op, filterVisible(this.#reads.reader.cell(bucket, op.key), this.#clock));
+    }
     const bytes = ops.reduce((total, op) => total + estimateOpSize(op), 0);
     const { callerId } = write.caller.auth;
     // Asking for twice the size keeps half of the space free even after one large write.

@@ -71,6 +71,16 @@ describe('a JWT with grants on everything', () => {
     expect(await call(socket, name, ...args)).toMatchObject({ error: { code: 'FORBIDDEN' } });
   });
 
+  test('may repeat the tags of the version that it replaces, but not change them', async () => {
+    const { version } = await peer.set('tagged', 1, { tags: ['t'] });
+    const write = (tags: string[], ifVersion = version): Promise<unknown> =>
+      call(socket, 'batch', [{ key: 'tagged', value: 2, tags, ifVersion }]);
+    expect(await write(['t', 'u'])).toMatchObject({ error: { code: 'FORBIDDEN' } });
+    expect(await write(['t'], '*')).toMatchObject({ error: { code: 'FORBIDDEN' } });
+    expect(await write(['t'])).toMatchObject({ ok: true });
+    expect(await write(['t'])).toMatchObject({ error: { code: 'PRECONDITION_FAILED' } });
+  });
+
   test('may subscribe with one wildcard, but not with two', async () => {
     expect(await call(socket, 'subscribe', 'a*b')).toMatchObject({ ok: true });
     expect(await call(socket, 'subscribe', 'a*b*')).toMatchObject({ error: { code: 'FORBIDDEN' } });
