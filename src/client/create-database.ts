@@ -2,6 +2,7 @@
 /** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
 import { BEFORE_CLOSE } from '../contract/before-close.js';
 import type { Admin, Bucket, Database } from '../contract/database.js';
+import { IDENTIFY } from '../contract/identify.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
 import {
   checkOptionNames,
@@ -21,7 +22,7 @@ import { createLocks } from './locks/locks.js';
 import { refuseCallbacks } from './refuse-callbacks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
-import type { BucketDefaults, StreamOptions, Message } from '../contract/types/options.js';
+import type { AbortOption, BucketDefaults, StreamOptions, Message } from '../contract/types/options.js';
 
 const toNothing = (): undefined => undefined;
 
@@ -35,8 +36,10 @@ export function createDatabase(guard: CallGuard): Database {
     return closed;
   };
   const hooks = { [BEFORE_CLOSE]: lifetime.beforeClose };
+  const identity = { [IDENTIFY]: (options: AbortOption) => guard.call('whoami', [], options) };
   return refuseCallbacks<Database>({
     ...hooks,
+    ...identity,
     ...createKeyValueStore(guard),
     ...createAdmin(guard),
     locks: refuseCallbacks(createLocks(guard)),

@@ -95,7 +95,10 @@ export class TokenSource {
 
   #limitWait(result: Promise<TokenResult>, ms: number): Promise<TokenResult> {
     return new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(this.#createFunctionError(`took more than ${ms} ms`)), ms);
+      const problem = `took more than ${ms} ms`;
+      const giveUp = (): void =>
+        resolve(this.#createFunctionError(problem, new DOMException(problem, 'TimeoutError')));
+      const timer = setTimeout(giveUp, ms);
       // The timer must not keep a process alive whose client has closed. In a browser, it is a number.
       if (this.#isOpen && typeof timer === 'object') timer.unref();
       void result.then(resolve).then(() => clearTimeout(timer));

@@ -9,16 +9,19 @@ export interface Channel<Message> {
 
 type LockOptions = { readonly steal: true } | { readonly signal: AbortSignal };
 
-interface Browser extends Pick<EventTarget, 'addEventListener'> {
+type Listenable = Pick<EventTarget, 'addEventListener'>;
+
+/** Node.js lacks the optional parts, and runs the unit tests of applications with `fake-indexeddb`. */
+interface Browser extends Partial<Listenable> {
   readonly indexedDB?: unknown;
   /** A worker has no document. */
-  readonly document?: { readonly hidden: boolean };
+  readonly document?: Listenable & { readonly hidden: boolean };
   readonly navigator: {
     readonly locks: { request(name: string, options: LockOptions, hold: () => unknown): Promise<unknown> };
     readonly storage?: { readonly persist?: () => Promise<boolean> };
   };
   readonly BroadcastChannel: new <Message>(name: string) => Channel<Message>;
-  reportError(error: unknown): void;
+  reportError?(error: unknown): void;
 }
 
 export const browser = globalThis as unknown as Browser;
@@ -36,6 +39,17 @@ export function checkBrowser(): void {
       hint: 'serve the page over HTTPS, or from localhost',
     });
   }
+}
+
+/** Reports an error as uncaught, without ending the caller. */
+export function reportError(error: unknown): void {
+  if (browser.reportError) {
+    browser.reportError(error);
+    return;
+  }
+  queueMicrotask(() => {
+    throw error;
+  });
 }
 
 /** Asks the browser not to evict the data of this site. Firefox asks the user, so the answer can take any time. */

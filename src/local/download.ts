@@ -1,16 +1,23 @@
 /** Copies the change feed of the prefix into the store. Only the feed settles a pending write. */
-import type { Database } from '../client/connect.js';
+import type { Database, PeerChange } from '../client/connect.js';
 import { RumeurError } from '../client/connect-browser.js';
-import { getReceiptKey, hasRejections, isUserKey, settleWrites } from './receipt.js';
-import { buildPages, type Edit, listKeys, type Row, type State } from './records.js';
+import type { Owner } from './owner.js';
+import { getReceiptKey, hasRejections, isUserKey } from './receipt.js';
+import { type Edit, listKeys, type Row, type State, toRowOptions } from './records.js';
+import { settle } from './settle.js';
 import type { Store } from './store.js';
+import type { Resolve } from './types.js';
 
 export interface DownloadOptions {
   readonly db: Database;
   readonly store: Store;
   readonly bucket: string;
   readonly prefix: string;
+  readonly resolve: Resolve;
+  readonly owner: Owner;
   readonly signal: AbortSignal;
+  /** Whether the rows differ from the peers', although the feed has caught up. */
+  readonly hasDiverged: () => boolean;
   /** The rows are current. */
   readonly onLive: () => void;
   /** The feed has lost its connection, and resumes by itself. */
@@ -21,22 +28,23 @@ export interface DownloadOptions {
 type StagedRows = Map<string, Row | undefined>;
 
 /**
- * Resolves if the stored cursor is no longer that of this download: another tab has moved it, or the browser has
- * evicted the data.
- * @throws the errors of the client and of the store
+ * - `cursor`: the feed continues from the stored cursor.
+ * - `start`: the feed delivers everything, and then replaces all rows at once.
+ * - `loss`: like `start`, but the peers may have lost writes, so the device lists the values that it replaces.
+ */
+type Start = 'cursor' | 'start' | 'loss';
+
+/**
+ * Resolves if the download must start again on a new connection, as when another tab has moved the stored cursor,
+ * or the browser has evicted the data.
+ * @throws the errors of the client, of the store and of `Owner.check`
  */
 export async function download(options: DownloadOptions): Promise<void> {
+  const { db, store, owner, signal } = options;
   await checkLeaderBucket(options);
-  const { cursor } = options.store.meta;
-  try {
-    await follow(options, cursor);
-  } catch (error) {
-    const { code } = error as RumeurError;
-    // A peer reports a cursor of another format as an invalid argument.
-    const isCursorUnusable = code === 'CURSOR_EXPIRED' || code === 'ARGUMENT_INVALID';
-    if (!isCursorUnusable) throw error;
-    await follow(options, undefined);
-  }
+  await owner.check(db, signal);
+  let start: Start | undefined = store.meta.cursor === undefined ? 'start' : 'cursor';
+  while (start !== undefined) start = await follow(options, start);
 }
 
 /** Only a leader bucket serves a linearizable read. After it, the client starts no feed at a peer that is behind. */
@@ -53,51 +61,87 @@ async function checkLeaderBucket({ db, store, bucket, prefix, signal }: Download
   }
 }
 
-/** @param since `undefined` downloads everything, and then replaces all rows at once */
-async function follow(options: DownloadOptions, since: string | undefined): Promise<void> {
-  const { db, store, bucket, prefix, signal, onLive, onOutage } = options;
+/** Returns where the next feed must start, or `undefined` if the download must start again. */
+async function follow(options: DownloadOptions, start: Start): Promise<Start | undefined> {
+  const { db, store, owner, bucket, prefix, signal, onLive, onOutage } = options;
   const staged: StagedRows = new Map();
   let storedCursor = store.meta.cursor;
   let hasCaughtUp = false;
-  if (since === undefined) {
+  let hasDisconnected = false;
+  let isOwnerChecked = true;
+  let isLoss = start === 'loss';
+  if (start !== 'cursor') {
     for (const key of listKeys(store.pages)) staged.set(key, undefined);
   }
   const onStatus = (status: string, error?: RumeurError): void => {
     if (status !== 'disconnected') return;
     hasCaughtUp = false;
+    hasDisconnected = true;
+    // The client may reconnect with another token.
+    isOwnerChecked = false;
     onOutage(error);
   };
-  for await (const item of db.changes({ bucket, prefix, since: since ?? 'start', signal, onStatus })) {
-    if (item.upToDate) hasCaughtUp = true;
-    else staged.set(item.key, 'value' in item ? { value: item.value, version: item.version } : undefined);
-    // A backlog mixes older and newer values, and only a cursor ends an atomic batch.
-    if (!hasCaughtUp || item.cursor === undefined) continue;
-    const isStored = await storeRows(options, staged, storedCursor, item.cursor);
-    if (!isStored) return;
-    storedCursor = item.cursor;
-    staged.clear();
-    onLive();
+  const since = start === 'cursor' ? storedCursor : 'start';
+  try {
+    for await (const item of db.changes({ bucket, prefix, since, signal, onStatus })) {
+      if (item.upToDate) hasCaughtUp = true;
+      else staged.set(item.key, toRow(item));
+      // A backlog mixes older and newer values, and only a cursor ends an atomic batch.
+      if (!hasCaughtUp || item.cursor === undefined) continue;
+      if (!isOwnerChecked) await owner.check(db, signal);
+      isOwnerChecked = true;
+      const isStored = await storeRows(options, staged, { from: storedCursor, to: item.cursor, isLoss });
+      if (!isStored) return undefined;
+      if (start === 'cursor' && options.hasDiverged()) return 'loss';
+      storedCursor = item.cursor;
+      isLoss = false;
+      staged.clear();
+      onLive();
+    }
+  } catch (error) {
+    if (start !== 'cursor') throw error;
+    const restart = chooseRestart(error as RumeurError);
+    // After a failover, the peer may only be behind. A new connection tells, because it starts with a read.
+    return hasDisconnected ? undefined : restart;
   }
   throw new RumeurError('PEER_UNREACHABLE', 'the client of the local copy was closed');
 }
 
+function toRow(change: PeerChange): Row | undefined {
+  if (change.value === undefined) return undefined;
+  return { value: change.value, version: change.version, options: toRowOptions(change) };
+}
+
+/** @throws the error, unless it says that the cursor is unusable */
+function chooseRestart(error: RumeurError): Start {
+  // A peer reports a cursor that it cannot read as an invalid argument.
+  if (error.code !== 'CURSOR_EXPIRED' && error.code !== 'ARGUMENT_INVALID') throw error;
+  // Only this reason says that the peers have everything that the device has seen.
+  return error.details?.['reason'] === 'collected' ? 'start' : 'loss';
+}
+
+interface Step {
+  readonly from: string | undefined;
+  readonly to: string;
+  readonly isLoss: boolean;
+}
+
 /** Stores the rows, settles the writes and moves the cursor in one commit, unless the cursor is not `from`. */
 async function storeRows(
-  { store, prefix }: DownloadOptions,
-  staged: StagedRows,
-  from: string | undefined,
-  to: string,
+  { store, prefix, resolve }: DownloadOptions,
+  rows: StagedRows,
+  { from, to, isLoss }: Step,
 ): Promise<boolean> {
   // This tab may not know the id of its device yet, so it considers every receipt.
-  const rejects = [...staged].some(([key, row]) => !isUserKey(prefix, key) && hasRejections(row?.value));
+  const rejects = [...rows].some(([key, row]) => !isUserKey(prefix, key) && hasRejections(row?.value));
+  const loss = isLoss ? { now: Date.now(), createId: () => crypto.randomUUID() } : undefined;
   let isExpected = false;
   const buildEdit = (state: State): Edit | undefined => {
     isExpected = state.meta.cursor === from;
     if (!isExpected) return undefined;
-    const receipt = staged.get(getReceiptKey(prefix, state))?.value;
-    return { ...settleWrites(state, receipt), pages: buildPages(state.pages, staged), meta: { cursor: to } };
+    return { ...settle(state, { prefix, resolve, rows, loss }), meta: { cursor: to } };
   };
   // The next upload replaces the receipt, so a rejection must first survive a power loss.
-  await store.commit(buildEdit, rejects ? 'strict' : 'relaxed');
+  await store.commitOrKeep(buildEdit, rejects ? 'strict' : 'relaxed');
   return isExpected;
 }

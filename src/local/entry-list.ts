@@ -1,4 +1,5 @@
 import { freezeDeeply, isEqual } from './json.js';
+import { OlderCopies } from './older-copies.js';
 import { isUserKey } from './receipt.js';
 import type { Pages, Write } from './records.js';
 import { Replay } from './replay.js';
@@ -10,6 +11,7 @@ const compareKeys = (a: Entry, b: Entry): number => (a.key < b.key ? -1 : 1);
 
 /** The entries that a device shows: the confirmed rows, with the pending writes replayed on top. */
 export class EntryList {
+  readonly olderCopies = new OlderCopies();
   readonly #prefix: string;
   readonly #resolve: Resolve;
   #replay: Replay;
@@ -35,7 +37,7 @@ export class EntryList {
         this.#replay.apply(write);
       } catch {
         // `resolve` has failed, which the upload reports. The write is still pending, so it must stay visible.
-        this.#replay.overwrite(write);
+        this.#replay.force(write);
       }
       for (const { key } of write.changes) this.#dirtyKeys.add(key);
     }
@@ -62,6 +64,7 @@ export class EntryList {
     if (!isUserKey(this.#prefix, key)) return undefined;
     const value = this.#replay.get(key);
     freezeDeeply(value);
+    this.olderCopies.recordRead(key, value);
     return value;
   }
 

@@ -1,6 +1,6 @@
 /**
  * `rumeur/local`: a copy of one prefix of a leader bucket, which a web page reads and writes without a network.
- * It is a client, not a replica, and uses only the public API of `rumeur/client`.
+ * It is a client, not a replica, and uses only the public API of `rumeur/client` and `whoami`.
  *
  * The design follows Replicache. A device stores the confirmed rows and a queue of writes, and shows the rows with
  * the queue replayed on top. An upload is the same replay, sent as one conditional batch. Read `merge.ts` and

@@ -1,14 +1,16 @@
 import { RumeurError } from '../client/connect-browser.js';
-import { browser, requestPersistence } from './browser.js';
+import { reportError, requestPersistence } from './browser.js';
 import { EntryList } from './entry-list.js';
 import { freezeDeeply } from './json.js';
 import { acceptIfEqual } from './merge.js';
-import { type Edit, listPending, type State, type StoredWrite, type Write } from './records.js';
+import { Owner } from './owner.js';
+import { type Change, type Edit, listPending, type State, type StoredWrite, type Write } from './records.js';
+import { releaseReceipt } from './release-receipt.js';
 import { createClosedError, Store } from './store.js';
 import type { SyncStatus } from './sync.js';
 import { TabElection } from './tab-election.js';
 import type { LocalOptions, LocalSnapshot, LocalStatus, RejectedWrite, Resolve } from './types.js';
-import { checkFields, createArgumentError, parseChanges } from './validation.js';
+import { checkFields, createArgumentError, type ParsedChange, parseChanges } from './validation.js';
 import { Waiter } from './waiter.js';
 
 /** The pending and the rejected writes together. Each tab keeps them in memory. */
@@ -26,10 +28,15 @@ export class LocalCopy {
   readonly #listeners = new Set<() => void>();
   /** The writes that are on their way to the disk. They show at once, so the next write builds on them. */
   readonly #unsaved = new Set<Write>();
+  /** The writes that the browser has deleted. The user may have asked for that, so they are not stored again. */
+  readonly #evicted = new Map<string, StoredWrite>();
+  /** The keys that the application has read with `get` since it last yielded. */
+  readonly #justRead = new Set<string>();
   #election: TabElection | undefined;
   #sync: SyncStatus = { isLive: false, error: undefined };
   #isPersistent: boolean | undefined;
   #isClosed = false;
+  #isReceiptGone = false;
   #pendingCount = 0;
   #rejected: readonly RejectedWrite<unknown>[] = [];
   #snapshot: Snapshot | undefined;
@@ -43,7 +50,10 @@ export class LocalCopy {
     this.#entries = new EntryList(prefix, resolve);
     this.#store = new Store(this.#name, {
       onChange: () => this.#update(),
-      onErase: () => void this.close().then(() => this.#store.forget()),
+      onEvict: (writes) => {
+        for (const write of writes) this.#evicted.set(write.id, { code: 'EVICTED', ...write });
+      },
+      onErase: () => void this.close().then(() => this.#forget()),
     });
   }
 
@@ -56,11 +66,16 @@ export class LocalCopy {
       await this.close();
       throw error;
     }
+    const owner = new Owner(this.#options, this.#store);
     this.#election = new TabElection(this.#name, {
       ...this.#options,
       store: this.#store,
       waiter: this.#waiter,
-      onStatus: (status) => this.#setSyncStatus(status),
+      owner,
+      onStatus: (status) => {
+        if (status.error) owner.noteFailure();
+        this.#setSyncStatus(status);
+      },
     });
     void requestPersistence().then((isPersistent) => {
       this.#isPersistent = isPersistent;
@@ -68,7 +83,12 @@ export class LocalCopy {
     });
   }
 
-  readonly get = (key: unknown): unknown => (typeof key === 'string' ? this.#entries.get(key) : undefined);
+  readonly get = (key: unknown): unknown => {
+    if (typeof key !== 'string') return undefined;
+    if (this.#justRead.size === 0) queueMicrotask(() => this.#justRead.clear());
+    this.#justRead.add(key);
+    return this.#entries.get(key);
+  };
 
   readonly getSnapshot = (): Snapshot => {
     const next: Snapshot = {
@@ -92,28 +112,33 @@ export class LocalCopy {
       try {
         listener();
       } catch (error) {
-        browser.reportError(error);
+        reportError(error);
       }
     };
     this.#listeners.add(notify);
     return () => void this.#listeners.delete(notify);
   };
 
-  readonly set = (key: string, value: unknown, ...rest: unknown[]): Promise<string> =>
-    this.batch([{ key, value }], ...rest);
+  readonly set = async (key: string, value: unknown, options: unknown = {}): Promise<string> => {
+    checkFields(options, 'the options', ['base']);
+    return this.batch([{ ...options, key, value }]);
+  };
 
-  readonly delete = (key: string, ...rest: unknown[]): Promise<string> =>
-    this.batch([{ key, deleted: true }], ...rest);
+  readonly delete = async (key: string, options: unknown = {}): Promise<string> => {
+    checkFields(options, 'the options', ['base']);
+    return this.batch([{ ...options, key, deleted: true }]);
+  };
 
   readonly batch = async (changes: unknown, options?: unknown): Promise<string> => {
     if (this.#isClosed) throw createClosedError();
     // An option of the client, such as `ttlMs`, would have no effect.
-    if (options !== undefined) throw createArgumentError('a local write takes no options');
-    const values = parseChanges(this.#options.prefix, changes);
+    if (options !== undefined) throw createArgumentError('a local batch takes no options');
+    const parsed = parseChanges(this.#options.prefix, changes);
     const write: Write = {
       id: crypto.randomUUID(),
-      changes: [...values].map(([key, value]) => ({ key, base: this.get(key), value })),
+      changes: [...parsed].map(([key, change]) => this.#addBase(key, change)),
     };
+    for (const key of parsed.keys()) this.#entries.olderCopies.recordWrite(key);
     // A listener may write too, and its write must follow this one in the queue.
     const saved = this.#store.commit((state) => appendWrite(state, write), 'strict');
     this.#unsaved.add(write);
@@ -127,8 +152,12 @@ export class LocalCopy {
     }
   };
 
-  readonly dismiss = (id: string): Promise<void> =>
-    this.#store.commit(({ writes }) => (writes.get(id)?.code ? { deletedWrites: [id] } : undefined));
+  readonly dismiss = async (id: string): Promise<void> => {
+    await this.#store.commitOrKeep(({ writes }) =>
+      writes.get(id)?.code ? { deletedWrites: [id] } : undefined,
+    );
+    if (this.#evicted.delete(id)) this.#update();
+  };
 
   readonly close = async (options: unknown = {}): Promise<void> => {
     checkFields(options, 'the options', ['erase']);
@@ -137,9 +166,28 @@ export class LocalCopy {
     this.#notify();
     await this.#store.close();
     if (options['erase'] !== true) return;
-    this.#store.forget();
+    const { pages, writes, meta } = this.#store;
+    this.#forget();
     await this.#store.erase();
+    const state = { pages, writes, meta };
+    const erased = { name: this.#name, state, wasLive: this.#sync.isLive };
+    this.#isReceiptGone ||= await releaseReceipt(this.#options, erased);
   };
+
+  #forget(): void {
+    this.#evicted.clear();
+    this.#store.forget();
+  }
+
+  #addBase(key: string, change: ParsedChange): Change {
+    const { value } = change;
+    if ('base' in change) return { key, base: change.base, value };
+    const base = this.#entries.get(key);
+    const unseen = this.#justRead.has(key)
+      ? []
+      : this.#entries.olderCopies.listRevertedFields(key, base, value);
+    return unseen.length === 0 ? { key, base, value } : { key, base, value, unseen };
+  }
 
   #getStatus(): LocalStatus {
     if (this.#isClosed) return 'closed';
@@ -161,7 +209,8 @@ export class LocalCopy {
     const pending = [...listPending(this.#store), ...unsaved];
     this.#pendingCount = pending.length;
     this.#entries.update(pages, pending);
-    const rejected = [...writes.values()].filter(({ code }) => code !== undefined);
+    const stored = [...writes.values()].filter(({ code }) => code !== undefined);
+    const rejected = [...this.#evicted.values(), ...stored.sort((a, b) => a.seq - b.seq)];
     const isSame =
       rejected.length === this.#rejected.length &&
       rejected.every(({ id }, i) => id === this.#rejected[i]?.id);

@@ -4,7 +4,7 @@
  */
 import { RumeurError } from '../client/connect-browser.js';
 import { copyJson, getField, isEqual, isRecord } from './json.js';
-import type { Change } from './records.js';
+import { type Change, WHOLE } from './records.js';
 import { CONFLICT, type Conflict, type Resolve } from './types.js';
 
 export const acceptIfEqual: Resolve = ({ mine, theirs }) => (isEqual(mine, theirs) ? mine : CONFLICT);
@@ -20,18 +20,25 @@ interface Versions {
  * @returns the new value, or `CONFLICT`
  * @throws `ARGUMENT_INVALID` if `resolve` throws, or returns something that is not JSON
  */
-export function merge({ key, base, value: mine }: Change, theirs: unknown, resolve: Resolve): unknown {
+export function merge(change: Change, theirs: unknown, resolve: Resolve): unknown {
+  const { key, base, value: mine, unseen = [] } = change;
+  const hasSeen = (field: string | undefined, versions: Versions): boolean => {
+    if (!isEqual(versions.base, versions.theirs)) return false;
+    // An absent value has nothing that a write could replace.
+    if (versions.theirs === undefined) return true;
+    return field === undefined ? unseen.length === 0 : !unseen.includes(field);
+  };
   const mergeValue = (field: string | undefined, versions: Versions): unknown => {
-    if (isEqual(versions.base, versions.theirs)) return versions.mine;
+    if (hasSeen(field, versions)) return versions.mine;
     if (isEqual(versions.base, versions.mine)) return versions.theirs;
     return callResolve(resolve, { key, field, ...versions } as Conflict);
   };
-  if (isEqual(base, theirs)) return mine;
+  if (hasSeen(undefined, { base, mine, theirs })) return mine;
   if (isEqual(base, mine)) return theirs;
   if (mine === undefined && theirs === undefined) return undefined;
   // An edit never brings back a deleted key, and a delete never removes an unseen edit.
   if (mine === undefined || theirs === undefined) return CONFLICT;
-  if (!isRecord(base) || !isRecord(mine) || !isRecord(theirs)) {
+  if (!isRecord(base) || !isRecord(mine) || !isRecord(theirs) || unseen.includes(WHOLE)) {
     return mergeValue(undefined, { base, mine, theirs });
   }
 

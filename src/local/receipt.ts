@@ -4,14 +4,14 @@
  * whichever tab sends it, and however often.
  */
 import { isRecord } from './json.js';
-import { type Edit, listPending, type RejectionCode, type State, type StoredWrite } from './records.js';
+import type { RejectionCode, State, StoredWrite } from './records.js';
 
 const RECEIPTS = '~receipt/';
 
 export interface Receipt {
   /** The id of the last write that the upload has settled. */
   readonly last: string;
-  /** The rejected writes of that upload, by id. */
+  /** The rejected writes of that upload, and the earlier ones whose rejection the device could not store, by id. */
   readonly rejected: Readonly<Record<string, RejectionCode>>;
 }
 
@@ -24,18 +24,13 @@ export const isUserKey = (prefix: string, key: string): boolean =>
 export const hasRejections = (receipt: unknown): boolean =>
   isRecord(receipt) && Object.keys(receipt['rejected'] ?? {}).length > 0;
 
-/** Removes the pending writes that a receipt covers, and marks the rejected ones. */
-export function settleWrites(state: State, receipt: unknown): Edit {
-  if (!isRecord(receipt)) return {};
+/** Returns the pending writes that a receipt covers. The rejected ones have their code. */
+export function listSettled(pending: readonly StoredWrite[], receipt: unknown): StoredWrite[] {
+  if (!isRecord(receipt)) return [];
   const { last, rejected } = receipt as Partial<Receipt>;
-  const pending = listPending(state);
   const settled = pending.slice(0, pending.findIndex(({ id }) => id === last) + 1);
-  const writes: StoredWrite[] = [];
-  const deletedWrites: string[] = [];
-  for (const write of settled) {
+  return settled.map((write) => {
     const code = rejected?.[write.id];
-    if (code === undefined) deletedWrites.push(write.id);
-    else writes.push({ ...write, code });
-  }
-  return { writes, deletedWrites };
+    return code === undefined ? write : { ...write, code };
+  });
 }

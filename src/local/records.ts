@@ -1,21 +1,39 @@
-/** What a device stores. A change of these shapes needs a new `FORMAT_VERSION` in `store.ts`. */
+/**
+ * What a device stores. Tabs of two releases may share it, so these shapes may only gain optional fields. Any other
+ * change needs a new `FORMAT_VERSION` in `store.ts`.
+ */
+import { isEqual } from './json.js';
 import type { RejectedWrite } from './types.js';
+
+/** What an edit of a value must repeat, because a write replaces it too. */
+export interface RowOptions {
+  readonly expiresAt?: number | undefined;
+  readonly tags?: readonly string[] | undefined;
+}
 
 /** A value that the peers have confirmed. */
 export interface Row {
   readonly value: unknown;
   readonly version: string;
+  /** Absent if they are unknown, as in a row that release 0.1.0 has stored. */
+  readonly options?: RowOptions;
 }
 
 /** The rows whose keys share a hash. A page is replaced, and never changed. */
 export type Page = ReadonlyMap<string, Row>;
 export type Pages = ReadonlyMap<number, Page>;
 
+export const WHOLE = null;
+/** The name of a top-level field, or the whole value. */
+export type Part = string | typeof WHOLE;
+
 export interface Change {
   readonly key: string;
   /** The value that the author saw. `undefined` means absent, also for `value`. */
   readonly base: unknown;
   readonly value: unknown;
+  /** The parts of `base` that the author has not seen at the peers, even if the peers have an equal value. */
+  readonly unseen?: readonly Part[];
 }
 
 export type RejectionCode = RejectedWrite['code'];
@@ -39,6 +57,8 @@ export interface Meta {
   readonly device?: string;
   /** The `seq` of the latest write. */
   readonly lastSeq?: number;
+  /** The subject or the name of the owner's token. Absent until the copy has synced with a token. */
+  readonly user?: string;
 }
 
 export interface State {
@@ -76,13 +96,33 @@ export function buildPages(pages: Pages, rows: Iterable<readonly [string, Row | 
   const changed = new Map<number, Map<string, Row>>();
   for (const [key, row] of rows) {
     const number = getPageNumber(key);
-    if (pages.get(number)?.get(key)?.version === row?.version) continue;
+    // A bucket that has lost its history may use a version again.
+    if (isEqual(pages.get(number)?.get(key), row)) continue;
     const page = changed.get(number) ?? new Map(pages.get(number));
     changed.set(number, page);
     if (row) page.set(key, row);
     else page.delete(key);
   }
   return changed;
+}
+
+export const toRowOptions = ({ expiresAt, tags }: RowOptions): RowOptions => ({
+  ...(expiresAt !== undefined && { expiresAt }),
+  ...(tags && { tags }),
+});
+
+/** Returns one edit with the effect of both. */
+export function combineEdits(first: Edit, second: Edit): Edit {
+  const writes = new Map(
+    [...(first.writes ?? []), ...(second.writes ?? [])].map((write) => [write.id, write]),
+  );
+  for (const id of second.deletedWrites ?? []) writes.delete(id);
+  return {
+    pages: new Map([...(first.pages ?? []), ...(second.pages ?? [])]),
+    writes: [...writes.values()],
+    deletedWrites: [...(first.deletedWrites ?? []), ...(second.deletedWrites ?? [])],
+    meta: { ...first.meta, ...second.meta },
+  };
 }
 
 export const listPending = ({ writes }: State): StoredWrite[] =>

@@ -1,3 +1,4 @@
+import { Claims } from './claims.js';
 import { merge } from './merge.js';
 import { getRow, type Pages, type Write } from './records.js';
 import { CONFLICT, type Resolve } from './types.js';
@@ -7,6 +8,9 @@ export class Replay {
   readonly pages: Pages;
   /** The new value of each written key. `undefined` is a delete. */
   readonly values = new Map<string, unknown>();
+  /** The keys that a write has deleted, even if a later one has created them again. */
+  readonly deletedKeys = new Set<string>();
+  readonly claims = new Claims();
   readonly #resolve: Resolve;
 
   constructor(pages: Pages, resolve: Resolve) {
@@ -23,15 +27,44 @@ export class Replay {
    * @returns false if the write has a conflict
    * @throws the error of `merge`
    */
-  apply({ changes }: Write): boolean {
-    const merged = changes.map((change) => merge(change, this.get(change.key), this.#resolve));
-    if (merged.includes(CONFLICT)) return false;
-    for (const [i, { key }] of changes.entries()) this.values.set(key, merged[i]);
-    return true;
+  apply(write: Write): boolean {
+    const merged = this.#merge(write);
+    if (merged) this.#store(write, merged);
+    else this.reject(write);
+    return merged !== undefined;
   }
 
-  /** Applies a write without merging it. */
-  overwrite({ changes }: Write): void {
-    for (const { key, value } of changes) this.values.set(key, value);
+  /** Applies a write, without merging it if it has a conflict or `resolve` fails. */
+  force(write: Write): void {
+    const unmerged = write.changes.map(({ value }) => value);
+    try {
+      this.#store(write, this.#merge(write) ?? unmerged);
+    } catch {
+      this.#store(write, unmerged);
+    }
+  }
+
+  /** Skips a write. Later writes may build on it. */
+  reject({ changes }: Write): void {
+    for (const change of changes) {
+      const current = this.get(change.key);
+      this.claims.record(this.claims.mark(change), current, current);
+    }
+  }
+
+  /** Returns the new value for each change, or `undefined` for a conflict. */
+  #merge({ changes }: Write): unknown[] | undefined {
+    const merged = changes.map((change) =>
+      merge(this.claims.mark(change), this.get(change.key), this.#resolve),
+    );
+    return merged.includes(CONFLICT) ? undefined : merged;
+  }
+
+  #store({ changes }: Write, values: readonly unknown[]): void {
+    for (const [i, change] of changes.entries()) {
+      this.claims.record(this.claims.mark(change), this.get(change.key), values[i]);
+      this.values.set(change.key, values[i]);
+      if (values[i] === undefined) this.deletedKeys.add(change.key);
+    }
   }
 }

@@ -2,11 +2,23 @@
  * The state of a device in IndexedDB, with a mirror in the memory of each tab. Each commit stores a new random
  * *revision*. A tab whose revision is not the stored one has missed a commit, and reads everything again. The
  * messages between the tabs only save that work.
+ *
+ * While the storage is full, the mirror of the tab that syncs is ahead of it by an *unstored* edit. The peers have
+ * everything in that edit, so the tab may drop it at any time, and download it again.
  */
 import { type DBSchema, deleteDB, type IDBPDatabase, type IDBPTransaction, openDB } from 'idb';
 import { RumeurError } from '../client/connect-browser.js';
 import { browser, type Channel } from './browser.js';
-import type { Edit, Meta, Page, Pages, State, StoredWrite } from './records.js';
+import { FreezeGuard } from './freeze-guard.js';
+import {
+  combineEdits,
+  type Edit,
+  type Meta,
+  type Page,
+  type Pages,
+  type State,
+  type StoredWrite,
+} from './records.js';
 
 /** The version of the IndexedDB database. A browser refuses to open a database of a later version. */
 const FORMAT_VERSION = 1;
@@ -22,7 +34,7 @@ interface Schema extends DBSchema {
 }
 
 type Connection = IDBPDatabase<Schema> & { close(): void };
-type Transaction = IDBPTransaction<Schema, typeof TABLES, 'readwrite'>;
+type Transaction = IDBPTransaction<Schema, typeof TABLES, 'readwrite'> & { abort(): void; commit(): void };
 /** `strict` flushes to the disk. `relaxed` can lose the latest commits in a power loss. */
 type Durability = 'strict' | 'relaxed';
 /** Returns `undefined` to change nothing. It runs again if its transaction is retried. */
@@ -34,19 +46,31 @@ interface Commit {
   readonly edit: Edit;
 }
 
+interface Unstored {
+  readonly edit: Edit;
+  readonly error: RumeurError;
+  /** The newest write that the edit deletes. A receipt settles the earlier ones only while this one is stored. */
+  readonly lastDeleted: StoredWrite | undefined;
+}
+
 interface StoreListener {
   onChange(): void;
+  /** The browser has deleted the data, which had these writes. */
+  onEvict(writes: readonly StoredWrite[]): void;
   /** Another tab deletes the data. */
   onErase(): void;
 }
 
 const ignore = (): void => undefined;
+const NO_LISTENER: StoreListener = { onChange: ignore, onEvict: ignore, onErase: ignore };
 
 export class Store implements State {
   pages: Pages = new Map();
   writes = new Map<string, StoredWrite>();
   meta: Meta = {};
+  unstored: Unstored | undefined;
   #revision: string | undefined;
+  readonly #freezeGuard = new FreezeGuard();
   readonly #name: string;
   readonly #listener: StoreListener;
   readonly #channel: Channel<Commit | 'erase'>;
@@ -55,7 +79,7 @@ export class Store implements State {
   #queue: Promise<void> = Promise.resolve();
   #isClosed = false;
 
-  constructor(name: string, listener: StoreListener) {
+  constructor(name: string, listener = NO_LISTENER) {
     this.#name = name;
     this.#listener = listener;
     this.#channel = new browser.BroadcastChannel(name);
@@ -74,6 +98,18 @@ export class Store implements State {
     return this.#enqueue(() => this.#transact(buildEdit, durability));
   }
 
+  /**
+   * Like `commit`, for an edit that must not wait for room. If the storage is full, the edit stays in the mirror,
+   * and the next call stores it too.
+   */
+  commitOrKeep(buildEdit: BuildEdit, durability: Durability = 'relaxed'): Promise<void> {
+    return this.#enqueue(async () => {
+      if (await this.#storeOrKeep(buildEdit, durability)) return;
+      const hasMadeRoom = await this.#deleteSettledWrites();
+      if (hasMadeRoom) await this.#storeOrKeep(() => ({}), durability);
+    });
+  }
+
   /** Reads the commits that this tab has missed. */
   refresh(): Promise<void> {
     return this.commit(() => undefined);
@@ -84,6 +120,7 @@ export class Store implements State {
     this.#isClosed = true;
     await this.#queue;
     this.#channel.close();
+    this.#freezeGuard.close();
     await this.#disconnect();
   }
 
@@ -116,8 +153,68 @@ export class Store implements State {
 
   async #receive(commit: Commit): Promise<void> {
     if (commit.revision === this.#revision) return;
+    if (this.unstored) {
+      this.unstored = undefined;
+      // No stored state has this revision, so the next transaction reads everything again.
+      this.#revision = crypto.randomUUID();
+    }
     if (commit.previousRevision === this.#revision) this.#apply(commit);
     else await this.#transact(() => undefined, 'relaxed');
+  }
+
+  /** Returns false if the storage is full. */
+  async #storeOrKeep(buildEdit: BuildEdit, durability: Durability): Promise<boolean> {
+    let edit: Edit | undefined;
+    const buildWholeEdit = (state: State): Edit | undefined => {
+      edit = buildEdit(state);
+      return edit && this.unstored ? combineEdits(this.unstored.edit, edit) : edit;
+    };
+    try {
+      await this.#transact(buildWholeEdit, durability);
+      if (edit) this.unstored = undefined;
+      return true;
+    } catch (error) {
+      if (!edit || (error as RumeurError).code !== 'DISK_FULL') throw error;
+      this.#keep(edit, error as RumeurError);
+      return false;
+    }
+  }
+
+  #keep(edit: Edit, error: RumeurError): void {
+    let lastDeleted = this.unstored?.lastDeleted;
+    for (const id of edit.deletedWrites ?? []) {
+      const write = this.writes.get(id);
+      if (write && write.seq > (lastDeleted?.seq ?? 0)) lastDeleted = write;
+    }
+    this.unstored = { edit: combineEdits(this.unstored?.edit ?? {}, edit), error, lastDeleted };
+    this.#apply({ revision: this.#revision, edit });
+  }
+
+  /** A full storage accepts a transaction that only deletes. Returns whether this one has deleted anything. */
+  async #deleteSettledWrites(): Promise<boolean> {
+    const { unstored } = this;
+    if (!unstored) return false;
+    const { writes = [], deletedWrites = [] } = unstored.edit;
+    // The storage has the rejected writes as pending ones, which the receipt must settle again after a reload.
+    const keptId = writes.length > 0 ? unstored.lastDeleted?.id : undefined;
+    const ids = deletedWrites.filter((id) => id !== keptId);
+    if (ids.length === 0) return false;
+    try {
+      await this.#retry(async () => {
+        const transaction = await this.#begin('relaxed');
+        const requests = ids.map((id) => transaction.objectStore('writes').delete(id));
+        await this.#finish(transaction, requests);
+      });
+    } catch (error) {
+      if ((error as RumeurError).code === 'DISK_FULL') return false;
+      throw error;
+    }
+    const remaining = deletedWrites.filter((id) => id === keptId);
+    this.unstored = { ...unstored, edit: { ...unstored.edit, deletedWrites: remaining } };
+    // The stored revision has not changed. Another one makes the other tabs read everything again.
+    const revision = crypto.randomUUID();
+    this.#channel.postMessage({ previousRevision: this.#revision, revision, edit: { deletedWrites: ids } });
+    return true;
   }
 
   async #transact(buildEdit: BuildEdit, durability: Durability): Promise<void> {
@@ -129,7 +226,7 @@ export class Store implements State {
 
   /**
    * A browser may close the connection at any time, for example to evict the data. That aborts the running
-   * transaction, which then has stored nothing, so it is safe to run it again on a new connection.
+   * transaction, as a freeze does. It then has stored nothing, so it is safe to run it again on a new connection.
    */
   async #retry<Result>(runTransaction: () => Promise<Result>): Promise<Result> {
     for (let attempt = 1; ; attempt++) {
@@ -145,18 +242,32 @@ export class Store implements State {
 
   /** Returns the stored commit, or `undefined` if there is nothing to change. */
   async #runTransaction(buildEdit: BuildEdit, durability: Durability): Promise<Commit | undefined> {
-    this.#connection ??= openConnection(this.#name);
-    const connection = await this.#connection;
-    const transaction: Transaction = connection.transaction(TABLES, 'readwrite', { durability });
-    // A failed request also rejects this promise, which is awaited only after the edits.
-    transaction.done.catch(ignore);
+    const transaction = await this.#begin(durability);
     const stored = await transaction.objectStore('meta').get(META_KEY);
     if (stored?.revision !== this.#revision) await this.#load(transaction, stored);
     const edit = buildEdit(this);
     if (!edit) return undefined;
     const commit = { previousRevision: this.#revision, revision: crypto.randomUUID(), edit };
-    await Promise.all([transaction.done, ...this.#write(transaction, commit)]);
+    await this.#finish(transaction, [...write(transaction, commit, stored?.meta)]);
     return commit;
+  }
+
+  async #begin(durability: Durability): Promise<Transaction> {
+    this.#connection ??= openConnection(this.#name);
+    const connection = await this.#connection;
+    await this.#freezeGuard.resumed;
+    const transaction = connection.transaction(TABLES, 'readwrite', { durability }) as Transaction;
+    // A failed request also rejects this promise, which is awaited only after the edits.
+    transaction.done.catch(ignore);
+    this.#freezeGuard.transaction = transaction;
+    return transaction;
+  }
+
+  /** After an explicit commit, the browser ends the transaction even if this tab is frozen. */
+  async #finish(transaction: Transaction, requests: readonly Promise<unknown>[]): Promise<void> {
+    this.#freezeGuard.transaction = undefined;
+    transaction.commit();
+    await Promise.all([transaction.done, ...requests]);
   }
 
   async #disconnect(): Promise<void> {
@@ -172,6 +283,10 @@ export class Store implements State {
       transaction.objectStore('writes').getAll(),
     ]);
     writes.sort((a, b) => a.seq - b.seq);
+    // Each write stores the id of the device, which only a deletion of the data changes.
+    const hasOtherDevice = this.meta.device !== undefined && stored?.meta.device !== this.meta.device;
+    if (!stored || hasOtherDevice) this.#listener.onEvict([...this.writes.values()]);
+    this.unstored = undefined;
     this.pages = new Map(numbers.map((number, i) => [number, pages[i] as Page]));
     this.writes = new Map(writes.map((write) => [write.id, write]));
     this.meta = stored?.meta ?? {};
@@ -179,14 +294,7 @@ export class Store implements State {
     this.#listener.onChange();
   }
 
-  *#write(transaction: Transaction, { revision, edit }: Commit): Iterable<Promise<unknown>> {
-    for (const [number, page] of edit.pages ?? []) yield transaction.objectStore('pages').put(page, number);
-    for (const write of edit.writes ?? []) yield transaction.objectStore('writes').put(write, write.id);
-    for (const id of edit.deletedWrites ?? []) yield transaction.objectStore('writes').delete(id);
-    yield transaction.objectStore('meta').put({ revision, meta: { ...this.meta, ...edit.meta } }, META_KEY);
-  }
-
-  #apply({ revision, edit }: Commit): void {
+  #apply({ revision, edit }: { readonly revision: string | undefined; readonly edit: Edit }): void {
     if (edit.pages?.size) this.pages = new Map([...this.pages, ...edit.pages]);
     for (const write of edit.writes ?? []) this.writes.set(write.id, write);
     for (const id of edit.deletedWrites ?? []) this.writes.delete(id);
@@ -194,6 +302,17 @@ export class Store implements State {
     this.#revision = revision;
     this.#listener.onChange();
   }
+}
+
+function* write(
+  transaction: Transaction,
+  { revision, edit }: Commit,
+  meta: Meta = {},
+): Iterable<Promise<unknown>> {
+  for (const [number, page] of edit.pages ?? []) yield transaction.objectStore('pages').put(page, number);
+  for (const stored of edit.writes ?? []) yield transaction.objectStore('writes').put(stored, stored.id);
+  for (const id of edit.deletedWrites ?? []) yield transaction.objectStore('writes').delete(id);
+  yield transaction.objectStore('meta').put({ revision, meta: { ...meta, ...edit.meta } }, META_KEY);
 }
 
 async function openConnection(name: string): Promise<Connection> {
@@ -210,8 +329,10 @@ async function openConnection(name: string): Promise<Connection> {
 async function clearTables(name: string): Promise<void> {
   const connection = await openConnection(name);
   try {
-    const transaction = connection.transaction(TABLES, 'readwrite');
-    await Promise.all([transaction.done, ...TABLES.map((table) => transaction.objectStore(table).clear())]);
+    const transaction = connection.transaction(TABLES, 'readwrite') as Transaction;
+    const requests = TABLES.map((table) => transaction.objectStore(table).clear());
+    transaction.commit();
+    await Promise.all([transaction.done, ...requests]);
   } finally {
     connection.close();
   }

@@ -2,9 +2,10 @@
 import type { Database } from '../client/connect.js';
 import { RumeurError } from '../client/connect-browser.js';
 import { download } from './download.js';
+import type { Owner } from './owner.js';
 import type { Store } from './store.js';
 import type { LocalOptions, Resolve } from './types.js';
-import { Uploader } from './uploader.js';
+import { type Condition, findChanged, Uploader } from './uploader.js';
 import { getBackoffMs, type Waiter } from './waiter.js';
 
 /** It doubles after each timeout, because the feed may only be slow. */
@@ -19,6 +20,7 @@ export interface SyncStatus {
 export interface SyncOptions extends Pick<LocalOptions, 'bucket' | 'prefix' | 'connect'> {
   readonly resolve: Resolve;
   readonly store: Store;
+  readonly owner: Owner;
   /** The caller notifies it after each change of the store. */
   readonly waiter: Waiter;
   readonly onStatus: (status: SyncStatus) => void;
@@ -32,6 +34,8 @@ export class Sync {
   #uploadError: RumeurError | undefined;
   #failures = 0;
   #feedTimeoutMs = FIRST_FEED_TIMEOUT_MS;
+  /** The peers have another version of one of these keys, which the last feed has not delivered in time. */
+  #undelivered: readonly Condition[] | undefined;
 
   constructor(options: SyncOptions, signal: AbortSignal) {
     this.#options = options;
@@ -73,13 +77,16 @@ export class Sync {
     const onLive = (): void => {
       if (signal.aborted) return;
       this.#failures = 0;
+      this.#undelivered = undefined;
       this.#setLive(true, undefined);
     };
     const onOutage = (error: RumeurError | undefined): void => {
       const outage = error ?? new RumeurError('PEER_UNREACHABLE', 'the connection to the peer is lost');
       if (!signal.aborted) this.#setLive(false, explainFailure(outage));
     };
-    return download({ ...this.#options, db, signal, onLive, onOutage });
+    const hasDiverged = (): boolean =>
+      this.#undelivered !== undefined && !findChanged(this.#options.store, this.#undelivered);
+    return download({ ...this.#options, db, signal, hasDiverged, onLive, onOutage });
   }
 
   #upload(db: Database, signal: AbortSignal): Promise<void> {
@@ -90,6 +97,9 @@ export class Sync {
       state: this.#options.store,
       feedTimeoutMs: this.#feedTimeoutMs,
       isLive: () => this.#isLive,
+      onUndelivered: (conditions) => {
+        this.#undelivered = conditions;
+      },
       onBlocked: (error) => {
         this.#uploadError = error && explainFailure(error);
         this.#report();
@@ -107,7 +117,8 @@ export class Sync {
 
   #report(): void {
     if (this.#signal.aborted) return;
-    this.#options.onStatus({ isLive: this.#isLive, error: this.#downloadError ?? this.#uploadError });
+    const error = this.#downloadError ?? this.#uploadError ?? this.#options.store.unstored?.error;
+    this.#options.onStatus({ isLive: this.#isLive, error });
   }
 }
 
@@ -119,8 +130,15 @@ function explainFailure(cause: unknown): RumeurError {
     const hint = 'the option "connect" must return the result of connect() from rumeur/client';
     return new RumeurError('ARGUMENT_INVALID', `cannot connect: ${String(cause)}`, { hint, cause });
   }
-  // Without a network, the `fetch` of a token function rejects with a `TypeError`. That is no logout.
-  const isTokenUnreachable =
-    cause.details?.['reason'] === 'token-function' && cause.cause instanceof TypeError;
+  const isTokenUnreachable = cause.details?.['reason'] === 'token-function' && isOutage(cause.cause);
   return isTokenUnreachable ? new RumeurError('PEER_UNREACHABLE', cause.message, { cause }) : cause;
+}
+
+/** Whether a token function has failed for another reason than a logout. */
+function isOutage(error: unknown): boolean {
+  const { name, code } = Object(error) as Partial<RumeurError>;
+  // Without a network, `fetch` rejects with a `TypeError`.
+  return (
+    name === 'TypeError' || name === 'TimeoutError' || name === 'AbortError' || code === 'PEER_UNREACHABLE'
+  );
 }

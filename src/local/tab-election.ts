@@ -30,9 +30,9 @@ export class TabElection {
     };
     const { signal } = this.#closed;
     // A tab that was frozen may not know yet that it has lost the lock, so it always takes it.
-    browser.addEventListener('visibilitychange', () => this.#takeOverIfShown(), { signal });
+    browser.addEventListener?.('visibilitychange', () => this.#takeOverIfShown(), { signal });
     // A new sync connects at once, instead of after its pause.
-    browser.addEventListener('online', () => this.#takeOverIfShown(), { signal });
+    browser.addEventListener?.('online', () => this.#takeOverIfShown(), { signal });
     void this.#compete({ steals: !browser.document?.hidden });
   }
 

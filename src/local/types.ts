@@ -24,6 +24,11 @@ export type Resolve = (conflict: Conflict) => unknown;
 export interface LocalOptions {
   /** Separates the data of the users of one browser profile. Pass the id of the user. */
   readonly name: string;
+  /**
+   * The subject of the user's tokens, if `name` is another text. Only such a token syncs the copy. By default,
+   * the copy belongs to the user in `name`, or else to the first one who syncs it.
+   */
+  readonly subject?: string | undefined;
   /** The name of a leader bucket. */
   readonly bucket: string;
   /** The copy has the keys that start with this text. Keys below `<prefix>~receipt/` are reserved. */
@@ -34,9 +39,18 @@ export interface LocalOptions {
   readonly resolve?: Resolve | undefined;
 }
 
+/** The options of a local write. */
+export interface LocalWriteOptions<T = Json> {
+  /**
+   * The value that the user has edited, or `undefined` if the key was absent. The write changes only the fields
+   * that differ from it. Without this option, the base is the current value.
+   */
+  readonly base?: T | undefined;
+}
+
 /** A new value, or a delete. */
-export type LocalChange<T = Json> =
-  { readonly key: string; readonly value: T } | { readonly key: string; readonly deleted: true };
+export type LocalChange<T = Json> = LocalWriteOptions<T> &
+  ({ readonly key: string; readonly value: T } | { readonly key: string; readonly deleted: true });
 
 /** A key with the value that this device shows. */
 export interface LocalEntry<T = Json> {
@@ -46,11 +60,14 @@ export interface LocalEntry<T = Json> {
   readonly isPending: boolean;
 }
 
-/** A write that changed nothing. It stays on the device until the application dismisses it. */
+/** A write that changed nothing, or a value that was lost. It stays on the device until the application dismisses it. */
 export interface RejectedWrite<T = Json> {
   readonly id: string;
-  /** `CONFLICT`, or the code with which the peer refused it, such as `TOO_LARGE` or `LIMIT_REACHED`. */
-  readonly code: 'CONFLICT' | ErrorCode;
+  /**
+   * `CONFLICT`, or the code with which the peer refused it, such as `TOO_LARGE`. `LOST` is a value that the peers
+   * lack after a loss of data. `EVICTED` is a pending write that the browser deleted, and that may have been applied.
+   */
+  readonly code: 'CONFLICT' | 'LOST' | 'EVICTED' | ErrorCode;
   /** To insist, pass these to `batch`. That replaces the whole values, also their newer fields. */
   readonly changes: readonly LocalChange<T>[];
 }
@@ -69,9 +86,9 @@ export interface LocalSnapshot<T = Json> {
   readonly entries: readonly LocalEntry<T>[];
   readonly status: LocalStatus;
   /**
-   * Why the copy cannot download or upload now. It keeps trying, and the pending writes stay. The code is
-   * `PEER_UNREACHABLE` for an outage, `UNAUTHENTICATED` after a logout, and `PRECONDITION_FAILED` while others
-   * rewrite a key faster than this device can upload it.
+   * Why the copy cannot download, upload or store now. It keeps trying, and the pending writes stay. The code is
+   * `PEER_UNREACHABLE` for an outage, `UNAUTHENTICATED` after a logout, `FORBIDDEN` after another user's login,
+   * `DISK_FULL`, and `PRECONDITION_FAILED` while others rewrite a key faster than this device can upload it.
    */
   readonly error: RumeurError | undefined;
   /** The number of writes that are neither applied nor rejected yet. */
@@ -94,9 +111,13 @@ export interface LocalBucket<T = Json> {
   /** Calls `listener` after each change of the snapshot. Returns a function that unsubscribes. */
   readonly subscribe: (listener: () => void) => () => void;
   /** Like `batch`, for one new value. */
-  readonly set: (key: string, value: BeforeJson<T>) => Promise<string>;
+  readonly set: (
+    key: string,
+    value: BeforeJson<T>,
+    options?: LocalWriteOptions<AfterJson<T>>,
+  ) => Promise<string>;
   /** Like `batch`, for one delete. */
-  readonly delete: (key: string) => Promise<string>;
+  readonly delete: (key: string, options?: LocalWriteOptions<AfterJson<T>>) => Promise<string>;
   /**
    * Shows the changes at once, and resolves with the id of the write when it is on the device's disk. The write is
    * later applied atomically and exactly once, or else listed in `rejected`.

@@ -6,8 +6,18 @@
 import type { Database, ErrorCode, KeyChange } from '../client/connect.js';
 import { RumeurError } from '../client/connect-browser.js';
 import { getReceiptKey, type Receipt } from './receipt.js';
-import { getRow, listPending, type RejectionCode, type State, type Write } from './records.js';
+import {
+  getRow,
+  listPending,
+  type RejectionCode,
+  type Row,
+  type RowOptions,
+  type State,
+  toRowOptions,
+  type Write,
+} from './records.js';
 import { Replay } from './replay.js';
+import type { Store } from './store.js';
 import type { Resolve } from './types.js';
 import { getBackoffMs, type Waiter } from './waiter.js';
 
@@ -26,7 +36,7 @@ const RACES_BEFORE_REPORT = 3;
 
 export interface UploadOptions {
   readonly db: Database;
-  readonly state: State;
+  readonly state: State & Pick<Store, 'unstored'>;
   readonly bucket: string;
   readonly prefix: string;
   readonly resolve: Resolve;
@@ -36,15 +46,30 @@ export interface UploadOptions {
   readonly isLive: () => boolean;
   /** How long the feed may take to deliver a write that the peer has. */
   readonly feedTimeoutMs: number;
+  /** Receives the conditions of an upload whose result the feed has not delivered in time. */
+  readonly onUndelivered: (conditions: readonly Condition[]) => void;
   /** Receives the reason why the queue cannot advance, and `undefined` when it has advanced. */
   readonly onBlocked: (error: RumeurError | undefined) => void;
 }
 
-type ConditionalChange = KeyChange & { readonly ifVersion: string | null };
+export interface Condition {
+  readonly key: string;
+  readonly ifVersion: string | null;
+}
+
+type ConditionalChange = KeyChange & Condition;
+
+const getVersion = ({ pages }: State, key: string): string | null => getRow(pages, key)?.version ?? null;
+
+/** Returns the first condition that the rows do not meet. */
+export const findChanged = (state: State, conditions: readonly Condition[]): Condition | undefined =>
+  conditions.find(({ key, ifVersion }) => getVersion(state, key) !== ifVersion);
 
 interface Upload {
   readonly receipt: ConditionalChange;
   readonly changes: readonly ConditionalChange[];
+  /** The rows that the changes edit, by key. They keep their TTL and tags. */
+  readonly editedRows: ReadonlyMap<string, Row>;
   /** The writes that this upload tries to apply. */
   readonly candidates: readonly Write[];
 }
@@ -55,6 +80,8 @@ export class Uploader {
   #maxWrites = MAX_WRITES_PER_UPLOAD;
   /** The refused writes, which the next receipt rejects. */
   readonly #refused = new Map<string, ErrorCode>();
+  /** The options that the peer has returned for rows that lack theirs. */
+  readonly #readOptions = new WeakMap<Row, RowOptions>();
   #failures = 0;
 
   constructor(options: UploadOptions) {
@@ -88,12 +115,17 @@ export class Uploader {
     const { state, prefix, resolve } = this.#options;
     const replay = new Replay(state.pages, resolve);
     const rejected: Record<string, RejectionCode> = {};
+    // After a reload, only the receipt would know these rejections.
+    for (const { id, code } of state.unstored?.edit.writes ?? []) {
+      if (code !== undefined && code !== 'LOST') rejected[id] = code;
+    }
     const candidates: Write[] = [];
     let last: string | undefined;
     for (const write of listPending(state)) {
       const refusal = this.#refused.get(write.id);
       if (refusal !== undefined) {
         rejected[write.id] = refusal;
+        replay.reject(write);
       } else {
         if (candidates.length >= this.#maxWrites && last !== undefined) break;
         try {
@@ -107,7 +139,7 @@ export class Uploader {
       last = write.id;
     }
     const toChange = (key: string, value: unknown): ConditionalChange => {
-      const ifVersion = this.#getVersion(key);
+      const ifVersion = getVersion(state, key);
       return value === undefined ? { key, ifVersion, deleted: true } : { key, ifVersion, value };
     };
     const receipt = toChange(getReceiptKey(prefix, state), {
@@ -115,13 +147,33 @@ export class Uploader {
       rejected,
     } satisfies Receipt);
     const changes = [...replay.values].map(([key, value]) => toChange(key, value));
-    return { receipt, changes, candidates };
+    return { receipt, changes, editedRows: listEditedRows(replay), candidates };
+  }
+
+  async #addOptions({ changes, editedRows }: Upload): Promise<KeyChange[]> {
+    const complete: KeyChange[] = [];
+    for (const change of changes) {
+      const row = editedRows.get(change.key);
+      const options = row && (row.options ?? (await this.#fetchOptions(change.key, row)));
+      complete.push({ ...change, ...options });
+    }
+    return complete;
+  }
+
+  /** If the key has another version by now, the upload fails its condition. */
+  async #fetchOptions(key: string, row: Row): Promise<RowOptions> {
+    const { db, bucket, signal } = this.#options;
+    const options =
+      this.#readOptions.get(row) ?? toRowOptions((await db.entry(key, { bucket, signal })) ?? {});
+    this.#readOptions.set(row, options);
+    return options;
   }
 
   async #send(upload: Upload): Promise<void> {
     const { db, bucket, signal, onBlocked } = this.#options;
     try {
-      await db.batch([upload.receipt, ...upload.changes] as KeyChange<never>[], { bucket, signal });
+      const changes = await this.#addOptions(upload);
+      await db.batch([upload.receipt, ...changes] as KeyChange<never>[], { bucket, signal });
     } catch (error) {
       signal.throwIfAborted();
       await this.#handleFailure(upload, error as RumeurError);
@@ -179,7 +231,7 @@ export class Uploader {
    */
   #planRoomForReceipt(): void {
     const pending = listPending(this.#options.state);
-    const exists = (key: string): boolean => this.#getVersion(key) !== null;
+    const exists = (key: string): boolean => getVersion(this.#options.state, key) !== null;
     const addsKey = ({ changes }: Write) =>
       changes.some(({ key, value }) => value !== undefined && !exists(key));
     const freesKey = ({ changes }: Write) =>
@@ -198,16 +250,21 @@ export class Uploader {
   }
 
   /** Returns the first of these keys for which the feed delivers another version. @throws `TIMEOUT` */
-  async #waitForChange(changes: readonly ConditionalChange[]): Promise<string> {
-    const { signal, waiter, feedTimeoutMs } = this.#options;
-    const findChanged = () => changes.find(({ key, ifVersion }) => this.#getVersion(key) !== ifVersion);
-    await waiter.waitUntil(() => findChanged() !== undefined, signal, feedTimeoutMs);
-    const changed = findChanged();
+  async #waitForChange(conditions: readonly Condition[]): Promise<string> {
+    const { state, signal, waiter, feedTimeoutMs, onUndelivered } = this.#options;
+    await waiter.waitUntil(() => findChanged(state, conditions) !== undefined, signal, feedTimeoutMs);
+    const changed = findChanged(state, conditions);
     if (changed) return changed.key;
+    onUndelivered(conditions);
     throw new RumeurError('TIMEOUT', 'the feed has not delivered the result of an upload');
   }
+}
 
-  #getVersion(key: string): string | null {
-    return getRow(this.#options.state.pages, key)?.version ?? null;
+function listEditedRows({ pages, values, deletedKeys }: Replay): Map<string, Row> {
+  const rows = new Map<string, Row>();
+  for (const key of values.keys()) {
+    const row = getRow(pages, key);
+    if (row && !deletedKeys.has(key)) rows.set(key, row);
   }
+  return rows;
 }

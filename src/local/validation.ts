@@ -6,6 +6,7 @@ const OPTION_TYPES: Readonly<Record<string, readonly string[]>> = {
   name: ['string'],
   bucket: ['string'],
   prefix: ['string'],
+  subject: ['string', 'undefined'],
   connect: ['function'],
   resolve: ['function', 'undefined'],
 };
@@ -34,18 +35,24 @@ export function checkOptions(options: unknown): void {
   }
 }
 
+/** `undefined` means absent. A change that names no base lacks that field. */
+export interface ParsedChange {
+  readonly value: unknown;
+  readonly base?: unknown;
+}
+
 /**
- * Returns a copy of each new value by key, and `undefined` for a delete. The last change of a key wins. Only a peer
+ * Returns a copy of each change by key. The last change of a key wins. Only a peer
  * knows the limits on sizes, so a write that exceeds them is rejected later.
  * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `VALUE_INVALID`
  */
-export function parseChanges(prefix: string, changes: unknown): Map<string, unknown> {
+export function parseChanges(prefix: string, changes: unknown): Map<string, ParsedChange> {
   const isList = typeof changes === 'object' && changes !== null && Symbol.iterator in changes;
   if (!isList) throw createArgumentError('the changes must be a list');
-  const values = new Map<string, unknown>();
+  const parsed = new Map<string, ParsedChange>();
   for (const change of changes as Iterable<unknown>) {
-    checkFields(change, 'a change', ['key', 'value', 'deleted']);
-    const { key, value, deleted } = change;
+    checkFields(change, 'a change', ['key', 'value', 'deleted', 'base']);
+    const { key, value, deleted, base } = change;
     if (typeof key !== 'string') throw createArgumentError(`a key must be a string, not ${typeof key}`);
     if (!isUserKey(prefix, key)) {
       throw new RumeurError('KEY_INVALID', `the key "${key}" is not part of the local copy`, {
@@ -53,7 +60,9 @@ export function parseChanges(prefix: string, changes: unknown): Map<string, unkn
       });
     }
     if (deleted === true && value !== undefined) throw createArgumentError('a delete must not have a value');
-    values.set(key, deleted === true ? undefined : copyJson(value));
+    const copy = { value: deleted === true ? undefined : copyJson(value) };
+    const baseCopy = base === undefined ? undefined : copyJson(base);
+    parsed.set(key, 'base' in change ? { ...copy, base: baseCopy } : copy);
   }
-  return values;
+  return parsed;
 }

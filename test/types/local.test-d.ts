@@ -23,7 +23,8 @@ export async function typeTheValuesOfLocalCopies(): Promise<void> {
   ]);
   // @ts-expect-error The value is not a Todo.
   await todos.set('key', 1);
-  // @ts-expect-error A local write takes no options.
+  await todos.set('key', todo, { base: todos.get('key') });
+  // @ts-expect-error A local write takes no options of the client.
   await todos.set('key', todo, { ttlMs: 1 });
 }
 

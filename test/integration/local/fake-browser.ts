@@ -5,12 +5,15 @@ import 'fake-indexeddb/auto';
 interface ObjectStore {
   readonly transaction: { readonly db: { close(): void }; abort(): void };
   put(): unknown;
+  get(key: unknown): unknown;
 }
 
 interface LockOptions {
   readonly steal?: true;
   readonly signal?: AbortSignal;
 }
+
+const { IDBObjectStore } = globalThis as unknown as { IDBObjectStore: { prototype: ObjectStore } };
 
 /** Settles when the latest request for each lock has ended. */
 const lastRequests = new Map<string, Promise<unknown>>();
@@ -38,11 +41,30 @@ function closeConnection(this: ObjectStore): never {
 
 /** Closes the connection in the middle of each of the next `count` transactions that write. */
 export function interruptWrites(count: number): void {
-  const { IDBObjectStore } = globalThis as unknown as { IDBObjectStore: { prototype: ObjectStore } };
   const put = jest.spyOn(IDBObjectStore.prototype, 'put');
   for (let i = 0; i < count; i++) put.mockImplementationOnce(closeConnection);
 }
 
+/** Refuses everything but deletes, until the returned function is called. */
+export function fillStorage(): () => void {
+  const put = jest.spyOn(IDBObjectStore.prototype, 'put').mockImplementation(function (this: ObjectStore) {
+    this.transaction.abort();
+    throw new DOMException('the quota is exceeded', 'QuotaExceededError');
+  });
+  return () => put.mockRestore();
+}
+
+/** Calls `action` when the next transaction has issued its first read. */
+export function onNextRead(action: () => void): void {
+  const get = jest.spyOn(IDBObjectStore.prototype, 'get').mockImplementation(function (
+    this: ObjectStore,
+    key,
+  ) {
+    get.mockRestore();
+    queueMicrotask(action);
+    return this.get(key);
+  });
+}
+
 const navigator = { locks: { request: requestLock }, storage: { persist: () => Promise.resolve(true) } };
 Object.defineProperty(globalThis, 'navigator', { value: navigator, configurable: true });
-Object.assign(globalThis, { addEventListener: () => undefined });

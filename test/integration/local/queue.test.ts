@@ -1,69 +1,21 @@
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
-import { randomUUID } from 'node:crypto';
+import { expect, test } from '@jest/globals';
 import { openDB } from 'idb';
-import { type Database, type Peer, RumeurError } from '../../../src/index.js';
-import { type LocalBucket, type LocalOptions, openLocal, type Resolve } from '../../../src/local/index.js';
+import { RumeurError } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import {
+  addCounts,
+  BUCKET,
+  getDatabaseName,
+  goOfflineWith,
+  open,
+  openOffline,
+  peer,
+  read,
+  type SendBatch,
+  toKey,
+} from './copies.js';
 import { interruptWrites } from './fake-browser.js';
-
-type Changes = readonly { readonly key: string; readonly ifVersion: unknown; readonly deleted?: true }[];
-type SendBatch = (changes: Changes, send: () => Promise<unknown>) => Promise<unknown>;
-
-const BUCKET = { bucket: 'todos' };
-const fixture = new PeerFixture();
-const opened: LocalBucket[] = [];
-let peer: Peer;
-let user: string;
-
-beforeAll(async () => {
-  peer = await fixture.open('peer', { buckets: { todos: { policy: 'leader', voters: 1 } } });
-  await peer.whenReady();
-});
-afterAll(() => fixture.close());
-beforeEach(() => {
-  user = randomUUID();
-});
-afterEach(() => Promise.all(opened.splice(0).map((local) => local.close())));
-
-const toKey = (name: string): string => `${user}/${name}`;
-const read = (name: string): Promise<unknown> => peer.get(toKey(name), BUCKET);
-const sendUnchanged: SendBatch = (_, send) => send();
-const addCounts: Resolve = ({ base, mine, theirs }) => Number(theirs) + Number(mine) - Number(base);
-
-async function open(options: Partial<LocalOptions> = {}, sendBatch = sendUnchanged): Promise<LocalBucket> {
-  const connect = (): Promise<Database> => {
-    const db = peer.session();
-    const batch = (changes: Changes, batchOptions: object): Promise<unknown> =>
-      sendBatch(changes, () => db.batch(changes as never, batchOptions));
-    return Promise.resolve({ ...db, batch } as Database);
-  };
-  const local = await openLocal({ name: user, prefix: toKey(''), connect, ...BUCKET, ...options });
-  opened.push(local);
-  return local;
-}
-
-const openOffline = (options: Partial<LocalOptions> = {}): Promise<LocalBucket> =>
-  open({ ...options, connect: () => Promise.reject(new RumeurError('PEER_UNREACHABLE', 'offline')) });
-
-async function synced(local: LocalBucket): Promise<LocalBucket> {
-  await eventually('the queue is empty', () => {
-    const { status, pending } = local.getSnapshot();
-    return status === 'live' && pending === 0;
-  });
-  return local;
-}
-
-const waitForError = (local: LocalBucket, code: string): Promise<unknown> =>
-  eventually(`the status reports ${code}`, () => local.getSnapshot().error?.code === code);
-
-/** Stores these values at the peer and on the device, and returns the device without a network. */
-async function goOfflineWith(values: Record<string, number | object>): Promise<LocalBucket> {
-  for (const [name, value] of Object.entries(values)) await peer.set(toKey(name), value, BUCKET);
-  const local = await synced(await open());
-  await local.close();
-  return openOffline();
-}
+import { synced, waitForError } from './wait-for.js';
 
 test('a write shows at once, survives a restart offline, and uploads in order', async () => {
   const first = await openOffline();
@@ -219,7 +171,7 @@ test('bad input is refused, and changes nothing', async () => {
 test('the data of a newer version is refused, and stays', async () => {
   const local = await openOffline();
   await local.set(toKey('a'), 1);
-  const newer = await openDB(`rumeur ${JSON.stringify([user, 'todos', toKey('')])}`, 2);
+  const newer = await openDB(getDatabaseName(), 2);
   await expect(local.set(toKey('b'), 1)).rejects.toMatchObject({ code: 'INVALID_STATE' });
   await expect(open()).rejects.toMatchObject({ code: 'INVALID_STATE' });
   expect(await newer.count('writes')).toBe(1);

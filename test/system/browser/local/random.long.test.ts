@@ -15,13 +15,17 @@ import { listSeeds } from '../../../tools/seeds.js';
 
 /** The reply to an upload settles its writes, and the receipt in the feed does not. */
 const SETTLE_BY_REPLY: Patch[] = [
-  { file: 'download.ts', from: '...settleWrites(state, receipt),', to: '' },
-  { file: 'uploader.ts', from: 'import { getReceiptKey,', to: 'import { settleWrites, getReceiptKey,' },
+  { file: 'settle.ts', from: 'rows.get(getReceiptKey(prefix, state))?.value', to: 'undefined' },
+  { file: 'uploader.ts', from: 'import { getReceiptKey,', to: 'import { listSettled, getReceiptKey,' },
   {
     file: 'uploader.ts',
     from: 'await this.#waitForChange([upload.receipt]);',
     to: `await this.#waitForChange([upload.receipt]);
-      await this.#options.state.commit((state) => settleWrites(state, upload.receipt.value));`,
+      await this.#options.state.commit((state) => {
+        const settled = listSettled(listPending(state), upload.receipt.value);
+        const deletedWrites = settled.filter(({ code }) => !code).map(({ id }) => id);
+        return { writes: settled.filter(({ code }) => code), deletedWrites };
+      });`,
   },
 ];
 const ACCEPT_ANY_BUCKET: Patch[] = [{ file: 'download.ts', from: ", consistency: 'linearizable'", to: '' }];

@@ -466,9 +466,9 @@ describe('devices follow the restored data, and each pending write applies once'
     cluster.runCommand('restore', backup, '--bucket', LEADER_BUCKET, '--prefix', user, '--mode', 'replace');
 
   test.each([
-    ['restore --mode replace', replace],
-    ['a rebuild of the cluster', (backup: string) => cluster.rebuild(backup)],
-  ])('after %s', async (_name, restore) => {
+    ['restore --mode replace', replace, []],
+    ['a rebuild of the cluster', (backup: string) => cluster.rebuild(backup), [{ code: 'LOST', key: 'new' }]],
+  ])('after %s', async (_name, restore, lost) => {
     const backup = join(cluster.folder, `${user}.backup`);
     await writeAtBackend({ todo: { count: 0 }, old: 1 });
     const other = await fixture.addDevice(user);
@@ -491,6 +491,7 @@ describe('devices follow the restored data, and each pending write applies once'
     other.goOnline();
     await connectedTab.waitUntil('it has the restored data', ({ values }) => 'old' in values);
     await expectEverywhere([tab, otherTab, connectedTab], { todo: { count: 111 }, old: 1 });
-    for (const writer of [tab, otherTab]) await expectRejected(writer, []);
+    await expectRejected(tab, []);
+    await expectRejected(otherTab, lost);
   });
 });
