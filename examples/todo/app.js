@@ -24,9 +24,6 @@ const todos = await openLocal({
   connect: () => connect(location.origin, { timeoutMs: 3000 }),
 });
 
-/** The titles that another device changed while the user typed. They were never written. @type {RejectedWrite[]} */
-let drafts = [];
-
 todos.subscribe(render);
 render();
 find('fieldset').disabled = false;
@@ -55,14 +52,10 @@ function isEdited(input) {
 async function saveTitle(key, input, done) {
   if (!isEdited(input)) return;
   const title = input.value.trim();
-  const seen = input.defaultValue;
-  input.value = seen;
-  // The local copy detects the changes that arrive after a write. This check covers those during the typing.
-  const isCurrent = todos.get(key)?.title === seen;
-  if (title && !isCurrent) {
-    drafts.push({ id: crypto.randomUUID(), code: 'CONFLICT', changes: [{ key, value: { title, done } }] });
-  }
-  if (title && isCurrent) await update(key, { title });
+  // Another device may have changed the title while the user typed.
+  const base = { title: input.defaultValue, done };
+  input.value = base.title;
+  if (title) await todos.set(key, { title, done }, { base });
   render();
 }
 
@@ -74,14 +67,7 @@ async function keep(write) {
   const isRename = 'value' in change && current && current.title !== change.value.title;
   if (isRename) await update(change.key, { title: change.value.title });
   else await todos.batch(write.changes);
-  await drop(write);
-}
-
-/** @param {RejectedWrite} write */
-async function drop({ id }) {
-  drafts = drafts.filter((draft) => draft.id !== id);
-  await todos.dismiss(id);
-  render();
+  await todos.dismiss(write.id);
 }
 
 function render() {
@@ -93,8 +79,8 @@ function render() {
   find('output').classList.toggle('online', state === 'Online');
   find('#reason').textContent = error?.message ?? '';
   renderList('#todos', '#todo-row', new Map(entries.map((entry) => [entry.key, entry])), renderTodo);
-  const writes = [...rejected, ...drafts];
-  renderList('#rejected', '#rejected-row', new Map(writes.map((write) => [write.id, write])), renderRejected);
+  const writes = new Map(rejected.map((write) => [write.id, write]));
+  renderList('#rejected', '#rejected-row', writes, renderRejected);
 }
 
 /**
@@ -160,7 +146,7 @@ function renderRejected(row, write) {
   find('.mine', row).textContent = describe('value' in change ? change.value : undefined);
   find('.theirs', row).textContent = describe(todos.get(change.key));
   find('.primary', row).onclick = () => keep(write);
-  find('.drop', row).onclick = () => drop(write);
+  find('.drop', row).onclick = () => todos.dismiss(write.id);
 }
 
 /** @param {Todo | undefined} todo */
