@@ -33,11 +33,16 @@ export interface BuildOutput {
   /** The wall-clock time at which prerendering started. */
   readonly startedAt: number;
   readonly pages: PageReader;
+  /** Whether the page with this cache key returned `notFound` during the build. */
+  wasNotFound(key: string): boolean;
 }
 
 /** The handler relies on Next.js using the `cacheControl` of a stored entry. */
 const MIN_NEXT_VERSION = '16.5';
 const FILE_CACHE_MODULE = 'next/dist/server/lib/incremental-cache/file-system-cache.js';
+const PAGE_PATH_MODULE = 'next/dist/shared/lib/page-path/normalize-page-path.js';
+/** A cache key starts with the kind and the hash of the page's route, and ends with its path. */
+const ROUTE_PART = /^\/route-cache\/.*?\$/;
 
 /** Standalone output includes all files in `pages`. */
 const getStampPath = (serverDistDir: string): string => join(serverDistDir, 'pages', 'rumeur-build-time.txt');
@@ -77,9 +82,20 @@ export function readBuildOutput(context: NextHandlerContext): BuildOutput {
   const { default: FileCache } = loadFromApp(serverDistDir, FILE_CACHE_MODULE) as {
     default: new (context: object) => PageReader;
   };
+  const notFoundPaths = readNotFoundPaths(serverDistDir);
   return {
     id: `${readFileSync(idPath, 'utf8')}/${startedAt}`,
     startedAt,
     pages: new FileCache({ ...context, flushToDisk: false }),
+    wasNotFound: (key) => notFoundPaths.has(key.replace(ROUTE_PART, '')),
   };
+}
+
+function readNotFoundPaths(serverDistDir: string): Set<string> {
+  const manifest = readFileSync(join(serverDistDir, '..', 'prerender-manifest.json'), 'utf8');
+  const { notFoundRoutes } = JSON.parse(manifest) as { notFoundRoutes: string[] };
+  const { normalizePagePath } = loadFromApp(serverDistDir, PAGE_PATH_MODULE) as {
+    normalizePagePath: (path: string) => string;
+  };
+  return new Set(notFoundRoutes.map(normalizePagePath));
 }

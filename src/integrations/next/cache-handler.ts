@@ -37,6 +37,8 @@ type EntryStore = CacheStore<Omit<NextCacheEntry, 'lastModified'>>;
 
 /** The shortest `revalidate` that Next.js accepts for a page. */
 const MIN_REVALIDATE_SECONDS = 1;
+/** This date makes Next.js render the page before it responds. */
+const EXPIRED_PAGE: NextCacheEntry = { value: null, lastModified: -1 };
 
 /** Pages refer to the scripts of their build. Data and images outlive a deployment, as they do in Next.js. */
 const isPage = (kind: string | undefined): boolean => kind !== 'FETCH' && kind !== 'IMAGE';
@@ -84,7 +86,10 @@ export function createCacheHandler(
 
     async get(key: string, context: ReadContext): Promise<NextCacheEntry | null> {
       const output = this.#findBuild(context.kind);
-      return output ? readPage(store, output, key, context) : readData(store, key, context);
+      if (!output) return readData(store, key, context);
+      const page = await readPage(store, output, key, context);
+      // After a miss of such a page, Next.js would answer 404 without a render, and store that answer.
+      return page ?? (output.wasNotFound(key) ? EXPIRED_PAGE : null);
     }
 
     async set(key: string, value: NextCacheEntry['value'], context: WriteContext): Promise<void> {

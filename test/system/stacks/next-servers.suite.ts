@@ -109,6 +109,13 @@ export function testServers(settings: NextSettings, buildFlags: string[] = []): 
     expect(await request(second, '/legacy/1')).toMatch(/^second /);
   });
 
+  test('a page that was not found during the build stays published without its entry', async () => {
+    await request(first, '/api/regenerate', '/legacy-draft');
+    const db = await connect(`localhost:${second.databasePort}`);
+    await db.clear({ prefix: 'next:entry/' }).finally(() => db.close());
+    expect(await request(second, '/legacy-draft')).toMatch(/^(first|second) /);
+  });
+
   test(
     'a new server with a later copy of the build sees an earlier revalidation',
     async () => {
