@@ -12,7 +12,7 @@ import { KeyPair } from '../../src/security/key-pair.js';
 import type { BackupPage } from '../../src/services/backup/backup-downloads.js';
 import { printDiagnostic } from '../output.js';
 import type { CliSession } from '../cli-session.js';
-import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
+import { exitWhenOverdue, FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
 import { printSummary, showProgress } from './summary.js';
 
 type PrivateKey = Parameters<typeof addPrivateKey>[1];
@@ -37,6 +37,7 @@ export async function createBackup(
   const onStop = (): void => {
     upload.abort(new RumeurError('CLOSED', 'the backup was interrupted'));
     cliSession.close();
+    exitWhenOverdue('a partial file may remain');
   };
   handleInterrupts({ onStop, onForce: () => process.exit(FORCED_EXIT_CODE) });
   const bytes = showProgress('backup', download(client, id));

@@ -462,6 +462,7 @@ export interface Database extends KeyValueStore, Admin {
    * connection, which the last of them closes.
    * @throws `QUORUM_NOT_REACHED` if a temporary `Peer` could not hand over its writes within
    *   `handoverTimeoutMs`. The peer is closed anyway, and `details.atRisk` is the number of those writes.
+   *   `DISK_FAILED` after 10 more seconds, if the disk of a `Peer` hangs.
    */
   close(): Promise<void>;
   /** Closes the database at the end of an `await using` block. */

@@ -25,7 +25,7 @@ export function extractServer(input: string | ConfigInput | AttachedServerConfig
     throw configError('the config', [...problems, { path: ['server'], text }]);
   }
   if (problems.length > 0) throw configError('the config', problems);
-  // Set `storage` explicitly, because port 0 would otherwise default to memory storage.
+  // Set `storage` explicitly, so that a temporary peer also keeps its data in `.rumeur/peer`.
   return { server, config: { ...config, port: 0, storage: config.storage ?? 'disk' } };
 }
 

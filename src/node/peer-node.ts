@@ -27,6 +27,8 @@ import { BucketRouter } from '../services/placement/bucket-router.js';
 import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
+import { rejectRenamedPeer } from './former-directory.js';
+import { limitClosing } from './limit-closing.js';
 import { registerInstance } from './register-instance.js';
 import type { CommandLine } from './report-console-login.js';
 import { reportStart } from './report-start.js';
@@ -232,6 +234,8 @@ export class PeerNode {
     environment: NodeEnvironment,
   ): Promise<PeerNode> {
     const { server, restoreFrom, generation } = environment;
+    // A rebuild from a backup is meant to start with an empty directory.
+    if (restoreFrom === undefined) await rejectRenamedPeer(requested, server !== undefined);
     await PeerNode.preload(requested);
     // A missing S3 driver must fail the start, not the first backup.
     if (requested.backup) {
@@ -324,11 +328,19 @@ export class PeerNode {
   /**
    * Finishes pending requests, leaves the cluster, flushes, and releases the port and the store. It waits
    * neither for a frozen neighbour to close its link, nor for a blocked trusted client. Call `close` afterwards.
-   * @throws RumeurError `QUORUM_NOT_REACHED` afterwards, if the handover of a temporary peer failed
+   * @throws RumeurError `QUORUM_NOT_REACHED` afterwards, if the handover of a temporary peer failed;
+   *   `DISK_FAILED` if the disk hangs
    */
   release(): Promise<void> {
-    this.#released ??= this.#release();
+    this.#released ??= limitClosing(this.#release(), this.config, () => this.#stopServing());
     return this.#released;
+  }
+
+  async #stopServing(): Promise<void> {
+    // A frozen neighbour may not close its link, so only `close` awaits this.
+    void this.#engine.supervisor.stop();
+    await this.#http.close();
+    this.#engine.close();
   }
 
   async #disconnect(): Promise<void> {
@@ -353,10 +365,7 @@ export class PeerNode {
     await releaseWriterIds(this.#engine, departs);
     const { supervisor } = this.#engine;
     await supervisor.leave();
-    // A frozen neighbour may not close its link, so only `close` awaits this.
-    void supervisor.stop();
-    await this.#http.close();
-    this.#engine.close();
+    await this.#stopServing();
     await this.#security?.close();
     await supervisor.close().finally(this.#unregister);
     if (handoverError) throw handoverError;

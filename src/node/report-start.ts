@@ -5,7 +5,7 @@ import { isEvicted } from '../protocol/member-records.js';
 import { listSeeds } from '../replica/replica.js';
 import type { StoredState } from '../replica/state/store-interface.js';
 import type { Store } from '../storage/store-types.js';
-import { ATTACHED, findFormerDirectory, isDefaultDirectory, recordStart } from './former-directory.js';
+import { recordStart } from './former-directory.js';
 
 const UNCLEAN_MESSAGE = 'the store was not closed cleanly or was modified afterwards; using a new writer id';
 const MOVED_MESSAGE =
@@ -35,18 +35,7 @@ export async function reportStart(
   if (provenance === 'restored') logger.warn({ event: 'store-restored', provenance }, RESTORED_WARNING);
   const seeds = listSeeds({ peers: config.peers, buckets: config.buckets, trustStore });
   if (hasReplacedSeeds(seeds, initial)) logger.warn({ event: 'seeds-replaced' }, SEEDS_WARNING);
-
-  if (!isDefaultDirectory(config.dataDir)) return;
-  const address = isAttached ? ATTACHED : `${config.host}:${config.port}`;
-  await recordStart(config.dataDir, address);
-  const hasFixedAddress = isAttached || config.port !== 0;
-  if (provenance !== 'new' || !hasFixedAddress) return;
-  const former = await findFormerDirectory(config.dataDir, address);
-  if (former === undefined) return;
-  logger.warn(
-    { event: 'data-left-behind' },
-    `this peer starts empty, because its name selects a new data directory. If you have changed its name, file name or port, stop it and set dataDir to ${former}, which has its data`,
-  );
+  await recordStart(config, isAttached);
 }
 
 /** Whether a peer of the cluster was a seed before, and none is now. */

@@ -1,4 +1,4 @@
-import { access, constants, statfs } from 'node:fs/promises';
+import { access, constants } from 'node:fs/promises';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { ReadableStore, Store, StoreSizes } from '../storage/store-types.js';
 import {
@@ -17,6 +17,7 @@ import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace
 import { RunningReplica, type RunningReplicaOptions } from './running-replica.js';
 import { waitAtMost } from '../contract/abort.js';
 import { ConditionVariable } from '../contract/condition-variable.js';
+import { readDiskSpace } from '../storage/read-disk-space.js';
 
 export interface ReplicaSupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {
   readonly opener: StoreOpener;
@@ -251,14 +252,13 @@ const NO_ERROR = { error: undefined, since: 0 };
 export async function measureDiskSpace({ storage, dataDir }: Config): Promise<DiskSpace | undefined> {
   if (storage === 'memory') return undefined;
   try {
-    const { bavail, blocks, bsize } = await statfs(dataDir);
-    // Some FUSE file systems report no size.
-    if (blocks === 0) return undefined;
+    const space = await readDiskSpace(dataDir);
+    if (!space) return undefined;
     const isWritable = await access(dataDir, constants.W_OK).then(
       () => true,
       () => false,
     );
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize, isWritable };
+    return { ...space, isWritable };
   } catch {
     // The caller treats an unknown amount of free space as sufficient.
     return undefined;

@@ -12,7 +12,7 @@ import {
 } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
 import { CorruptionError } from './log/corruption-error.js';
-import { DiskFileSystem } from './log/disk-file-system.js';
+import { DiskFileSystem, waitUntilReadable } from './log/disk-file-system.js';
 import { flushDirectory } from './optional-file-features.js';
 import { Log } from './log/log.js';
 import { MemoryFileSystem } from './log/memory-file-system.js';
@@ -111,6 +111,7 @@ export async function openMemory(
 export async function checkDataDir(directory: string, rule: CopyRule): Promise<void> {
   const fs = new DiskFileSystem(resolve(directory));
   try {
+    await waitUntilReadable(directory);
     const found = await runCooperatively(new Replay(fs).inspect());
     if (found.ids === undefined) rejectForeignLog(fs, directory);
     rejectUnexplainedCopy(found, rule, directory);

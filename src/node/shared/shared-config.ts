@@ -27,7 +27,7 @@ export async function loadSharedConfig(input: string | ConfigInput): Promise<Emb
   return config;
 }
 
-/** Port 0 would otherwise default to memory storage. */
+/** Sets `storage` explicitly, so that a temporary peer also keeps its data in `.rumeur/peer`. */
 function addSharedDefaults(input: unknown): unknown {
   if (!isRecord(input)) return input;
   const { storage = 'disk' } = input;

@@ -36,11 +36,10 @@ import { findLargest } from '../../model/base/table-registry.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { LagGuard } from '../lag/lag-guard.js';
 import type { CatchUpState } from '../status/catch-up-state.js';
+import { MAX_HOLDS_PER_BUCKET } from '../../protocol/bucket-limits.js';
 
 /** Each pulled feed keeps one forwarded call waiting. This limit leaves half of those calls to others. */
 const MAX_PULLED_FEEDS = 8_192;
-/** Tombstone collection reads every hold of a bucket in each of its turns. */
-const MAX_HOLDS_PER_BUCKET = 64;
 /** Idle feeds get a new cursor after this many deletes, long before the removal history forgets the first. */
 const DELETES_PER_CURSOR = MAX_REMOVALS / 5;
 

@@ -18,7 +18,7 @@ type Fields = Partial<ConfigInput>;
 
 const LOG = { level: 'warn', format: 'json' } as const;
 const LOCKS = { bucket: 'locks' };
-const START_EVENTS = ['data-left-behind', 'seeds-replaced'];
+const START_EVENTS = ['seeds-replaced'];
 
 const fixture = new PeerFixture({ log: LOG });
 let cluster: { name: string; secretFile?: string };
@@ -91,6 +91,11 @@ async function expectSamePeer(edited: Peer, { shop, other }: { shop: Peer; other
   expect(warnings).toEqual([]);
 }
 
+const refusalFor = (name: string) => ({
+  code: 'CONFIG_INVALID',
+  hint: expect.stringContaining(getDefaultDir(name)),
+});
+
 function takeWarning(event: string, text: string): void {
   expect(warnings.splice(0)).toMatchObject([{ event, msg: expect.stringContaining(text) }]);
 }
@@ -112,15 +117,12 @@ describe.each(['open', 'secure'])('in %s mode', (mode) => {
     if (mode === 'secure') cluster.secretFile = writeSecret();
   });
 
-  test.each(['name', 'file name'])('a new %s warns without dataDir, and works with it', async (edit) => {
+  test.each(['name', 'file name'])('a new %s is refused without dataDir, and works with it', async (edit) => {
     const before = await prepare();
     rmSync(join(fixture.folder, 'shop.json'));
     const file = edit === 'name' ? 'shop' : 'store';
     const fields = edit === 'name' ? { name: 'store' } : {};
-    const empty = await start(file, fields);
-    takeWarning('data-left-behind', getDefaultDir('shop'));
-    await expectHarmlessHintFirst(before.other);
-    await empty.close();
+    await expect(start(file, fields)).rejects.toMatchObject(refusalFor('shop'));
     await expectSamePeer(await start(file, { ...fields, dataDir: '.rumeur/shop' }), before);
   });
 
@@ -129,26 +131,14 @@ describe.each(['open', 'secure'])('in %s mode', (mode) => {
     await expectSamePeer(await start('shop', { port: otherPort }), before);
   });
 
-  test('a new port warns if the peer is named after its port', async () => {
-    const open = async (ownPort: number): Promise<Peer> =>
-      fixture.openWith(await loadConfig({ port: ownPort, cluster, log: LOG }, fixture.folder));
-    await open(port);
-    await open(otherPort);
-    expect(warnings).toEqual([]);
-    await fixture.closePeers();
-    rmSync(getDefaultDir(`peer-${otherPort}`), { recursive: true });
-    endEarlierProcesses();
-    await open(otherPort);
-    takeWarning('data-left-behind', getDefaultDir(`peer-${port}`));
-  });
-
   test('several config files in one folder cause no warning', async () => {
     await start('a', { name: 'first' });
     await start('b', { name: 'second', port: 0 });
     await fixture.closePeers();
     endEarlierProcesses();
     await start('c', { name: 'third', port: 0 });
-    await start('development', { port: otherPort });
+    const development = await start('development', { port: otherPort });
+    await development.set('order', 1);
     await fixture.closePeers();
     await start('test', { port: otherPort });
     expect(warnings).toEqual([]);
@@ -195,14 +185,14 @@ describe.each(['open', 'secure'])('in %s mode', (mode) => {
   });
 });
 
-test("a new name warns on the application's server", async () => {
+test("a new name is refused on the application's server", async () => {
   const open = (name: string): Promise<Peer> =>
     fixture.openWith({ server: createServer(), cluster, name, dataDir: getDefaultDir(name) });
-  await open('shop');
+  const shop = await open('shop');
+  await shop.set('order', 1);
   await fixture.closePeers();
   endEarlierProcesses();
-  await open('store');
-  takeWarning('data-left-behind', getDefaultDir('shop'));
+  await expect(open('store')).rejects.toMatchObject(refusalFor('shop'));
 });
 
 const expectRefusal = (peer: Peer): Promise<unknown> =>
