@@ -7,9 +7,28 @@ interface MemoryFile {
   readonly parts: Uint8Array[];
   readonly starts: number[];
   size: number;
+  /** The unused end of the block that receives the copies of small parts. */
+  free: Buffer;
 }
 
-/** An in-memory file system. It stores appended buffers without copying them. */
+/** A block belongs to one file, so that it is freed with that file. */
+const BLOCK_BYTES = 2 ** 15;
+/** A larger part gets a buffer of its own, because it could leave much of a block unused. */
+const MAX_SMALL_PART_BYTES = BLOCK_BYTES / 8;
+
+/** Copies a part, unless it fills its buffer. A slice of Node's buffer pool would keep the whole pool alive. */
+function toOwnedPart(file: MemoryFile, part: Uint8Array): Uint8Array {
+  const { length } = part;
+  if (length === part.buffer.byteLength) return part;
+  if (length > MAX_SMALL_PART_BYTES) return new Uint8Array(part);
+  if (length > file.free.length) file.free = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+  const copy = file.free.subarray(0, length);
+  copy.set(part);
+  file.free = file.free.subarray(length);
+  return copy;
+}
+
+/** An in-memory file system. */
 export class MemoryFileSystem implements FileSystem {
   readonly #files = new Map<string, MemoryFile>();
   #removed = new Map<string, MemoryFile>();
@@ -23,13 +42,13 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   create(name: string): void {
-    this.#files.set(name, { parts: [], starts: [], size: 0 });
+    this.#files.set(name, { parts: [], starts: [], size: 0, free: Buffer.alloc(0) });
   }
 
   append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     const file = this.#file(name);
     for (const part of parts) {
-      file.parts.push(part);
+      file.parts.push(toOwnedPart(file, part));
       file.starts.push(file.size);
       file.size += part.length;
     }
