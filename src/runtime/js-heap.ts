@@ -28,6 +28,7 @@ export const processHeap: JsHeap = {
   maxBytes: findOldGenerationLimit(
     [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' '),
     readHeapLimit(),
+    readMemoryLimit(),
     resourceLimits.maxOldGenerationSizeMb,
   ),
 
@@ -62,26 +63,40 @@ export const processHeap: JsHeap = {
 function readHeapLimit(): number {
   if (!('bun' in process.versions)) return getHeapStatistics().heap_size_limit;
   // Bun has no heap limit, and reports a number that grows with its memory use.
+  return BUN_HEAP_SHARE * readMemoryLimit();
+}
+
+/** Returns the memory of the machine or the container, in bytes. */
+function readMemoryLimit(): number {
   // `constrainedMemory` returns 0 if the process has no limit.
   const processLimit = process.constrainedMemory() || Infinity;
-  return BUN_HEAP_SHARE * Math.min(totalmem(), processLimit);
+  return Math.min(totalmem(), processLimit);
 }
 
 /**
  * Returns the size limit of the old generation, in bytes. It has to be derived, because V8 reports only the
  * combined limit of both generations (176 MB for `--max-old-space-size=128`).
  * @param flags the Node.js command-line flags; if a flag is repeated, the last occurrence wins
+ * @param memoryBytes the memory to which `--max-old-space-size-percentage` refers
  * @param workerMib the limit of a worker thread; `--max-old-space-size` overrides it
  */
-export function findOldGenerationLimit(flags: string, heapBytes: number, workerMib = 0): number {
-  const readFlag = (space: string): number => {
-    // V8 accepts both dashes and underscores in the name of a flag.
-    const pattern = new RegExp(`--max[-_]${space}[-_]space[-_]size=(\\d+)`, 'g');
+export function findOldGenerationLimit(
+  flags: string,
+  heapBytes: number,
+  memoryBytes: number,
+  workerMib = 0,
+): number {
+  const readFlag = (name: string): number => {
+    // The name of a flag may have dashes or underscores, and a flag of Node.js may have a space for its `=`.
+    const pattern = new RegExp(`--${name.replaceAll('-', '[-_]')}[= ]"?([\\d.]+)`, 'g');
     const lastMatch = [...flags.matchAll(pattern)].at(-1);
-    return lastMatch ? Number(lastMatch[1]) * MIB : 0;
+    return Number(lastMatch?.[1] ?? 0);
   };
-  const configured = readFlag('old') || workerMib * MIB;
+  const memoryMib = Math.floor(memoryBytes / MIB);
+  const percentageMib = Math.floor((memoryMib * readFlag('max-old-space-size-percentage')) / 100);
+  // The percentage overrides the size, whatever their order.
+  const configured = (percentageMib || readFlag('max-old-space-size') || workerMib) * MIB;
   if (configured > 0 && configured < heapBytes) return configured;
-  const youngBytes = YOUNG_SEMI_SPACES * readFlag('semi');
+  const youngBytes = YOUNG_SEMI_SPACES * readFlag('max-semi-space-size') * MIB;
   return Math.floor(Math.min(heapBytes - youngBytes, DEFAULT_OLD_SHARE * heapBytes));
 }

@@ -106,13 +106,15 @@ test('opens a store despite garbage, and fails with LIMIT_REACHED if its keys do
 test.each<[flags: string, heapMiB: number, workerMiB: number | undefined, limitMiB: number]>([
   ['--max-old-space-size=128', 176, undefined, 128],
   ['--max-old-space-size=512 --max_old_space_size=128', 176, undefined, 128],
+  ['--max-old-space-size-percentage=3', 336, undefined, 240],
+  ['--max_old_space_size_percentage 2.5 --max-old-space-size=100', 296, undefined, 200],
   ['', 112, 64, 64],
   ['--max-semi-space-size=100', 1000, undefined, 700],
   ['', 1000, undefined, 950],
 ])(
   'computes the limit for the flags "%s", a heap of %i MB and a worker limit of %s as %i MB',
   (flags, heap, worker, limit) => {
-    expect(findOldGenerationLimit(flags, heap * MIB, worker)).toBe(limit * MIB);
+    expect(findOldGenerationLimit(flags, heap * MIB, 8000 * MIB, worker)).toBe(limit * MIB);
   },
 );
 
