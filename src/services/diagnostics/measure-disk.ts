@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
-import { open, readdir, rm, stat, statfs } from 'node:fs/promises';
+import { open, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Checkup } from '../../contract/schemas/diagnostics.js';
@@ -8,6 +8,7 @@ import { toRumeurError } from '../../model/base/errors.js';
 import { ignoreUndeletable, ignoreUnsupported } from '../../storage/optional-file-features.js';
 import { MAX_FLUSH_MS } from '../../contract/limits.js';
 import { startDiskTimer } from '../../storage/flush-times.js';
+import { readDiskSpace } from '../../storage/read-disk-space.js';
 
 /** A slow flush is repeated after a pause, until the test has lasted `MAX_REPEAT_MS`. */
 const REPEAT_PAUSE_MS = 250;
@@ -20,10 +21,10 @@ export type DiskCheckup = Pick<Checkup, 'disk' | 'diskError' | 'diskUntested'>;
 /** Measures the space and the flush time of a directory, with a temporary file. Never rejects. */
 export async function measureDisk(directory: string): Promise<DiskCheckup> {
   try {
-    const space = await statfs(directory).catch(ignoreUnsupported);
+    const space = await readDiskSpace(directory).catch(ignoreUnsupported);
     const flushMs = await measureFlush(directory);
-    // Some FUSE file systems report no size. They are neither full nor broken.
-    if (!space || space.blocks === 0) return {};
+    // A file system without a size is neither full nor broken.
+    if (!space) return {};
     let usedBytes = 0;
     for (const name of await readdir(directory)) {
       if (!name.endsWith('.log')) continue;
@@ -31,7 +32,7 @@ export async function measureDisk(directory: string): Promise<DiskCheckup> {
       const segment = await stat(join(directory, name)).catch(() => undefined);
       if (segment) usedBytes += segment.size;
     }
-    return { disk: { freeBytes: space.bavail * space.bsize, usedBytes, flushMs } };
+    return { disk: { freeBytes: space.freeBytes, usedBytes, flushMs } };
   } catch (error) {
     return { diskError: toRumeurError(error).message };
   }
