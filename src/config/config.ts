@@ -5,6 +5,7 @@ import { DEFAULT_BUCKET, SYSTEM_BUCKETS } from '../model/base/ids.js';
 import { parseDnsEntry } from './dns-peers.js';
 import { EnvironmentOverrides } from './environment.js';
 import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.js';
+import { findLimitProblems } from './find-limit-problems.js';
 import { configSchema } from './schema.js';
 import {
   type ClusterConfig,
@@ -85,7 +86,7 @@ export function parseConfig(
   const name = fields.name ?? defaultName ?? nameFromPort;
   const peers = fields.peers.map((address) => parseDnsEntry(address)?.entry ?? parsePeerUrl(address));
   const defaultDurability = fields.storage === 'memory' ? 'memory' : 'fsync';
-  return {
+  const config = {
     ...fields,
     name,
     cluster: normalizeCluster(fields),
@@ -96,6 +97,9 @@ export function parseConfig(
     durability: fields.durability ?? defaultDurability,
     buckets: normalizeBuckets(fields.buckets),
   };
+  const excesses = findLimitProblems(config).map((problem) => environment.attributeToVariable(problem));
+  if (excesses.length > 0) throw configError(source, excesses);
+  return config;
 }
 
 /** Adds the default bucket, and converts the addresses of voters to canonical URLs. */

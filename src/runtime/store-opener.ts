@@ -1,5 +1,6 @@
 import { getCopyRule } from '../config/copy-rule.js';
 import type { Config } from '../config/config.js';
+import { isSecure } from '../config/security-mode.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { makePrivate, writeGitignore } from '../storage/foreign-files.js';
 import { openMemory, openStore } from '../storage/open-store.js';
@@ -50,7 +51,7 @@ export class ConfiguredStoreOpener implements StoreOpener {
     const store = await openStore({
       directory: dataDir,
       newId,
-      manifest: { cluster: cluster.name, buckets },
+      manifest: { cluster: cluster.name, buckets, isSecure: isSecure(this.#config) },
       ...getCopyRule(this.#config),
       hasRunningCopy: takesNewIdentity,
       isUnreliable: this.#isUnreliable,

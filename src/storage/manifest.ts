@@ -1,5 +1,8 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
+import type { ConfigBucket } from '../model/placement/config-buckets.js';
+import { countSystemBuckets } from '../protocol/bucket-limits.js';
+import { MAX_BUCKETS } from '../protocol/limits.js';
 import type { ReplayResult } from './log/replay.js';
 import type { StoreMetadata } from './metadata/store-metadata.js';
 
@@ -9,10 +12,14 @@ import type { StoreMetadata } from './metadata/store-metadata.js';
  */
 export interface Manifest {
   readonly cluster: string;
-  readonly buckets: Readonly<Record<string, { readonly policy: string }>>;
+  readonly buckets: Readonly<
+    Record<string, Pick<ConfigBucket, 'on' | 'shards'> & { readonly policy: string }>
+  >;
+  /** Default: false. */
+  readonly isSecure?: boolean;
 }
 
-/** @throws RumeurError `CONFIG_INVALID` if the store has data that was written under a different manifest */
+/** @throws RumeurError `CONFIG_INVALID` if the store has data that was written under a different manifest, or too many buckets */
 export function checkManifest(
   { state, quarantined }: ReplayResult,
   manifest: Manifest,
@@ -47,6 +54,29 @@ export function checkManifest(
       },
     );
   }
+  checkBucketCount(state, manifest, directory);
+}
+
+/** The peer opens its stored copies beside the buckets of its config, and must list all of them to link. */
+function checkBucketCount({ buckets }: StoreMetadata, manifest: Manifest, directory: string): void {
+  const held = new Set<string>();
+  for (const [name, { on = [], shards }] of Object.entries(manifest.buckets)) {
+    const isPlain = on.length === 0 && shards === undefined;
+    if (isPlain) held.add(name);
+  }
+  for (const [name, { copy }] of buckets) {
+    if (copy?.state === 'dropped') held.delete(name);
+    else if (copy) held.add(name);
+  }
+  const count = held.size + countSystemBuckets(manifest.isSecure === true);
+  if (count <= MAX_BUCKETS) return;
+  throw new RumeurError(
+    'CONFIG_INVALID',
+    `the config and the data in ${directory} have ${count} buckets and shards, but a peer holds at most ${MAX_BUCKETS}`,
+    {
+      hint: 'remove buckets from the config. To make room, start the peer and delete a bucket, or move it to other peers',
+    },
+  );
 }
 
 /** Stores the manifest in the metadata. The next checkpoint persists it. */

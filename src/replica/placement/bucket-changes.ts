@@ -13,14 +13,8 @@ import {
 } from '../../model/placement/statements.js';
 import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/get-policy.js';
-import { MAX_BUCKETS } from '../../protocol/limits.js';
+import { MAX_DEFINED_BUCKETS } from '../../protocol/bucket-limits.js';
 import { actsAsMember, findLink, type ReplicaCore } from '../core/replica-core.js';
-
-/**
- * The maximum number of unsharded buckets and shards in the catalog. The rest of `MAX_BUCKETS` is left for
- * config buckets, and for definitions that other peers create at the same time.
- */
-export const MAX_DEFINED_BUCKETS = (MAX_BUCKETS * 3) / 4;
 
 /** Counts the unsharded buckets and the shards in the catalog. */
 export function countDefinedBuckets({ placement }: ReplicaCore): number {
