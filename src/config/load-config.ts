@@ -10,7 +10,7 @@ import { checkPath } from './check-path.js';
 import { toPeerName } from './to-peer-name.js';
 
 /** No real config is this large. The limit avoids loading a data file that was passed by mistake. */
-const MAX_FILE_BYTES = 1_048_576;
+export const MAX_CONFIG_BYTES = 1_048_576;
 /** The form in which `lossless-json` reports a syntax error. */
 const SYNTAX_ERROR_MESSAGE = /^(?<problem>.*) at position (?<position>\d+)$/s;
 
@@ -169,7 +169,7 @@ async function readText(path: string): Promise<string> {
 async function readBytes(path: string): Promise<Buffer> {
   try {
     const { size } = await stat(path);
-    if (size <= MAX_FILE_BYTES) return await readFile(path);
+    if (size <= MAX_CONFIG_BYTES) return await readFile(path);
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     const reason = REASONS[code ?? ''] ?? message;

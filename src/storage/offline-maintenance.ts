@@ -117,6 +117,14 @@ export async function checkStoreOpens(directory: string, manifest: Manifest): Pr
   if (found) checkManifest(found, manifest, directory);
 }
 
+/** Whether the store has no write. It takes no lock and writes nothing. @throws RumeurError `DISK_FAILED` */
+export async function isStoreEmpty(directory: string): Promise<boolean> {
+  const found = await replayReadOnly(directory);
+  if (!found) return true;
+  if (found.quarantined.length > 0) return false;
+  return found.state.buckets.values().every(({ vector }) => vector.size === 0);
+}
+
 async function replayReadOnly(directory: string): Promise<ReplayResult | undefined> {
   if (!existsSync(directory)) return undefined;
   const fs = new DiskFileSystem(resolve(directory));

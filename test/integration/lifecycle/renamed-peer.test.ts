@@ -1,0 +1,124 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { loadConfig } from '../../../src/config/load-config.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+import { findFreePorts } from '../../tools/ports.js';
+
+const QUIET = { log: { level: 'silent' } } as const;
+
+const fixture = new PeerFixture();
+let port: number;
+let otherPort: number;
+beforeEach(async () => {
+  [port, otherPort] = (await findFreePorts(2)) as [number, number];
+});
+afterEach(async () => {
+  jest.restoreAllMocks();
+  await fixture.close();
+});
+
+const getDefaultDir = (name: string): string => join(fixture.folder, '.rumeur', name);
+
+const open = async (config: ConfigInput): Promise<Peer> =>
+  fixture.openWith(await loadConfig({ ...QUIET, ...config }, fixture.folder));
+
+async function openFile(file: string, config: ConfigInput): Promise<Peer> {
+  const path = fixture.write(file, JSON.stringify({ ...QUIET, ...config }));
+  return fixture.openWith(await loadConfig(path));
+}
+
+/** Returns the data directory. */
+async function writeAndStop(config: ConfigInput): Promise<string> {
+  const peer = await open(config);
+  await peer.set('order', 1);
+  await peer.close();
+  return getDefaultDir(peer.name);
+}
+
+test.each<[string, () => [before: ConfigInput, after: ConfigInput]]>([
+  [
+    'a new name',
+    () => [
+      { port, name: 'shop' },
+      { port, name: 'store' },
+    ],
+  ],
+  ['a first name', () => [{ port }, { port, name: 'store' }]],
+  [
+    'a new name and host',
+    () => [
+      { port, name: 'shop' },
+      { port, name: 'store', host: 'localhost' },
+    ],
+  ],
+  ['a new port', () => [{ port }, { port: otherPort }]],
+  ['a first port', () => [{ port: 0 }, { port }]],
+  ['a removed port', () => [{ port }, { port: 0 }]],
+  ['a new port and security', () => [{ port }, { port: otherPort, security: { mode: 'required' } }]],
+])('%s is refused at each start, until dataDir names the former directory', async (_, getConfigs) => {
+  const [before, after] = getConfigs();
+  const former = await writeAndStop(before);
+  const refusal = { code: 'CONFIG_INVALID', hint: expect.stringContaining(`set dataDir to ${former}.`) };
+  await expect(open(after)).rejects.toMatchObject(refusal);
+  await expect(open(after)).rejects.toMatchObject(refusal);
+  expect(readdirSync(join(fixture.folder, '.rumeur'))).toHaveLength(1);
+  const peer = await open({ ...after, dataDir: former });
+  expect(await peer.get('order')).toBe(1);
+});
+
+test('a new name is refused after a crash too', async () => {
+  const former = await writeAndStop({ port, name: 'shop' });
+  rmSync(join(former, '1.closed'));
+  // In a container, the next process has the same id.
+  jest.spyOn(performance, 'timeOrigin', 'get').mockReturnValue(performance.timeOrigin + 1);
+  await expect(open({ port, name: 'store' })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+});
+
+test('both remedies start an empty peer, and keep the former data', async () => {
+  const former = await writeAndStop({ port, name: 'shop' });
+  const elsewhere = await open({ port, name: 'store', dataDir: 'data' });
+  await elsewhere.close();
+  rmSync(join(former, 'last-start'));
+  const empty = await open({ port, name: 'store' });
+  expect(await empty.get('order')).toBeUndefined();
+  await empty.close();
+  const original = await open({ port, name: 'shop' });
+  expect(await original.get('order')).toBe(1);
+});
+
+test.each<[string, () => ConfigInput]>([
+  ['with its own name and port', () => ({ port: otherPort, name: 'blog' })],
+  ['that lists the stopped peer', () => ({ port: otherPort, peers: [port] })],
+  ['that is temporary', () => ({ port, name: 'script', temporary: true })],
+])('an additional peer starts: one %s', async (_, getConfig) => {
+  await writeAndStop({ port });
+  const { name } = await open(getConfig());
+  expect(existsSync(getDefaultDir(name))).toBe(true);
+});
+
+test('a peer that has stored nothing may change its port', async () => {
+  await open({ port });
+  await fixture.closePeers();
+  expect((await open({ port: otherPort })).port).toBe(otherPort);
+});
+
+test('a peer that is running is no former peer', async () => {
+  const running = await open({ port });
+  await running.set('order', 1);
+  await open({ port: otherPort });
+  expect(readdirSync(join(fixture.folder, '.rumeur'))).toHaveLength(2);
+});
+
+test('two config files with names use one port in turn, but a package name is no config', async () => {
+  fixture.write('package.json', JSON.stringify({ name: 'shop' }));
+  const development = await openFile('development.json', { port, name: 'shop' });
+  await development.set('order', 1);
+  await development.close();
+  const staging = await openFile('staging.json', { port, name: 'rehearsal' });
+  await staging.close();
+  await expect(openFile('development.json', { port, name: 'store' })).rejects.toMatchObject({
+    details: { formerDataDir: getDefaultDir('shop') },
+  });
+});
