@@ -41,7 +41,7 @@ export const command: CommandModule = {
     ],
     details: `Prints OK once the write has reached the peer's configured durability. The value is stored as
       JSON if it parses without losing a digit or a duplicate member, and otherwise as a string. For example,
-      42, true and {"a":1} are JSON, while Lyon, 1.10 and 21-digit numbers are strings. The same rule applies
+      42 and {"id":9007199254740993} are JSON, while Lyon, 1.10 and a bare 21-digit number are strings. The same rule applies
       to a file or stdin, after removing the final line break and any UTF-8 byte order mark. With --bytes,
       nothing is removed. cmd.exe and PowerShell 5.1 drop the quotes inside JSON, so use --file there.`,
     examples: [

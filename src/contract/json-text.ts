@@ -98,8 +98,8 @@ export function findDuplicateName(json: string): string | undefined {
   return undefined;
 }
 
-/** Returns the first number that JavaScript would print differently, such as `1.10` or `1e5`. */
-export function findInexactNumber(json: string): string | undefined {
+/** Returns the first number that JavaScript would print differently, such as `1.10` or `1e5`, unless it matches `ignored`. */
+export function findInexactNumber(json: string, ignored?: RegExp): string | undefined {
   const quoteOrNumber = /"|-?\d[\d.eE+-]*/g;
   for (let match = quoteOrNumber.exec(json); match; match = quoteOrNumber.exec(json)) {
     const [token] = match;
@@ -109,18 +109,20 @@ export function findInexactNumber(json: string): string | undefined {
       continue;
     }
     const printed = String(Number(token));
-    if (printed !== token) return token;
+    if (printed !== token && !ignored?.test(token)) return token;
   }
   return undefined;
 }
 
-/** Like `compactJson`, but returns `undefined` unless `JSON.parse` reads `text` without loss. */
+/** Like `compactJson`, but returns `undefined` unless a client reads `text` without loss. */
 export function compactIfLossless(text: string): string | undefined {
   const value = tryParseJson(text);
   if (value === undefined) return undefined;
   // Most input needs no scan.
   if (stringifiesTo(value, text)) return text;
-  if (findInexactNumber(text) !== undefined) return undefined;
+  // Clients keep the digits of a long integer. By itself, it is more often a code than a number.
+  const ignored = typeof value === 'object' ? /^-?\d{16,}$/ : undefined;
+  if (findInexactNumber(text, ignored) !== undefined) return undefined;
   if (findDuplicateName(text) !== undefined) return undefined;
   return compactJson(text);
 }

@@ -2,6 +2,7 @@ import { invalidArgument, RumeurError, toRumeurError } from '../model/base/error
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.js';
 import { MAX_LIST } from './limits.js';
+import { parseExactly, stringifyExactly } from './long-integer.js';
 import {
   isBinaryText,
   bytesFromJson,
@@ -127,7 +128,7 @@ export function encodeValue(value: unknown, limits: ValueLimits): string {
   if (isByteArray(value)) return encodeBytes(value, limits);
   try {
     checkJson(value, limits);
-    return checkSize(JSON.stringify(value), limits);
+    return checkSize(stringifyExactly(value), limits);
   } catch (cause) {
     if (cause instanceof RumeurError) throw cause;
     // The value's own `toJSON` or one of its getters threw, or the stack overflowed.
@@ -205,7 +206,7 @@ function checkSyntax(json: string, limits: ValueLimits): void {
 export function decodeValue(text: string): unknown {
   if (isBinaryText(text)) return bytesFromJson(text);
   try {
-    return JSON.parse(text);
+    return parseExactly(text);
   } catch (cause) {
     const hint = 'to repair the value, set or delete the key';
     throw new RumeurError('INTERNAL', 'the stored value is not JSON', { hint, cause });

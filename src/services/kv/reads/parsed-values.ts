@@ -1,3 +1,5 @@
+import { LongInteger } from '../../../contract/long-integer.js';
+
 /** A value that an embedded peer has read more than once. */
 export interface ParsedValue {
   readonly text: string;
@@ -98,6 +100,7 @@ function measureString(text: string): number {
 export function copyParsed(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(copyParsed);
+  if (value instanceof LongInteger) return value;
   // The spread makes `__proto__` an own property too, so the assignment below never sets a prototype.
   const copy: Record<string, unknown> = { ...value };
   for (const name of Object.keys(copy)) {

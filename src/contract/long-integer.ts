@@ -1,0 +1,62 @@
+/**
+ * Keeps the digits of an integer that a JavaScript number would round, such as a 64-bit id from another
+ * language. A number that JavaScript wrote always stays a number.
+ */
+
+/** The only field of a `LongInteger`. Its name also identifies a copy that has lost the class. */
+export const DIGITS = '~digits';
+/** The JSON text of such a copy, as `structuredClone` or IndexedDB makes it. */
+const COPY = /\{"~digits":"(-?[1-9]\d+)"\}/g;
+
+export class LongInteger {
+  declare readonly '~digits': string;
+
+  constructor(digits: string) {
+    this[DIGITS] = digits;
+    Object.freeze(this);
+  }
+
+  toString(): string {
+    return this[DIGITS];
+  }
+
+  valueOf(): bigint {
+    return BigInt(this[DIGITS]);
+  }
+
+  toJSON(): unknown {
+    // TypeScript 6, which ESLint uses, does not declare this function.
+    return (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(this[DIGITS]);
+  }
+}
+
+/** Like `JSON.parse`, but returns a `LongInteger` for each integer whose digits would change. */
+export function parseExactly(text: string): unknown {
+  const value: unknown = JSON.parse(text);
+  // A reviver is several times slower, and a search of the text costs more than a walk of the result.
+  return hasLargeNumber(value) ? JSON.parse(text, keepDigits as () => unknown) : value;
+}
+
+export function stringifyExactly(value: unknown): string {
+  const text = JSON.stringify(value);
+  return text.includes(DIGITS) ? text.replace(COPY, '$1') : text;
+}
+
+function hasLargeNumber(value: unknown): boolean {
+  if (typeof value === 'object') return containsLargeNumber(value);
+  return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+}
+
+/** A separate function, so that V8 can inline the check of a primitive into these loops. */
+function containsLargeNumber(container: object | null): boolean {
+  if (Array.isArray(container)) return container.some(hasLargeNumber);
+  for (const name in container) {
+    if (hasLargeNumber((container as Record<string, unknown>)[name])) return true;
+  }
+  return false;
+}
+
+function keepDigits(_name: string, value: unknown, { source = '' }: { source?: string }): unknown {
+  const isRounded = /^-?\d{16,}$/.test(source) && source !== String(value);
+  return isRounded ? new LongInteger(source) : value;
+}

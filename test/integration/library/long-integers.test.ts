@@ -1,0 +1,82 @@
+import { afterAll, describe, expect, test } from '@jest/globals';
+import { connect } from '../../../src/client/connect.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const ID = '9007199254740993';
+const ORDER = `{"id":${ID},"parts":[-18446744073709551615],"note":"${ID}","paid":false}`;
+const PAID_ORDER = ORDER.replace('false', 'true');
+
+const fixture = new PeerFixture();
+const buckets = { default: { policy: 'leader', voters: 1 } } as const;
+const peer = await fixture.openWith({ storage: 'memory', buckets });
+const client = fixture.track(await connect(peer.url));
+afterAll(() => fixture.close());
+
+/** Writes as a program in another language does. */
+async function writeText(key: string, body: string): Promise<void> {
+  const headers = { 'content-type': 'application/json' };
+  const response = await fetch(`${peer.url}/key/${key}`, { method: 'PUT', headers, body });
+  expect(response.ok).toBe(true);
+}
+
+const readText = async (key: string): Promise<string> => (await fetch(`${peer.url}/key/${key}?raw`)).text();
+const pay = (order: unknown): object => ({ ...(order as object), paid: true });
+
+describe.each([
+  ['an embedded peer', peer],
+  ['a client', client],
+])('%s', (_, db) => {
+  async function getCached(key: string): Promise<unknown> {
+    for (let i = 0; i < 50; i++) await db.get(key);
+    return db.get(key);
+  }
+
+  async function readChange(key: string): Promise<unknown> {
+    for await (const item of db.changes({ prefix: key, since: 'start' })) {
+      if ('value' in item) return item.value;
+    }
+    return undefined;
+  }
+
+  async function readView(key: string): Promise<unknown> {
+    const view = db.view({ prefix: key });
+    await view.ready;
+    const value = view.get(key);
+    view.close();
+    return value;
+  }
+
+  test.each<[string, (key: string) => Promise<unknown>]>([
+    ['get', (key) => db.get(key)],
+    ['a repeated get', getCached],
+    ['getMany', async (key) => (await db.getMany([key]))[0]],
+    ['entries', async (key) => (await db.entries({ prefix: key }).toArray())[0]?.value],
+    ['changes', readChange],
+    ['a view', readView],
+    ['a structured clone', async (key) => structuredClone(await db.get(key))],
+  ])('writes back the digits that it has read with %s', async (_, read) => {
+    await writeText('order', ORDER);
+    await db.set('order', pay(await read('order')));
+    expect(await readText('order')).toBe(PAID_ORDER);
+  });
+
+  test('keeps the digits in a transaction', async () => {
+    await writeText('order', ORDER);
+    await db.transaction(async (tx) => tx.set('order', pay(await tx.get('order'))));
+    expect(await readText('order')).toBe(PAID_ORDER);
+  });
+
+  test('converts a long integer to its digits', async () => {
+    await writeText('id', ID);
+    const id = await getCached('id');
+    expect(String(id)).toBe(ID);
+    expect(BigInt(id as bigint)).toBe(BigInt(ID));
+    expect(JSON.stringify({ id })).toBe(`{"id":${ID}}`);
+  });
+
+  test('returns every number that JavaScript wrote as a number', async () => {
+    const numbers = [2 ** 53, -(2 ** 63), 1e21, Number.MAX_VALUE, 0.1 + 0.2];
+    await db.set('numbers', numbers);
+    expect(await db.get('numbers')).toEqual(numbers);
+  });
+});
