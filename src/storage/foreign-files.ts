@@ -11,12 +11,12 @@ import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
 /** The header of a record has zero bytes within this length, and text has none. */
 const HEAD_BYTES = 64;
 const OWN_NAME =
-  /^(\d+\.(log|closed)|inode.*|in-use.*|lock|keys|audit|shared|last-start|new-peer|restoring|decommissioned|lost\+found|\.gitignore)$/;
-const OWN_FOLDERS: readonly string[] = ['keys', 'audit', 'shared'];
+  /^(\d+\.(log|closed)|inode.*|in-use.*|lock|keys|audit|shared|damaged|last-start|new-peer|restoring|decommissioned|lost\+found|\.gitignore)$/;
+const OWN_FOLDERS: readonly string[] = ['keys', 'audit', 'shared', 'damaged'];
 const GROUP_AND_OTHERS = 0o077;
 const SET_GROUP_ID = 0o2000;
 const DATA_AND_KEYS =
-  '/[1-9]*.log\n/audit/*.ndjson*\n/keys/admin.token\n/keys/key.pem\n/keys/register.ndjson\n';
+  '/[1-9]*.log\n/damaged/*.log\n/audit/*.ndjson*\n/keys/admin.token\n/keys/key.pem\n/keys/register.ndjson\n';
 
 /**
  * Call it for a directory without a readable store. A new log would delete a file such as `2026.log`, which it
