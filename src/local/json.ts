@@ -1,7 +1,11 @@
 import { RumeurError } from '../client/connect-browser.js';
+import { DIGITS, LongInteger, parseExactly } from '../contract/long-integer.js';
+
+const isObject = (value: unknown): value is object =>
+  Object.prototype.toString.call(value) === '[object Object]';
 
 export const isRecord = (value: unknown): value is Record<string, unknown> =>
-  Object.prototype.toString.call(value) === '[object Object]';
+  isObject(value) && !(DIGITS in value);
 
 export const getField = (record: Record<string, unknown>, name: string): unknown =>
   Object.hasOwn(record, name) ? record[name] : undefined;
@@ -20,6 +24,8 @@ export function isEqual(a: unknown, b: unknown): boolean {
 export function freezeDeeply(value: unknown): void {
   // The backend can write bytes, which cannot be frozen.
   if (Object.isFrozen(value) || ArrayBuffer.isView(value)) return;
+  // IndexedDB and messages between tabs drop the class.
+  if (DIGITS in (value as object)) Object.setPrototypeOf(value, LongInteger.prototype);
   Object.freeze(value);
   for (const field of Object.values(value as object)) freezeDeeply(field);
 }
@@ -32,7 +38,7 @@ export function copyJson(value: unknown): unknown {
   try {
     const text = JSON.stringify(value, checkPart) as string | undefined;
     if (text === undefined) throw new TypeError('it is undefined');
-    return JSON.parse(text);
+    return parseExactly(text);
   } catch (cause) {
     throw new RumeurError('VALUE_INVALID', `the value is not JSON: ${(cause as Error).message}`, {
       hint: 'use plain objects, arrays, strings, finite numbers, booleans and null',
@@ -44,7 +50,7 @@ export function copyJson(value: unknown): unknown {
 /** A replacer for `JSON.stringify`, which passes the container as `this`. */
 function checkPart(this: unknown, name: string, part: unknown): unknown {
   const isPrimitive = part === null || typeof part === 'string' || typeof part === 'boolean';
-  if (isPrimitive || Number.isFinite(part) || Array.isArray(part) || isRecord(part)) return part;
+  if (isPrimitive || Number.isFinite(part) || Array.isArray(part) || isObject(part)) return part;
   // JSON omits such a field, but an array would get `null` in its place.
   if (part === undefined && !Array.isArray(this)) return part;
   const type = typeof part === 'number' ? String(part) : Object.prototype.toString.call(part);

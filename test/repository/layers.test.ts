@@ -33,8 +33,8 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   runtime: ['model', 'protocol', 'replica', 'storage', 'config', 'net', 'contract'],
   contract: ['model'],
   client: ['model', 'contract'],
-  // Offline pages are a leaf, which uses only the public client and one hook.
-  local: ['client/connect', 'client/connect-browser', 'contract/identify'],
+  // Offline pages are a leaf, which uses only the public client, one hook and the class of long integers.
+  local: ['client/connect', 'client/connect-browser', 'contract/identify', 'contract/long-integer'],
   integrations: ['model', 'contract'],
   // The `rumeur` sink uses the public client as its driver.
   connectors: ['model', 'contract', 'client/connect', 'security/server-verification/fingerprint-agent'],

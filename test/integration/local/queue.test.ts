@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { openDB } from 'idb';
+import { LongInteger } from '../../../src/contract/long-integer.js';
 import { RumeurError } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import {
@@ -218,4 +219,17 @@ test('a snapshot is sorted and frozen, and keeps its unchanged entries', async (
   expect(entries.map(({ key }) => key)).toEqual(['a', 'b', 'c'].map(toKey));
   expect(entries[0]).toBe(before.entries[0]);
   expect(notifications).toBe(1);
+});
+
+test('an edit keeps the digits of a 64-bit id that the copy has stored', async () => {
+  const id = '9007199254740993';
+  const first = await goOfflineWith({ order: { id: new LongInteger(id) } });
+  await first.close();
+  const second = await openOffline();
+  const order = second.get(toKey('order')) as { id: number };
+  expect(String(order.id)).toBe(id);
+  await second.set(toKey('order'), { ...order, paid: true });
+  await second.close();
+  await synced(await open());
+  expect(JSON.stringify(await read('order'))).toBe(`{"id":${id},"paid":true}`);
 });
