@@ -23,6 +23,8 @@ const GENERIC_VARIABLES: Readonly<Record<string, string>> = {
 const PREFIX = 'RUMEUR_';
 /** An unknown variable in these sections is an error. Scripts may define other `RUMEUR_` variables for themselves. */
 const STRICT_SECTIONS = /^RUMEUR_(GOSSIP|LEADER|LIMITS)_/;
+/** A typo in one of these is an error too, because a peer that ignored it could expose or lose data. */
+const SAFETY_VARIABLES = /^RUMEUR_(SECURITY_|TLS_|CLUSTER_SECRET_|BACKUP_|DATA_DIR)/;
 /**
  * The environment variables that the CLI reads. They are not config fields, but they are listed here so that
  * a misspelled one causes a warning.
@@ -57,7 +59,7 @@ function toVariableName(path: Path): string {
 export class EnvironmentOverrides {
   readonly #isOnlySource: boolean;
   readonly #overrides: { readonly path: Path; readonly variable: string; readonly value: unknown }[] = [];
-  /** The unknown variables in `STRICT_SECTIONS`. */
+  /** The unknown variables in `STRICT_SECTIONS`, and the typos of `SAFETY_VARIABLES`. */
   readonly problems: ConfigProblem[] = [];
   /** One message for each other unknown variable that looks like a typo. The rest are ignored. */
   readonly warnings: string[] = [];
@@ -90,7 +92,7 @@ export class EnvironmentOverrides {
       }
       const intended = findIntendedVariable(name, [...fields.keys(), ...CLI_VARIABLES]);
       const suggestion = intended ? `; did you mean ${intended}?` : '';
-      if (STRICT_SECTIONS.test(name)) {
+      if (STRICT_SECTIONS.test(name) || SAFETY_VARIABLES.test(intended ?? '')) {
         this.problems.push({ path: [name], text: `unknown variable${suggestion}` });
       } else if (intended) {
         this.warnings.push(`ignoring the unknown variable ${name}${suggestion}`);

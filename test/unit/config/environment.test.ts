@@ -89,24 +89,44 @@ describe('configFromEnv', () => {
     return warnings;
   }
 
-  test.each(['VERSION', 'TOKEN', 'HOME', 'IMAGE', 'ENV', 'NODE', 'URL', 'TAG', 'USER', 'ROOT', 'PATH'])(
-    'ignores the unrelated variable RUMEUR_%s',
-    (name) => expect(collectWarnings(`RUMEUR_${name}`)).toEqual([]),
+  test.each([
+    'VERSION',
+    'TOKEN',
+    'HOME',
+    'IMAGE',
+    'ENV',
+    'NODE',
+    'URL',
+    'TAG',
+    'USER',
+    'ROOT',
+    'PATH',
+    'BACKUP_SCRIPT',
+    'CLUSTER_SIZE',
+  ])('ignores the unrelated variable RUMEUR_%s', (name) =>
+    expect(collectWarnings(`RUMEUR_${name}`)).toEqual([]),
   );
 
   test.each([
     ['PROT', 'PORT'],
     ['PEER', 'PEERS'],
-    ['DATADIR', 'DATA_DIR'],
-    ['SECURITY_MOD', 'SECURITY_MODE'],
     ['log_level', 'LOG_LEVEL'],
     ['HANDOVER_TIMEOUT', 'HANDOVER_TIMEOUT_MS'],
-    ['CLUSTER_SECRET', 'CLUSTER_SECRET_FILE'],
     ['TOKENFILE', 'TOKEN_FILE'],
   ])('warns that RUMEUR_%s is probably RUMEUR_%s', (typo, intended) => {
     expect(collectWarnings(`RUMEUR_${typo}`)).toEqual([
       `ignoring the unknown variable RUMEUR_${typo}; did you mean RUMEUR_${intended}?`,
     ]);
+  });
+
+  test.each([
+    ['DATADIR', 'DATA_DIR'],
+    ['SECURITY_MOD', 'SECURITY_MODE'],
+    ['CLUSTER_SECRET', 'CLUSTER_SECRET_FILE'],
+    ['TLS_CERTFILE', 'TLS_CERT_FILE'],
+    ['BACKUP_TOO', 'BACKUP_TO'],
+  ])('refuses RUMEUR_%s, because ignoring it could expose or lose data', (typo, intended) => {
+    expect(() => collectWarnings(`RUMEUR_${typo}`)).toThrow(`did you mean RUMEUR_${intended}?`);
   });
 
   test('reads the cluster name and the secret file', () => {
