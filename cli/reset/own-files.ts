@@ -42,11 +42,12 @@ const CERTAIN: readonly Signature[] = [
 
 /** Files that are Rumeur's only beside a certain one. */
 const LIKELY: readonly Signature[] = [
+  [/^damaged\/\d+\.log$/, /^/],
   [/^(inode\.tmp|new-peer|restoring|decommissioned|flush-test|shared\/owner)$/, BLANK],
   [/^audit\/(administration|logins|refusals|writes|reads)\.ndjson(\.\d+)?$/, /^$/],
 ];
 
-export const SUBFOLDERS: readonly string[] = ['keys', 'audit', 'shared'];
+export const SUBFOLDERS: readonly string[] = ['keys', 'audit', 'shared', 'damaged'];
 
 export interface Entry {
   /** Relative to the data directory, with forward slashes. */

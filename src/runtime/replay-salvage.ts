@@ -7,6 +7,7 @@ import type { ReplicaLoop } from './replica-loop.js';
 /**
  * Submits to the replica the writes that were recovered from a corrupt store. The replica applies the writes
  * that no other peer has.
+ * @param beforeDelete runs while the corrupt segments still exist
  * @returns `undefined` if there is nothing to recover
  * @throws if the new store or replica fails too. The recovery then continues after the next restart.
  */
@@ -14,15 +15,18 @@ export async function replaySalvage(
   store: Store,
   loop: ReplicaLoop,
   buckets?: ReplicaCore['buckets'],
+  beforeDelete?: (result: SalvageResult, segments: readonly number[]) => Promise<void>,
 ): Promise<SalvageResult | undefined> {
   const salvage = await store.salvage();
   if (!salvage) return undefined;
   let restored = 0;
   for (const batch of salvage.listParts(buckets)) restored += await replayBatch(store, loop, batch);
+  const result = { restored, unreadable: salvage.unreadable };
+  await beforeDelete?.(result, salvage.segments);
   store.forgetSalvage();
   loop.enqueue({ kind: 'salvaged' });
   await store.flushed();
-  return { restored, unreadable: salvage.unreadable };
+  return result;
 }
 
 /** Replays one batch, and retries if the disk stalls. Retrying is safe because a replay is idempotent. */

@@ -4,6 +4,7 @@ import { MAX_MESSAGE_BYTES } from '../protocol/limits.js';
 import { splitBundle } from '../protocol/push-bundles.js';
 import type { Replica } from '../replica/replica.js';
 import type { StoreView } from '../replica/state/store-interface.js';
+import { keepDamagedSegments } from '../storage/keep-damaged-segments.js';
 import type { Store, StoreSizes } from '../storage/store-types.js';
 import { type LinkServer, SocketIoTransport } from '../net/socket-io-transport.js';
 import type { TransportWrapper, TransportFactory, Transport, TransportEvents } from '../net/transport.js';
@@ -66,13 +67,20 @@ export class RunningReplica implements Incarnation {
     this.#transport = openTransport(this.loop, this.replica.core.tables, options);
     this.loop.start(this.#transport);
     this.memory.measure();
-    void this.#replaySalvage(options.onSalvaged);
+    void this.#replaySalvage(options);
   }
 
-  async #replaySalvage(report: RunningReplicaOptions['onSalvaged']): Promise<void> {
+  async #replaySalvage({ config, onSalvaged }: RunningReplicaOptions): Promise<void> {
+    const { buckets, links } = this.replica.core;
+    const keepOnlyCopy = async (result: SalvageResult, segments: readonly number[]): Promise<void> => {
+      // If the neighbours had every readable write, they presumably have the unreadable ones too.
+      const mayBeOnlyCopy = result.restored > 0 || links.size === 0;
+      const mayHaveLostWrites = mayBeOnlyCopy && result.unreadable > 0;
+      if (mayHaveLostWrites && config.storage === 'disk') await keepDamagedSegments(config.dataDir, segments);
+    };
     try {
-      const done = await replaySalvage(this.#storage, this.loop, this.replica.core.buckets);
-      if (done) report(done);
+      const done = await replaySalvage(this.#storage, this.loop, buckets, keepOnlyCopy);
+      if (done) onSalvaged(done);
     } catch (error) {
       // Mark this replica as failed. The replica that replaces it continues the recovery.
       this.loop.fail(toRumeurError(error));

@@ -50,6 +50,8 @@ export class Salvage {
   readonly corruptionHandler = new CorruptionHandler();
   /** The number of missing segments, corrupt ranges and unreadable writes. */
   unreadable = 0;
+  /** The segments that exist, oldest first. */
+  readonly segments: number[] = [];
 
   constructor(fs: FileSystem) {
     this.#fs = fs;
@@ -62,6 +64,7 @@ export class Salvage {
         this.unreadable++;
         continue;
       }
+      this.segments.push(segment);
       const reader = new RecordReader(this.#fs, segmentFileName(segment));
       const source = new SegmentFrameSource(this.#fs, segment, this.corruptionHandler);
       for (const { at, record } of reader.all(length, 'headers')) {

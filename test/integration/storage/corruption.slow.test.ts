@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { readdirSync, rmSync, truncateSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DiskStatus } from '../../../src/index.js';
 import { sampleRows } from '../../tools/long.js';
@@ -71,6 +71,22 @@ describe('corrupt files of a standalone peer', () => {
     expect(await alone.value('keys')).toEqual(['Country', 'Resort']);
     await alone.set('Town', 'Lyon');
     expect(await alone.get('Town')).toBe('Lyon');
+  });
+
+  test('keeps the damaged files, because a failed read need not be permanent', async () => {
+    const alone = await createStoppedPeer();
+    flipBit(alone.dataDir, 'Nice');
+    const readSegments = (folder: string): Buffer[] =>
+      readdirSync(folder)
+        .filter((name) => name.endsWith('.log'))
+        .map((name) => readFileSync(join(folder, name)));
+    const damaged = readSegments(alone.dataDir);
+    await alone.start();
+    await waitForSalvage(alone);
+    await alone.kill('SIGTERM');
+    expect(readSegments(join(alone.dataDir, 'damaged'))).toEqual(damaged);
+    expect((await alone.cli('reset', '--accept-data-loss')).code).toBe(0);
+    expect(existsSync(alone.dataDir)).toBe(false);
   });
 
   const losses: [string, (path: string) => void][] = [
