@@ -101,8 +101,9 @@ export class RandomCheck {
     );
     const writes = await this.#listFinishedWrites();
     const values = await this.#cluster.peers[0].readValues(this.#user, this.#options.bucket);
+    const falseLosses = await this.#listFalseLosses();
     const pageErrors = new Set(await this.#fixture.closeDevices());
-    const violations = [...divergence, ...pageErrors, ...checkHistory(writes, values)];
+    const violations = [...divergence, ...falseLosses, ...pageErrors, ...checkHistory(writes, values)];
     const count = (outcome: string): number => writes.filter((write) => write.outcome === outcome).length;
     process.stdout.write(
       `RUMEUR_SEED=${this.#options.seed}: ${count('applied')} writes applied, ${count('rejected')} rejected, ` +
@@ -313,6 +314,14 @@ export class RandomCheck {
     const copies = [...atPeers, ...states.map(({ values }) => values)];
     // `isDeepStrictEqual` would compare prototypes, which differ between the realms of Jest.
     return copies.every((copy) => isDeepStrictEqual(structuredClone(copy), structuredClone(copies[0])));
+  }
+
+  /** No fault of this check loses confirmed data or evicts a storage. */
+  async #listFalseLosses(): Promise<string[]> {
+    const states = await Promise.all(this.#clients.flatMap(({ tabs }) => tabs.map((tab) => tab.getState())));
+    const rejected = states.flatMap((state) => state.rejected);
+    const losses = rejected.filter(({ code }) => code === 'LOST' || code === 'EVICTED');
+    return losses.map(({ code, key }) => `false loss: ${code} ${key}`);
   }
 
   async #listFinishedWrites(): Promise<FinishedWrite[]> {
