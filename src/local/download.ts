@@ -67,8 +67,8 @@ async function follow(options: DownloadOptions, start: Start): Promise<Start | u
   const staged: StagedRows = new Map();
   let storedCursor = store.meta.cursor;
   let hasCaughtUp = false;
-  let hasDisconnected = false;
-  let isOwnerChecked = true;
+  let outages = 0;
+  let outagesAtOwnerCheck = 0;
   let isLoss = start === 'loss';
   if (start !== 'cursor') {
     for (const key of listKeys(store.pages)) staged.set(key, undefined);
@@ -76,9 +76,7 @@ async function follow(options: DownloadOptions, start: Start): Promise<Start | u
   const onStatus = (status: string, error?: RumeurError): void => {
     if (status !== 'disconnected') return;
     hasCaughtUp = false;
-    hasDisconnected = true;
-    // The client may reconnect with another token.
-    isOwnerChecked = false;
+    outages++;
     onOutage(error);
   };
   const since = start === 'cursor' ? storedCursor : 'start';
@@ -88,8 +86,9 @@ async function follow(options: DownloadOptions, start: Start): Promise<Start | u
       else staged.set(item.key, toRow(item));
       // A backlog mixes older and newer values, and only a cursor ends an atomic batch.
       if (!hasCaughtUp || item.cursor === undefined) continue;
-      if (!isOwnerChecked) await owner.check(db, signal);
-      isOwnerChecked = true;
+      // The client may have reconnected with another token.
+      if (outages > outagesAtOwnerCheck) await owner.check(db, signal);
+      outagesAtOwnerCheck = outages;
       const isStored = await storeRows(options, staged, { from: storedCursor, to: item.cursor, isLoss });
       if (!isStored) return undefined;
       if (start === 'cursor' && options.hasDiverged()) return 'loss';
@@ -102,7 +101,7 @@ async function follow(options: DownloadOptions, start: Start): Promise<Start | u
     if (start !== 'cursor') throw error;
     const restart = chooseRestart(error as RumeurError);
     // After a failover, the peer may only be behind. A new connection tells, because it starts with a read.
-    return hasDisconnected ? undefined : restart;
+    return outages > 0 ? undefined : restart;
   }
   throw new RumeurError('PEER_UNREACHABLE', 'the client of the local copy was closed');
 }

@@ -171,7 +171,7 @@ export class LocalCopy {
     await this.#store.erase();
     const state = { pages, writes, meta };
     const erased = { name: this.#name, state, wasLive: this.#sync.isLive };
-    this.#isReceiptGone ||= await releaseReceipt(this.#options, erased);
+    if (!this.#isReceiptGone) this.#isReceiptGone = await releaseReceipt(this.#options, erased);
   };
 
   #forget(): void {

@@ -39,8 +39,8 @@ function addsTags(change: unknown): boolean {
  */
 export function checkKeptTags(op: PutOp, visible: Cell): void {
   checkPrecondition(visible, op);
-  if (!isDeepStrictEqual([...(op.tags ?? [])], [...(visible.at(-1)?.meta?.tags ?? [])]))
-    throw forbid('new tags');
+  const storedTags = visible.at(-1)?.meta?.tags ?? [];
+  if (!isDeepStrictEqual([...(op.tags ?? [])], [...storedTags])) throw forbid('new tags');
 }
 
 const hasSeveralWildcards = (pattern: unknown): boolean =>
