@@ -45,6 +45,8 @@ export class HistoryRecorder {
   steps = 0;
   /** True from a checkpoint until the next fault, or the next action that takes a peer out of service. */
   isHealthy = false;
+  /** True once a data directory was moved. A leader bucket with one or two voters then recovers its quorum. */
+  hasMovedDirectory = false;
 
   log(text: string): void {
     this.history.push(`${new Date().toISOString()} ${text.slice(0, MAX_LINE_LENGTH)}`);

@@ -82,6 +82,7 @@ export const moveDirectory: OperatorAction = (context) =>
   prepareRestart(context, (peer) => {
     replaceWithCopy(String(peer.config.dataDir));
     peer.configure({ ifCopied: 'moved' });
+    context.deployment.recorder.hasMovedDirectory = true;
   });
 
 /** Copies the directory of a peer, lets the peer work on, and then puts the old copy back. */

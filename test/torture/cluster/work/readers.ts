@@ -91,8 +91,14 @@ class BucketReader {
     if (this.#stopper.signal.aborted || this.#bucket.isDeleted) return;
     const text = `${this.#name} ended with ${describeError(error)}`;
     const isExpired = error instanceof RumeurError && error.code === 'CURSOR_EXPIRED';
-    // No seed deletes as many keys as a peer remembers, so a cursor may only be ahead of a lagging peer.
-    if (isExpired && error.details?.['reason'] !== 'behind') {
+    const isLeaderConsumer = this.#kind === 'consumer' && this.#bucket.policy === 'leader';
+    const isRollback = isExpired && error.details?.['reason'] === 'rollback';
+    if (isRollback && isLeaderConsumer && recorder.hasMovedDirectory) {
+      // Every quorum recovery expires the cursor of a durable consumer.
+      recorder.log(text);
+      this.#cursor = 'start';
+    } else if (isExpired && error.details?.['reason'] !== 'behind') {
+      // No seed deletes as many keys as a peer remembers, so a cursor may only be ahead of a lagging peer.
       recorder.fail(`expired cursor: ${text}`);
       this.#cursor = 'start';
     } else if (recorder.isHealthy) {
