@@ -20,6 +20,11 @@ import { LEADER_KEY, VOTERS_KEY } from './system-keys.js';
 
 /** How many election timeouts to wait for the other voters before treating them as lost. */
 const LISTEN_TIMEOUTS = 3;
+/**
+ * Base indexes count from the start of 2020. A voter of release 0.1.0 lists one recovery for each epoch below its
+ * highest index, and an index that counts from 1970 would take it beyond `MAX_RECOVERIES`.
+ */
+const CLOCK_ORIGIN_MS = 1_577_836_800_000;
 
 /**
  * Handles an operator's request to recover a bucket that has permanently lost a majority of its voters. The
@@ -162,8 +167,10 @@ function buildNextConfig({ core, log }: GroupContext, turn: Turn, voters: readon
   if (isNewBucket) return { writerId, voters, recoveries: [] };
   const covered = log.bucket.vector.get(writerId);
   const knownIndex = Math.max(highest(covered), log.baseIndex);
-  // If the clock is still at 1970, a whole epoch exceeds the number of lost writes.
-  const baseIndex = Math.max(chooseBaseIndex(turn, knownIndex), INDEXES_PER_EPOCH);
+  // The indexes of a rebuilt cluster already count from 1970.
+  const wall = core.generation ? turn.wall : turn.wall - CLOCK_ORIGIN_MS;
+  // If the clock is not set, a whole epoch exceeds the number of lost writes.
+  const baseIndex = Math.max(chooseBaseIndex({ wall }, knownIndex), INDEXES_PER_EPOCH);
   const recovery = createRecovery(core.random.id(), prefix(covered), baseIndex);
   const recoveries = [...(previous?.recoveries ?? []), recovery].slice(-MAX_RECOVERIES);
   return { writerId, voters, recoveries, baseIndex };
