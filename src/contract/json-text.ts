@@ -144,7 +144,7 @@ function readString(json: string, openingQuote: number): string {
 }
 
 /** Returns the length of the text if the string is not closed, so that every scan ends. */
-function findClosingQuote(json: string, openingQuote: number): number {
+export function findClosingQuote(json: string, openingQuote: number): number {
   let quote = json.indexOf('"', openingQuote + 1);
   while (quote >= 0 && isEscaped(json, quote)) quote = json.indexOf('"', quote + 1);
   return quote < 0 ? json.length : quote;

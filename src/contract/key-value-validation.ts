@@ -169,10 +169,15 @@ export const measureUtf8 = (text: string, limit: number): number =>
 /**
  * Encodes JSON text or bytes from a caller. Only surrounding whitespace is removed, so numbers keep their
  * precision.
+ * @param checkGrammar throws unless its argument is JSON
  * @throws `ARGUMENT_INVALID` if it is not a string; `VALUE_INVALID` if it is not JSON or is nested too
  *   deeply; `TOO_LARGE`
  */
-export function encodeRaw(text: unknown, limits: ValueLimits): string {
+export function encodeRaw(
+  text: unknown,
+  limits: ValueLimits,
+  checkGrammar: (json: string) => unknown = JSON.parse,
+): string {
   if (isByteArray(text)) return encodeBytes(text, limits);
   if (typeof text !== 'string') {
     throw invalidArgument(`a raw value must be a string of JSON text, not ${describeType(text)}`);
@@ -184,19 +189,19 @@ export function encodeRaw(text: unknown, limits: ValueLimits): string {
     });
   }
   checkSize(json, limits);
-  checkSyntax(json, limits);
+  checkSyntax(json, limits, checkGrammar);
   return json;
 }
 
 /** @throws `VALUE_INVALID` if the text is not JSON or is nested too deeply */
-function checkSyntax(json: string, limits: ValueLimits): void {
+function checkSyntax(json: string, limits: ValueLimits, checkGrammar: (json: string) => unknown): void {
   // Check the depth before parsing, so the result does not depend on how the parser handles deep nesting.
   // Each level takes at least one character, so a short text needs no scan.
   if (json.length > limits.valueDepth && measureDepth(json) > limits.valueDepth) {
     throw valueTooDeep('', limits);
   }
   try {
-    JSON.parse(json);
+    checkGrammar(json);
   } catch (cause) {
     throw invalidValue(`the text is not JSON: ${toRumeurError(cause).message}`, { cause });
   }
