@@ -6,7 +6,7 @@ export interface ConfigInput {
   readonly $schema?: string | undefined;
   /** The name of this peer. It selects the default dataDir, so set dataDir before you change it. Default: the config file's name without .json. Without a file, peer-\<port>, or peer without a fixed port. */
   readonly name?: string | undefined;
-  /** The TCP port to listen on; 0 lets the system choose. The command line requires it. In the library, the default is a free port, unless host or advertise is set, or a permanent peer on disk has peers. */
+  /** The TCP port to listen on; 0 lets the system choose. The command line requires it. So does the library if host or advertise is set, or a permanent peer on disk has peers. Otherwise a peer without a port listens only if it has a security setting, on a free port. */
   readonly port?: number | undefined;
   /** The host name or IP address to listen on. If it is not a loopback address, security.mode defaults to required. Default: `"127.0.0.1"`. */
   readonly host?: string | undefined;
@@ -31,7 +31,7 @@ export interface ConfigInput {
   /** Authentication of peers and clients. */
   readonly security?:
     | {
-        /** The security mode. required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: an intermediate step for migrating between off and required. The mode defaults to required if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine. */
+        /** The security mode. required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: an intermediate step for migrating between off and required. The mode defaults to required on a shared HTTP server, if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine. A peer that was secure then refuses to start. */
         readonly mode?: 'off' | 'permissive' | 'required' | undefined;
         /** Fingerprints of peers that become members without an invitation. Default: `[]`. */
         readonly trustedPeers?: readonly string[] | undefined;
