@@ -292,7 +292,7 @@ export class Replica {
       generation: core.generation === oldGeneration ? undefined : core.generation,
       addresses: core.addresses.takeChanges(),
     });
-    if (effects.persist) this.#antiEntropy.beforeCommit(effects.persist);
+    if (effects.persist) this.#antiEntropy.beforeCommit(turn, effects.persist);
     return effects;
   }
 

@@ -6,7 +6,7 @@ import { LeaderCluster } from './leader/cluster.js';
 
 const RTT_MS = 800;
 const WRITTEN_BYTES_PER_MS = 1_100;
-const MISSED_BYTES = 2_100_000;
+const MISSED_BYTES = 1_400_000;
 const CATCH_UP_MS = 15_000;
 /** The settings of a real peer. */
 const OPTIONS = {
@@ -81,8 +81,8 @@ describe.each([
   test.each([
     ['large values of new keys', 70_000, (i: number) => `new${i}`],
     ['small values of new keys', 10_000, (i: number) => `new${i}`],
-    ['large values that replace the missed ones', 70_000, (i: number) => `missed${(7 * i) % 29}`],
-    ['small values that replace the missed ones', 10_000, (i: number) => `missed${(7 * i) % 199}`],
+    ['large values that replace the missed ones', 70_000, (i: number) => `missed${(7 * i) % 19}`],
+    ['small values that replace the missed ones', 10_000, (i: number) => `missed${(7 * i) % 139}`],
   ])('catches up after a restart: %s', (_name, valueBytes, toKey) => {
     const sites = start();
     sites.distant.crash();

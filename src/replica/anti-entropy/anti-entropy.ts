@@ -45,8 +45,17 @@ export class AntiEntropy implements Component {
       },
     };
     this.on = {
-      linked: (turn, { link, hello }) => digests.linkUp(turn, link, hello.buckets),
-      shared: (turn, { link, bucket }) => digests.onShared(turn, link, bucket),
+      linked: (turn, { link, hello }) => {
+        digests.linkUp(turn, link, hello.buckets);
+        for (const name of link.differsSince.keys()) {
+          const bucket = core.buckets.get(name);
+          if (bucket) source.baselines.add(turn, link, bucket);
+        }
+      },
+      shared: (turn, { link, bucket }) => {
+        digests.onShared(turn, link, bucket);
+        source.baselines.add(turn, link, bucket);
+      },
       copyChanged: (turn, { bucket }) => core.links.forEach((link) => digests.sendVector(turn, link, bucket)),
       caughtUp: (turn) => digests.onCaughtUp(turn),
       unshared: (turn, { link, bucket }) => {
@@ -74,11 +83,13 @@ export class AntiEntropy implements Component {
   }
 
   /** The replica calls it with the changes of each turn, which the store does not have yet. */
-  beforeCommit(batch: StoreBatch): void {
+  beforeCommit({ now }: Turn, batch: StoreBatch): void {
+    this.#source.baselines.expire(now);
     this.#source.keepRemoved(batch);
   }
 
   wake(turn: Turn): void {
+    this.#source.baselines.expire(turn.now);
     this.#pull.wake(turn);
     this.#rounds.wake(turn);
     this.#digests.wake(turn);

@@ -32,13 +32,17 @@ export class BucketSnapshot {
   #keptBytes = 0;
   #isDiscarded = false;
 
-  /** `covered` and `beyond` are those of `MissingEntries`. The store must include all writes so far. */
+  /**
+   * The store must include all writes so far. `covered` and `beyond` are those of `MissingEntries`.
+   * @param bucket its vector may be an earlier one, if the store has lost no entry of it that `covered` lacks
+   */
   constructor(
     core: ReplicaCore,
-    { name, policy, vector }: BucketState,
+    bucket: Pick<BucketState, 'name' | 'policy' | 'vector'>,
     covered: VersionVector,
     beyond: ReadonlyMap<WriterId, number>,
   ) {
+    const { name, policy, vector } = bucket;
     this.vector = vector.clone();
     this.#core = core;
     this.#covered = covered;

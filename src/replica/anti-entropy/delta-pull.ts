@@ -289,8 +289,8 @@ export class DeltaPull {
       this.#deferWrites(turn, pull);
       if (entries === 0) bucket.backoff.add(link, turn.now);
     } else if (findMissingDots(link, bucket, pull.wanted).size > 0) {
-      // The last chunk claims all that the source had when the request arrived. The source has therefore
-      // advertised writes that it does not have.
+      // The source has not delivered all that it had advertised. If it has only stopped at its baseline, its
+      // vector follows the last chunk (rule "baseline").
       backOffFromSource(turn, pull);
     }
     if (entries === 0) return;

@@ -17,6 +17,7 @@ import type { Turn } from '../core/turn.js';
 import { subtract, atLeast, atMost } from '../../model/base/intervals.js';
 import type { StoreBatch } from '../state/store-interface.js';
 import { BucketSnapshot } from './bucket-snapshot.js';
+import { LinkBaselines } from './link-baselines.js';
 import { findCurrentPeer, logSyncWait } from '../sync/outdated-neighbours.js';
 import { compressResponse } from '../../protocol/vector-patches.js';
 
@@ -64,6 +65,7 @@ interface OutgoingDelta {
  */
 export class DeltaSource {
   readonly #core: ReplicaCore;
+  readonly baselines: LinkBaselines;
   readonly #logThrottle = new LogThrottle();
   /**
    * The deltas being served, at most one per link and bucket. A new request replaces the previous request,
@@ -73,6 +75,7 @@ export class DeltaSource {
 
   constructor(core: ReplicaCore) {
     this.#core = core;
+    this.baselines = new LinkBaselines(core);
   }
 
   onRequest(turn: Turn, link: Link, request: DeltaRequest): void {
@@ -118,8 +121,10 @@ export class DeltaSource {
 
   /** Keeps the snapshots whole. Call it with each batch, before the store commits that batch. */
   keepRemoved(batch: StoreBatch): void {
-    if (this.#serving.length === 0 || batch.areNew) return;
+    const isIdle = this.#serving.length === 0 && this.baselines.isEmpty;
+    if (isIdle || batch.areNew) return;
     const changes = Map.groupBy(batch.puts, ({ bucket }) => bucket);
+    this.baselines.recordRemoved(changes);
     let keptBytes = 0;
     for (const { snapshot } of this.#serving) keptBytes += snapshot?.keptBytes ?? 0;
     for (const { bucket, snapshot } of this.#serving) {
@@ -175,7 +180,7 @@ export class DeltaSource {
       refuseOutdated(turn, link, request);
       return false;
     }
-    serving.snapshot ??= new BucketSnapshot(this.#core, bucket, serving.covered, serving.beyond);
+    serving.snapshot ??= this.#takeSnapshot(serving);
     const { snapshot } = serving;
     // The next request shows which of the newer writes the requester has, so it is cheaper than a new snapshot.
     if (!snapshot.isIntact) {
@@ -200,7 +205,16 @@ export class DeltaSource {
     link.traffic.deltasSent += count;
     this.#core.counters.deltaEntriesSent += count;
     this.#core.counters.deltaBytesSent += bytes.length;
+    // The broadcast may skip this link, so the requester must learn of the later writes.
+    if (chunk.last && !bucket.vector.within(snapshot.vector))
+      turn.emit({ kind: 'vectorNeeded', link, bucket });
     return !chunk.last;
+  }
+
+  #takeSnapshot({ link, bucket, covered, beyond }: OutgoingDelta): BucketSnapshot {
+    const { name, policy } = bucket;
+    const vector = this.baselines.take(link, bucket, covered) ?? bucket.vector;
+    return new BucketSnapshot(this.#core, { name, policy, vector }, covered, beyond);
   }
 
   #buildChunk(serving: OutgoingDelta, snapshot: BucketSnapshot): Chunk {

@@ -146,6 +146,31 @@ describe('serving a delta', () => {
     expect(readRemainingChunks(source, link)).toEqual(['a1 | ', 'd5 | d:5-5 last']);
   });
 
+  test.each([
+    ['omits', 'a new key', 'z', ['a2 | ', 'a1 | a:1-1 last']],
+    ['sends', 'a key that the requester lacks', 'x', ['e1 | ', 'a2 | a:1-2 last']],
+  ])(
+    '%s a write that followed the opening of the link, to %s (rule "baseline")',
+    (_verb, _key, key, chunks) => {
+      const { source, other } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
+      const link = source.connect('B');
+      source.receiveWrites(other, op('e', 1, 30, key));
+      source.receive(link, request());
+      expect(readRemainingChunks(source, link)).toEqual(chunks);
+    },
+  );
+
+  test('advertises the writes that followed the snapshot after the last chunk', () => {
+    const { source, link, other } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
+    source.receive(link, request());
+    expect(nextChunk(source, link)).toBe('a2 | ');
+    source.receiveWrites(other, op('e', 1, 30, 'z'));
+    source.clear();
+    source.handle({ kind: 'wake' });
+    const [advertised] = source.sent('vectors', link).flatMap(({ buckets }) => buckets);
+    expect(advertised?.[1].get(writerId('e'))).toEqual([1, 1]);
+  });
+
   test('sends replaced and stored entries in one order (rule "total order")', () => {
     const keys = ['v', 'w', 'x', 'y', 'z'];
     const { source, link, other } = createSource(...keys.map((key, i) => op('a', i + 1, i + 1, key)));
