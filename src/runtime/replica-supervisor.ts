@@ -17,7 +17,7 @@ import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace
 import { RunningReplica, type RunningReplicaOptions } from './running-replica.js';
 import { waitAtMost } from '../contract/abort.js';
 import { ConditionVariable } from '../contract/condition-variable.js';
-import { readDiskSpace } from '../storage/read-disk-space.js';
+import { readDiskSpace } from '../storage/optional-file-features.js';
 
 export interface ReplicaSupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {
   readonly opener: StoreOpener;
