@@ -2,12 +2,20 @@
 import { Buffer } from 'node:buffer';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { type ConfigBucket, needsDefinition } from '../model/placement/config-buckets.js';
-import { matchesSelectors } from '../model/placement/selectors.js';
+import { type Labels, matchesSelectors } from '../model/placement/selectors.js';
 import { countSystemBuckets, MAX_DEFINED_BUCKETS, MAX_HOLDS_PER_BUCKET } from '../protocol/bucket-limits.js';
 import { MAX_ADDRESSES, MAX_BUCKETS } from '../protocol/limits.js';
 import type { ConfigProblem } from './config-errors.js';
-import type { Config } from './config.js';
-import { isSecure } from './security-mode.js';
+import { isSecure, type SecurityMode } from './security-mode.js';
+
+/** The fields of a parsed config that count towards a limit. */
+interface CountedFields {
+  readonly peers: readonly string[];
+  readonly buckets: Readonly<Record<string, ConfigBucket>>;
+  readonly labels?: Labels | undefined;
+  readonly connectors?: Readonly<Record<string, { readonly from: unknown }>> | undefined;
+  readonly security: { readonly mode?: SecurityMode | undefined };
+}
 
 /** An invited peer receives the buckets in its handshake, which also needs room for the members' names. */
 const MAX_BUCKET_CONFIG_BYTES = 224 * 2 ** 10;
@@ -15,7 +23,7 @@ const MAX_BUCKET_CONFIG_BYTES = 224 * 2 ** 10;
 const FEWER_BUCKETS_HINT =
   'use fewer buckets or shards, for example a key prefix for each tenant. A bucket that you remove from the config keeps its data on disk';
 
-export function findLimitProblems(config: Config): ConfigProblem[] {
+export function findLimitProblems(config: CountedFields): ConfigProblem[] {
   return [
     ...checkAtMost(['peers'], config.peers.length, 'addresses', MAX_ADDRESSES),
     ...checkBuckets(config).map((problem) => ({ ...problem, hint: FEWER_BUCKETS_HINT })),
@@ -30,7 +38,7 @@ function checkAtMost(path: readonly string[], count: number, unit: string, max: 
 const countShards = (buckets: readonly ConfigBucket[]): number =>
   buckets.reduce((sum, { shards = 1 }) => sum + shards, 0);
 
-function checkBuckets(config: Config): ConfigProblem[] {
+function checkBuckets(config: CountedFields): ConfigProblem[] {
   const path = ['buckets'];
   const buckets = Object.values(config.buckets);
   const defined = countShards(buckets.filter(needsDefinition));
@@ -49,7 +57,7 @@ function checkBuckets(config: Config): ConfigProblem[] {
 }
 
 /** `parseConnector` has not yet checked the types of the fields. */
-function checkConnectors({ connectors = {} }: Config): ConfigProblem[] {
+function checkConnectors({ connectors = {} }: CountedFields): ConfigProblem[] {
   const sources = Object.entries(connectors).map(([name, { from }]) => {
     const { bucket, prefix } = Object(from) as Record<string, unknown>;
     return { name, bucket, prefixBytes: typeof prefix === 'string' ? Buffer.byteLength(prefix) : 0 };

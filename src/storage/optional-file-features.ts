@@ -1,5 +1,5 @@
 /** Network shares, FAT and FUSE file systems lack some calls, such as a directory flush, `link` or `chmod`. */
-import { type FileHandle, open } from 'node:fs/promises';
+import { type FileHandle, open, statfs } from 'node:fs/promises';
 import process from 'node:process';
 import { getErrorCode } from './disk-errors.js';
 import { type BigIntStats, statSync } from 'node:fs';
@@ -87,4 +87,18 @@ function hasBirthTime(stats: BigIntStats, directory: string): boolean {
       return false;
     }
   });
+}
+
+/**
+ * Returns the space of a directory's file system, or `undefined` if it reports none, as some FUSE ones do.
+ * @throws a system error
+ */
+export async function readDiskSpace(
+  directory: string,
+): Promise<{ freeBytes: number; totalBytes: number } | undefined> {
+  const { bavail, blocks, bsize, frsize } = await statfs(directory);
+  if (blocks === 0) return undefined;
+  // The counts are in fragments. `bsize` is the preferred size of a write, which is 256 fragments on virtiofs.
+  const unitBytes = frsize || bsize;
+  return { freeBytes: bavail * unitBytes, totalBytes: blocks * unitBytes };
 }

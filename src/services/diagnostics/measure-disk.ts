@@ -5,10 +5,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Checkup } from '../../contract/schemas/diagnostics.js';
 import { toRumeurError } from '../../model/base/errors.js';
-import { ignoreUndeletable, ignoreUnsupported } from '../../storage/optional-file-features.js';
+import { ignoreUndeletable, ignoreUnsupported, readDiskSpace } from '../../storage/optional-file-features.js';
 import { MAX_FLUSH_MS } from '../../contract/limits.js';
 import { startDiskTimer } from '../../storage/flush-times.js';
-import { readDiskSpace } from '../../storage/read-disk-space.js';
 
 /** A slow flush is repeated after a pause, until the test has lasted `MAX_REPEAT_MS`. */
 const REPEAT_PAUSE_MS = 250;
