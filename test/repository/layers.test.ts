@@ -48,7 +48,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     // The following files contain only data types and pure helpers. None of them gives access to the replica.
     'replica/anti-entropy/delta-source',
     'replica/anti-entropy/missing-entries',
-    'replica/consensus/raft-log',
+    'replica/consensus/recoveries',
     'replica/core/bucket-state',
     'replica/core/clock-offset',
     'replica/core/inputs-and-effects',
