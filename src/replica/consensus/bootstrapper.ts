@@ -172,8 +172,9 @@ export class Bootstrapper {
     const baseIndex = getBaseIndex(config);
     // A repair may have purged values whose deletes never arrived. No feed can report those.
     const unknownDeletes = log.bucket.gcWatermark.minus(log.bucket.vector);
-    if (unknownDeletes.size > 0)
+    if (unknownDeletes.size > 0) {
       turn.editRemovals(log.bucket).addForgotten({ dots: unknownDeletes, expiredUpTo: 0 });
+    }
     if (baseIndex > 0) turn.cover(log.bucket, config.writerId, [1, baseIndex]);
     if (config.baseIndex !== undefined && !log.hardState.bootstrapConfig) {
       // The lost cluster may have used any skipped index. The watermark expires its feed cursors.

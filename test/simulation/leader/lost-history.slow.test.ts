@@ -47,7 +47,8 @@ function set(peer: SimPeer, key: string): string {
   return (result as CommandResult).rows?.[0]?.version ?? '';
 }
 
-const setMany = (peer: SimPeer, prefix: string): string[] => [1, 2, 3, 4].map((n) => set(peer, prefix + n));
+const setMany = (peer: SimPeer, prefix: string): string[] =>
+  [1, 2, 3, 4].map((n) => set(peer, `${prefix}${n}`));
 const has = (peer: SimPeer, key: string): boolean => peer.view.get(BUCKET, key).length > 0;
 const getBucket = (peer: SimPeer): BucketState => getRaftGroup(peer).context.log.bucket;
 const lock = (peer: SimPeer, id: string): unknown => cluster.execute(peer, { ...LOCK, id, by: id });
