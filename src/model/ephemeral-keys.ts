@@ -30,6 +30,9 @@ export const EPHEMERAL_EXPIRY = 253_402_300_799_000;
 /** How long peers keep a release, and thus how long its owner can recreate the value. */
 export const RECREATION_WINDOW_MS = 3_600_000;
 
+/** A host sends a heartbeat this often. */
+export const HOST_HEARTBEAT_MS = 1_000;
+
 /** A host id consists of a peer id, a dot, and a random id that changes when the peer restarts. */
 export const getHostPeer = (host: string): PeerId => host.split('.', 1)[0] as PeerId;
 

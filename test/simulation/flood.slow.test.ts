@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import type { LinkId, PeerSessionId } from '../../src/model/base/ids.js';
 import { highest } from '../../src/model/base/intervals.js';
+import { MAX_VALUE_TRANSFER_MS } from '../../src/model/base/supported-links.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { RequestOutcome, Quorum } from '../../src/replica/core/inputs-and-effects.js';
 import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
@@ -67,6 +68,35 @@ test('in a partial view, the heartbeats of a host reach exactly the peers on its
   world.heal();
   world.run(world.now + 30_000);
   expect(findUnreached('after')).toHaveLength(0);
+});
+
+test('a peer that receives a slow message repeats the heartbeats behind it, until they are too old', () => {
+  world = new World(1);
+  const settings = { discovery: false };
+  const chain = [0, 1, 2, 3].map((i) =>
+    world.addPeer({ peers: i === 0 ? [] : [buildPeerUrl(i - 1)], settings }),
+  );
+  const [upstream, host, receiver, last] = chain as [SimPeer, SimPeer, SimPeer, SimPeer];
+  world.run(world.now + 20_000);
+  const repeatedAt = new Map(chain.map((peer) => [peer, [] as number[]]));
+  world.observer = {
+    handled: (peer, _input, { deliveries = [] }) => {
+      if (deliveries.some((delivery) => 'isDelayed' in delivery)) repeatedAt.get(peer)?.push(world.now);
+    },
+  };
+  host.take({ kind: 'hostAlive', host: `${host.replica.peerId}.0123456789` });
+  const sentAt = world.now;
+  const links = [...receiver.replica.core.links.values()];
+  const link = links.find(({ hello }) => hello?.peer === host.replica.peerId)?.id as LinkId;
+  while (world.now < sentAt + MAX_VALUE_TRANSFER_MS + 10_000) {
+    world.run(world.now + 100);
+    receiver.take({ kind: 'receiving', link });
+  }
+  const times = [sentAt, ...(repeatedAt.get(last) ?? [])];
+  const gaps = times.slice(1).map((time, i) => time - (times[i] ?? 0));
+  expect(Math.max(...gaps)).toBeLessThan(1_500);
+  expect(Math.abs(Math.max(...times) - sentAt - MAX_VALUE_TRANSFER_MS)).toBeLessThan(1_500);
+  expect(repeatedAt.get(upstream)).toEqual([]);
 });
 
 test('among 30 hosts, every heartbeat reaches every peer, and a peer sends fewer than 30 messages per second', () => {

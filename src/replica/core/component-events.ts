@@ -41,6 +41,8 @@ export type ReplicaEvent =
    * view has missed messages too, and causes the same event.
    */
   | { readonly kind: 'resumed'; readonly link: Link; readonly isOlder: boolean }
+  /** A part of a slow message has arrived. The further messages of the link wait behind it. */
+  | { readonly kind: 'receiving'; readonly link: Link }
   /** The remote peer has sent a malformed message, so the link must be closed. */
   | { readonly kind: 'malformed'; readonly link: Link; readonly reason: string }
   /**

@@ -330,8 +330,8 @@ interface MessageGap {
 /** A heartbeat from a host of ephemeral keys. */
 interface HostHeartbeat {
   readonly host: string;
-  /** The link on which the heartbeat has arrived. */
-  readonly link: LinkId;
+  /** Set if this is no new heartbeat, because those wait behind a slow message on their way. */
+  readonly isDelayed?: true;
 }
 
 /** Bytes of forwarded calls from a neighbour. `payload` is `null` if the link has closed. */

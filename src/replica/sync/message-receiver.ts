@@ -100,6 +100,7 @@ export class MessageReceiver {
     link.heardAt = this.#core.pauses.toAwakeTime(turn.now);
     link.receivingAt = turn.now;
     sendAck(turn, getOrCreate(this.#inbound, link, createInbound));
+    turn.emit({ kind: 'receiving', link });
   }
 
   /** Decodes a large message for a later `receive`. Returns whether it has done so in this call. */

@@ -300,7 +300,9 @@ export class EphemeralService implements EngineListener {
   }
 
   onDelivery(delivery: Delivery): void {
-    if ('host' in delivery) this.#hosts.onHeartbeat(delivery.host, delivery.link);
+    if (!('host' in delivery)) return;
+    if (delivery.isDelayed) this.#hosts.onDelay(delivery.host);
+    else this.#hosts.onHeartbeat(delivery.host);
   }
 
   /**

@@ -1,14 +1,11 @@
 import { nanoid } from 'nanoid';
-import type { LinkId } from '../../model/base/ids.js';
-import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.js';
-import { getHostPeer } from '../../model/ephemeral-keys.js';
+import { getHostPeer, HOST_HEARTBEAT_MS } from '../../model/ephemeral-keys.js';
 import type { ReadClock } from '../../model/ttl.js';
 import type { Engine } from '../../runtime/engine.js';
 
 /** Silence is counted in timer ticks, so that a pause of this process does not count against other hosts. */
 const TICK_MS = 250;
-const HEARTBEAT_MS = 1_000;
-const TICKS_PER_HEARTBEAT = HEARTBEAT_MS / TICK_MS;
+const TICKS_PER_HEARTBEAT = HOST_HEARTBEAT_MS / TICK_MS;
 /** A host is down after this long without a heartbeat. */
 export const HOST_TIMEOUT_MS = 4_000;
 /** The timeout for a host whose link to this peer has closed, and whose address cannot be dialled. */
@@ -37,8 +34,6 @@ export class HostMonitor {
   readonly #observer: HostObserver;
   /** For each tracked host, the milliseconds since its last heartbeat. */
   readonly #silentMs = new Map<string, number>();
-  /** For each host, the link on which its last heartbeat has arrived. */
-  readonly #links = new Map<string, LinkId>();
   #timer: NodeJS.Timeout | undefined;
   #ticks = 0;
 
@@ -64,11 +59,15 @@ export class HostMonitor {
     this.#setSilence(this.self, 0);
   }
 
-  onHeartbeat(host: string, link?: LinkId): void {
+  onHeartbeat(host: string): void {
     if (!this.#silentMs.has(host) && this.size >= MAX_HOSTS) return;
-    if (link !== undefined) this.#links.set(host, link);
     this.#setSilence(host, 0);
     this.#setLive(host, true);
+  }
+
+  /** The heartbeats of a host wait behind a slow message. That keeps a live host live, but proves no life. */
+  onDelay(host: string): void {
+    if (this.isLive(host)) this.#setSilence(host, 0);
   }
 
   /**
@@ -124,20 +123,11 @@ export class HostMonitor {
   #forget(host: string): void {
     this.#setLive(host, false);
     this.#silentMs.delete(host);
-    this.#links.delete(host);
   }
 
   #hasTimedOut(host: string, silentMs: number): boolean {
     if (silentMs < UNREACHABLE_TIMEOUT_MS) return false;
-    if (silentMs < MAX_VALUE_TRANSFER_MS && this.#isBehindSlowMessage(host)) return false;
     return silentMs >= HOST_TIMEOUT_MS || this.#engine.inspector.isUnreachable(getHostPeer(host));
-  }
-
-  /** Whether the heartbeats of a host may be waiting behind a large value. */
-  #isBehindSlowMessage(host: string): boolean {
-    const link = this.#links.get(host);
-    if (link === undefined) return false;
-    return performance.now() - this.#engine.inspector.getReceivingAt(link) < HOST_TIMEOUT_MS;
   }
 
   stop(): void {

@@ -58,6 +58,17 @@ test('an ephemeral key stays while its relayed heartbeats wait behind a large va
   expect(await change).toMatchObject({ value: { key: 'photo' } });
 });
 
+test('an ephemeral key stays beyond a thin link on which its heartbeats wait behind a large value', async () => {
+  const { listener, dialler, proxy } = await startPair();
+  const reader = await peers.open('reader', { gossip: { discovery: false }, peers: [listener.url] });
+  await dialler.set('online', true, { ephemeral: true });
+  await eventually('the key has spread', () => reader.has('online'));
+  const change = reader.watch().next();
+  proxy.bytesPerSecond = 40_000;
+  await dialler.set('photo', 'x'.repeat(240_000));
+  expect(await change).toMatchObject({ value: { key: 'photo' } });
+});
+
 test('a cluster client uploads a slow write once', async () => {
   const peer = await peers.open('peer');
   const proxy = track(await Proxy.to(peer.port));
