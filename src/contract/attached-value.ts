@@ -2,8 +2,9 @@
 import { isUtf8 } from 'node:buffer';
 import { BINARY_MARK, type StoredValue, toValueText } from '../model/base/stored-value.js';
 import { isCompactJson } from './compact-json.js';
+import { encodeClientJson } from './encode-client-json.js';
 import { invalidValue, type ValueLimits } from './json-validation.js';
-import { checkBinarySize, encodeRaw } from './key-value-validation.js';
+import { checkBinarySize } from './key-value-validation.js';
 
 /** Distinguishes the stored bytes of a value from binary data that a caller wants to store. */
 export class AttachedValue {
@@ -26,5 +27,5 @@ export function checkValueBytes(bytes: Uint8Array, limits: ValueLimits): StoredV
   if (!isUtf8(bytes)) throw invalidValue('the JSON text is not UTF-8');
   if (bytes.length <= limits.valueBytes && isCompactJson(bytes, limits.valueDepth)) return bytes;
   // The value has white space, or it is invalid and needs a precise error.
-  return encodeRaw(toValueText(bytes), limits);
+  return encodeClientJson(toValueText(bytes), limits);
 }

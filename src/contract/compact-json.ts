@@ -1,6 +1,6 @@
 /**
- * Validates JSON in its bytes, by the grammar of RFC 8259 without white space. `JSON.parse` would need a
- * decoded text, and would build objects that the peer never uses.
+ * Validates JSON in its bytes, by the grammar of RFC 8259. `JSON.parse` would need a decoded text, and
+ * would build objects that the peer never uses.
  *
  * Each `skip` function takes the index at which a token starts. It returns the index after the token, or
  * `INVALID`.
@@ -40,34 +40,54 @@ function createTable(characters: string): Uint8Array {
 }
 
 const SHORT_ESCAPES = createTable('"\\/bfnrt');
+const SPACES = createTable(' \t\n\r');
 const HEX_DIGITS = createTable('0123456789abcdefABCDEF');
 
 /**
  * Whether the bytes are one JSON value without white space, with at most `maxDepth` levels of nesting. The
  * caller must check that they are UTF-8.
  */
-export function isCompactJson(bytes: Uint8Array, maxDepth: number): boolean {
+export const isCompactJson = (bytes: Uint8Array, maxDepth: number): boolean =>
+  scanJson(bytes, maxDepth, skipNothing);
+
+/** Like `isCompactJson`, with any white space between the tokens and any depth. */
+export const isSpacedJson = (bytes: Uint8Array): boolean => scanJson(bytes, Infinity, skipSpaces);
+
+/** Skips what may stand between two tokens. */
+type SkipGap = (bytes: Uint8Array, start: number) => number;
+
+const skipNothing: SkipGap = (_bytes, start) => start;
+
+function skipSpaces(bytes: Uint8Array, start: number): number {
+  let at = start;
+  while (SPACES[bytes[at] ?? 0]) at++;
+  return at;
+}
+
+function scanJson(bytes: Uint8Array, maxDepth: number, skipGap: SkipGap): boolean {
   // The closing bracket of each open object or array.
   const closers: number[] = [];
   let at = 0;
   for (;;) {
-    if (closers.at(-1) === CLOSE_BRACE) at = skipName(bytes, at);
+    at = skipGap(bytes, at);
+    if (closers.at(-1) === CLOSE_BRACE) at = skipName(bytes, at, skipGap);
     if (at === INVALID) return false;
     const first = bytes[at];
     if (first === OPEN_BRACE || first === OPEN_BRACKET) {
       if (closers.length >= maxDepth) return false;
       const closer = first === OPEN_BRACE ? CLOSE_BRACE : CLOSE_BRACKET;
       closers.push(closer);
-      at++;
+      at = skipGap(bytes, at + 1);
       const isEmpty = bytes[at] === closer;
       if (!isEmpty) continue;
     } else {
       at = skipScalar(bytes, at);
       if (at === INVALID) return false;
+      at = skipGap(bytes, at);
     }
     while (closers.length > 0 && bytes[at] === closers.at(-1)) {
       closers.pop();
-      at++;
+      at = skipGap(bytes, at + 1);
     }
     if (closers.length === 0) return at === bytes.length;
     if (bytes[at] !== COMMA) return false;
@@ -76,10 +96,12 @@ export function isCompactJson(bytes: Uint8Array, maxDepth: number): boolean {
 }
 
 /** Skips the name of a property, and its colon. */
-function skipName(bytes: Uint8Array, start: number): number {
+function skipName(bytes: Uint8Array, start: number, skipGap: SkipGap): number {
   if (bytes[start] !== QUOTE) return INVALID;
   const end = skipString(bytes, start);
-  return end !== INVALID && bytes[end] === COLON ? end + 1 : INVALID;
+  if (end === INVALID) return INVALID;
+  const colon = skipGap(bytes, end);
+  return bytes[colon] === COLON ? skipGap(bytes, colon + 1) : INVALID;
 }
 
 function skipScalar(bytes: Uint8Array, start: number): number {

@@ -1,5 +1,6 @@
 import { isBinaryText, bytesFromJson, sizeOfBytes } from '../model/base/stored-value.js';
-import { encodeRaw, encodeValue, type ValueLimits } from './key-value-validation.js';
+import { encodeClientJson } from './encode-client-json.js';
+import { encodeValue, type ValueLimits } from './key-value-validation.js';
 import type { StandardSchema } from './types/standard-schema.js';
 import type { RowChange } from './types/watch-and-topic-events.js';
 
@@ -47,7 +48,8 @@ export interface BucketSchema extends StandardSchema {
 
 /** The codec for HTTP clients and plain Socket.IO clients. */
 export const WIRE_CODEC: ValueCodec = {
-  encode: (value, limits, { raw }) => (raw === true ? encodeRaw(value, limits) : encodeValue(value, limits)),
+  encode: (value, limits, { raw }) =>
+    raw === true ? encodeClientJson(value, limits) : encodeValue(value, limits),
   decode: toWireValue,
   decodeListed: toListedValue,
 };
@@ -60,7 +62,7 @@ export const STORED_CODEC: ValueCodec = {
   encode(text, limits) {
     const isBinary = typeof text === 'string' && isBinaryText(text);
     const raw = isBinary ? bytesFromJson(text) : text;
-    return encodeRaw(raw, limits);
+    return encodeClientJson(raw, limits);
   },
   decode: (text) => text,
   decodeListed: (value, options) => (options.raw ? toListedValue(value, options) : { value }),

@@ -1,7 +1,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { invalidArgument, RumeurError } from '../../model/base/errors.js';
 import { getPropertyText, splitJson } from '../../contract/json-text.js';
-import { MAX_TTL_MS } from '../../contract/limits.js';
+import { MAX_LIST, MAX_TTL_MS } from '../../contract/limits.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import { getBucket, type OptionName, type Options } from '../../contract/shared-options.js';
 import {
@@ -12,6 +12,7 @@ import {
   type OptionSet,
   toJsonSchema,
 } from '../../contract/parameter-builders.js';
+import { parseWithinHeap } from '../parse-memory.js';
 import { parseConditions } from './etag.js';
 import { checkBody } from './request-encoding-checks.js';
 import type { RouteMatch } from './route-matching.js';
@@ -247,8 +248,9 @@ function readBodyValue(request: RequestParts): string | Uint8Array {
 
 /** Parses the changes of a batch. Each value stays JSON text, so that numbers keep their precision. */
 function parseChanges(text: string): unknown {
-  const changes: unknown = text === '' ? undefined : JSON.parse(text);
-  if (!Array.isArray(changes)) return changes;
+  const changes = text === '' ? undefined : parseWithinHeap(text);
+  // The operation rejects these.
+  if (!Array.isArray(changes) || changes.length > MAX_LIST) return changes;
   const texts = splitJson(text);
   return changes.map((change: unknown, i) => {
     const hasValue = typeof change === 'object' && change !== null && 'value' in change;
@@ -264,7 +266,7 @@ function parseChanges(text: string): unknown {
 function readBodyField(request: RequestParts, argument: Argument): unknown {
   const text = readBodyText(request);
   if (text === '') return undefined;
-  const body: unknown = JSON.parse(text);
+  const body = parseWithinHeap(text);
   if (typeof body !== 'object' || body === null || Array.isArray(body)) return body;
   const name = getBodyFieldName(argument) ?? '';
   return Object.hasOwn(body, name) ? (body as Record<string, unknown>)[name] : body;

@@ -1,5 +1,5 @@
 import type { Socket } from 'socket.io';
-import { type ErrorBody, toRumeurError, type RumeurError } from '../../model/base/errors.js';
+import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { estimateOpSize, type RawWriteOp } from '../../model/write-op.js';
 import {
   type Services,
@@ -264,6 +264,8 @@ export class ClientConnection implements FullCaller {
       this.auth.countRequest(this.#flow.requestsInShare);
       this.#updates = 0;
       this.#flow.disconnectIfNotReading();
+      // The decoder has refused to parse the arguments.
+      if (payload[0] instanceof RumeurError) throw payload[0];
       // A probe bypasses the limit on pending requests, the request metrics and the audit log.
       if (event === PROBE_EVENT) {
         const listsPeers = payload[0] === true;
@@ -305,6 +307,7 @@ export class ClientConnection implements FullCaller {
       // An update is part of the call that follows it. Further updates count as requests.
       this.#updates++;
       if (this.#updates > MAX_FREE_UPDATES) this.auth.countRequest();
+      if (update instanceof RumeurError) throw update;
       session.receive(update);
     } catch {
       this.#outbox.terminate();

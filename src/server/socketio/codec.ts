@@ -2,6 +2,8 @@ import { EventEmitter } from 'node:events';
 import { Decoder, Encoder, type Packet, PacketType } from 'socket.io-parser';
 import { MAX_LIST } from '../../contract/limits.js';
 import { renderJson } from '../../contract/value-codec.js';
+import type { RumeurError } from '../../model/base/errors.js';
+import { estimateParsedBytes, findMemoryError } from '../parse-memory.js';
 
 /**
  * A marker that replaces an event's arguments if the event has invalid binary attachments. For example, the
@@ -46,6 +48,10 @@ const BINARY_HEADER = /^([56])(\d{1,9})-/;
  * tick, where a stack overflow would crash the process.
  */
 const MAX_ARGUMENTS = 100;
+/** The peer keeps a handshake as long as its connection. This is twice the size of the largest JWT. */
+const MAX_HANDSHAKE_LENGTH = 2 ** 17;
+/** Matches the start of an event, up to the end of its name: the type, a namespace, an ack id and the name. */
+const EVENT_START = /^2(?:\/,)?\d{0,16}\["\w{1,64}"/;
 
 /**
  * Decodes packets like the default parser, except for attachments. The default parser buffers any number of
@@ -53,7 +59,8 @@ const MAX_ARGUMENTS = 100;
  *
  * This decoder inserts attachments only where a value is expected, and drops excess attachments as they
  * arrive. An event with misplaced or excess attachments gets an `Attachments` marker as its argument, so that
- * the client receives a clear error.
+ * the client receives a clear error. An event whose JSON would not fit the heap is not parsed, and gets the
+ * `RumeurError` as its argument.
  */
 export class ClientDecoder extends EventEmitter {
   readonly #inner = new Decoder({ maxPayloadElements: MAX_ARGUMENTS });
@@ -63,13 +70,18 @@ export class ClientDecoder extends EventEmitter {
   #attached: Uint8Array[] = [];
   #bytes = 0;
   #remaining = 0;
+  /** Set while the inner decoder gets only the name of an event. */
+  #refusal: RumeurError | undefined;
+  /** Socket.IO decodes all packets of a polling request before it handles the first one. */
+  #parsedBytesOfTick = 0;
 
   /** @param maxBytes the limit for all attachments of one packet */
   constructor(maxBytes = Infinity) {
     super();
     this.#maxBytes = maxBytes;
     this.#inner.on('decoded', (packet: Packet) => {
-      if (this.#waiting) packet.data = this.#insertAttachments(packet.data, this.#waiting.count);
+      if (this.#refusal) (packet.data as unknown[]).push(this.#refusal);
+      else if (this.#waiting) packet.data = this.#insertAttachments(packet.data, this.#waiting.count);
       this.emit('decoded', packet);
     });
   }
@@ -85,7 +97,7 @@ export class ClientDecoder extends EventEmitter {
     }
     const header = BINARY_HEADER.exec(frame);
     if (header === null) {
-      this.#inner.add(frame);
+      this.#decode(frame);
       return;
     }
     const [headerText, typeText, countText] = header;
@@ -108,11 +120,44 @@ export class ClientDecoder extends EventEmitter {
     if (this.#remaining > 0) return;
     try {
       // This calls the `decoded` listener synchronously, which inserts the attachments.
-      this.#inner.add(this.#waiting.frame);
+      this.#decode(this.#waiting.frame);
     } finally {
       this.#waiting = undefined;
       this.#attached = [];
       this.#bytes = 0;
+    }
+  }
+
+  #decode(frame: string): void {
+    const isHandshake = frame.startsWith(String(PacketType.CONNECT));
+    if (isHandshake && frame.length > MAX_HANDSHAKE_LENGTH) throw new Error('the handshake is too large');
+    const parsedBytes = estimateParsedBytes(frame);
+    const error = findMemoryError(this.#parsedBytesOfTick + parsedBytes);
+    if (error) {
+      this.#refuse(frame, error);
+      return;
+    }
+    this.#countParsed(parsedBytes);
+    this.#inner.add(frame);
+  }
+
+  #countParsed(bytes: number): void {
+    const isFirstOfTick = this.#parsedBytesOfTick === 0 && bytes > 0;
+    this.#parsedBytesOfTick += bytes;
+    if (!isFirstOfTick) return;
+    process.nextTick(() => {
+      this.#parsedBytesOfTick = 0;
+    });
+  }
+
+  #refuse(frame: string, error: RumeurError): void {
+    const start = EVENT_START.exec(frame)?.[0];
+    if (start === undefined) throw error;
+    this.#refusal = error;
+    try {
+      this.#inner.add(`${start}]`);
+    } finally {
+      this.#refusal = undefined;
     }
   }
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { checkValueBytes } from '../../../src/contract/attached-value.js';
-import { isCompactJson } from '../../../src/contract/compact-json.js';
+import { isCompactJson, isSpacedJson } from '../../../src/contract/compact-json.js';
 import { encodeRaw, measureDepth } from '../../../src/contract/key-value-validation.js';
 import { toRumeurError } from '../../../src/model/base/errors.js';
 import { isJson } from '../../../src/model/base/is-json.js';
@@ -44,6 +44,21 @@ describe('isCompactJson', () => {
       const text = spaced.replaceAll(' ', '');
       const isValid = isJson(text) && measureDepth(text) <= limits.valueDepth;
       return isCompactJson(Buffer.from(text), limits.valueDepth) === isValid;
+    });
+    await fc.assert(property, { numRuns: 20_000 });
+  });
+});
+
+describe('isSpacedJson', () => {
+  test('agrees with JSON.parse on text with white space anywhere', async () => {
+    const gaps = fc.array(fc.tuple(fc.nat(), fc.constantFrom(' ', '\n', '\t\r', '\f')), { maxLength: 4 });
+    const property = fc.property(anyText, gaps, (json, inserted) => {
+      let text = json;
+      for (const [position, gap] of inserted) {
+        const at = position % (text.length + 1);
+        text = text.slice(0, at) + gap + text.slice(at);
+      }
+      return isSpacedJson(Buffer.from(text)) === isJson(text);
     });
     await fc.assert(property, { numRuns: 20_000 });
   });
