@@ -41,7 +41,13 @@ import type {
   SiblingsReplyOf,
 } from '../contract/operations/operation-map.js';
 import { MAX_TIMER_MS } from '../contract/limits.js';
-import { observeProgress, retryWebSocket, writeEvent } from './platform/socket-internals.js';
+import {
+  observeProgress,
+  retryWebSocket,
+  shortenPingTimeout,
+  trackPolls,
+  writeEvent,
+} from './platform/socket-internals.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { isRecord } from '../model/base/is-json.js';
 
@@ -126,8 +132,11 @@ export class Connection {
     this.#socket.on('disconnect', listener);
   }
 
-  /** Calls `listener` for each message of the peer, and while a slow transfer is moving. Call it after `open`. */
-  onProgress(listener: () => void): void {
+  /**
+   * Calls `listener` for each message of the peer, and while a slow transfer is moving. Call it after `open`.
+   * @param listener receives the time that the next message may take without any sign of progress
+   */
+  onProgress(listener: (transferMs: number) => void): void {
     observeProgress(this.#socket.io, listener);
   }
 
@@ -169,6 +178,8 @@ export class Connection {
           this.#socket.disconnect();
           reject(error);
         } else {
+          shortenPingTimeout(this.#socket.io);
+          if (platform?.isBrowser) trackPolls(this.#socket.io);
           retryWebSocket(this.#socket.io, timeoutMs);
           resolve();
         }
@@ -178,10 +189,12 @@ export class Connection {
   }
 
   async #authenticate(send: (auth: object) => void): Promise<void> {
-    const { getCredentials, isLibrary, timeoutMs } = this.#options;
+    const { getCredentials, isLibrary, platform, timeoutMs } = this.#options;
     try {
       const credentials = await getCredentials?.();
-      const handshake = isLibrary ? { ...LIBRARY_HANDSHAKE, timeoutMs } : { timeoutMs };
+      const handshake = isLibrary
+        ? { ...LIBRARY_HANDSHAKE, timeoutMs, isBrowser: platform?.isBrowser }
+        : { timeoutMs };
       if (this.#settleOpen) send({ ...handshake, ...credentials });
     } catch (thrown) {
       this.#settleOpen?.(toRumeurError(thrown));

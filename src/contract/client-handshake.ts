@@ -5,8 +5,8 @@ import type { ValueLimits } from './json-validation.js';
 export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.js';
 
 /**
- * A library client sends this object as `auth`, together with its `timeoutMs`. The peer refuses any other
- * `protocol` with `PROTOCOL_MISMATCH`. It treats the client differently from a plain Socket.IO client:
+ * A library client sends this object as `auth`, together with its `timeoutMs` and `isBrowser`. The peer refuses
+ * any other `protocol` with `PROTOCOL_MISMATCH`. It treats the client differently from a plain Socket.IO client:
  * - It sends `LIMITS_EVENT` first, and exchanges values as their stored text.
  * - It accepts pipelined calls, each with a `CallHeader`.
  * - It sends `STOPPING_EVENT` before a shutdown or a decommission, and serves the client until it disconnects.

@@ -7,7 +7,7 @@ const MIN_REPORT_BYTES = 1_024;
  * behind the data of their sender, so the receiver of that data must keep the connection alive.
  * @param onProgress called a few times per second while bytes keep arriving
  */
-export function createProgressMeter(onProgress: () => void): (chunk: Uint8Array) => void {
+export function createProgressMeter(onProgress: () => void): (chunk: { readonly length: number }) => void {
   let bytes = 0;
   let reportedAt = performance.now();
   return ({ length }) => {
@@ -21,5 +21,8 @@ export function createProgressMeter(onProgress: () => void): (chunk: Uint8Array)
   };
 }
 
-/** The payload of a ping that reports progress to a library client. Other pings have none. */
+/**
+ * The payload of a ping that reports progress to a library client. Another ping may have a number: the
+ * milliseconds that the next message can take.
+ */
 export const PROGRESS_PAYLOAD = 'progress';

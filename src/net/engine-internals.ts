@@ -6,7 +6,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Socket as TcpSocket, TcpNetConnectOpts } from 'node:net';
-import type { Socket } from 'socket.io';
+import type { Server, Socket } from 'socket.io';
 import { PacketType } from 'socket.io-parser';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { useSmallTlsRecords } from '../model/base/tls-records.js';
@@ -72,10 +72,73 @@ function findTcpSocket(connection: Connection): Duplex | undefined {
   return websocket && TCP_SOCKETS.get(websocket);
 }
 
-export function whenWebSocket(connection: Connection, listener: (tcp: Duplex) => void): void {
+export function whenWebSocket(
+  connection: Connection,
+  listener: (tcp: Duplex, websocket: WebSocket) => void,
+): void {
   const tcp = findTcpSocket(connection);
-  if (tcp) listener(tcp);
+  if (tcp) listener(tcp, Reflect.get(connection.transport, 'socket') as WebSocket);
   else connection.once('upgrade', () => whenWebSocket(connection, listener));
+}
+
+interface PollingTransport {
+  onRequest(request: IncomingMessage): void;
+  write(body: string, options: unknown): void;
+}
+
+const findPolling = ({ transport }: Connection): PollingTransport | undefined =>
+  transport.name === 'polling' ? (transport as unknown as PollingTransport) : undefined;
+
+/** Reports each request in which a polling client sends packets, before its body is read. */
+export function onPollingUpload(connection: Connection, listener: (request: IncomingMessage) => void): void {
+  const polling = findPolling(connection);
+  if (!polling) return;
+  const onRequest = polling.onRequest.bind(polling);
+  polling.onRequest = (request) => {
+    if (request.method === 'POST') listener(request);
+    onRequest(request);
+  };
+}
+
+/** Reports each poll before Engine.IO answers it, and the upgrade that ends the polling. */
+export function onPoll(connection: Connection, listener: () => void): void {
+  if (!findPolling(connection)) return;
+  connection.transport.prependListener('ready', listener);
+  connection.once('upgrade', listener);
+}
+
+/** Reports the size of each response to a poll, in bytes. */
+export function onPollingDownload(connection: Connection, listener: (bytes: number) => void): void {
+  const polling = findPolling(connection);
+  if (!polling) return;
+  const write = polling.write.bind(polling);
+  polling.write = (body, options) => {
+    listener(Buffer.byteLength(body));
+    write(body, options);
+  };
+}
+
+type Frame = string | Uint8Array;
+type OnSent = (error?: Error) => void;
+
+/** Replaces the function that Engine.IO calls with each encoded packet. `write` gets the original one. */
+export function interceptFrames(
+  websocket: WebSocket,
+  write: (frame: Frame, onSent: OnSent, send: WebSocket['send']) => void,
+): void {
+  const send = websocket.send.bind(websocket);
+  websocket.send = ((frame: Frame, onSent: OnSent) => write(frame, onSent, send)) as WebSocket['send'];
+}
+
+/** Returns the frame of an Engine.IO ping. */
+export const encodePing = (payload: string): string => `2${payload}`;
+
+/** Changes how long clients wait for a ping. Engine.IO has one `pingTimeout` for that, and for its own wait. */
+export function advertisePingTimeout({ engine }: Server, pingTimeout: number): void {
+  engine.on('flush', (_connection: Connection, [first]: { type: string; data: string }[]) => {
+    if (first?.type !== 'open') return;
+    first.data = JSON.stringify({ ...(JSON.parse(first.data) as object), pingTimeout });
+  });
 }
 
 /**

@@ -31,6 +31,11 @@ export class Proxy {
   bytesPerSecond = Infinity;
   /** The number of connections that were forwarded. */
   connections = 0;
+  /**
+   * Makes a Socket.IO client poll. The proxy then resets each request for a WebSocket. It also delivers the rest of
+   * a response whose connection the peer has closed.
+   */
+  forcesPolling = false;
   /** Decides whether a new connection gets the delay, based on the connection's source port. */
   isSlow: (port: number) => boolean = () => true;
 
@@ -60,6 +65,12 @@ export class Proxy {
     const isSlow = this.isSlow(near.remotePort ?? 0);
     this.#pipe(near, far, 'towards', isSlow);
     this.#pipe(far, near, 'back', isSlow);
+    if (!this.forcesPolling) return;
+    near.prependListener('data', (bytes: Buffer) => {
+      if (!bytes.includes('transport=websocket')) return;
+      far.destroy();
+      near.destroy();
+    });
   }
 
   #pipe(socket: Socket, destination: Socket, direction: Direction, isSlow: boolean): void {
@@ -70,7 +81,8 @@ export class Proxy {
     socket.on('error', () => destination.destroy());
     socket.on('close', () => {
       this.#flows.delete(socket);
-      destination.destroy();
+      const isCompleteResponse = this.forcesPolling && direction === 'back' && socket.readableEnded;
+      if (!isCompleteResponse) destination.destroy();
     });
     if (!this.#held.has(direction)) socket.pipe(to);
   }

@@ -75,6 +75,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   #pendingCalls = 0;
   #isProbing = false;
   #idleMs = 0;
+  /** How much longer an announced message may take. A browser cannot see it arrive, so that is no silence. */
+  #transferMs = 0;
   /** How much longer a drain waits for the calls in flight. `undefined` unless the endpoint is draining. */
   #drainMs: number | undefined;
 
@@ -111,6 +113,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   tick(probeIntervalMs: number): void {
     this.#sinceListingMs += TICK_MS;
+    this.#transferMs -= TICK_MS;
     if (this.#drainMs !== undefined) {
       this.#drainMs -= TICK_MS;
       if (this.#drainMs < 0) {
@@ -120,7 +123,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     }
     if (this.#isProbing) {
       // An attempt to connect has its own time limit, so it does not count as silence.
-      if (this.connection) this.silentMs += TICK_MS;
+      if (this.connection && this.#transferMs < 0) this.silentMs += TICK_MS;
       return;
     }
     this.#idleMs += TICK_MS;
@@ -179,8 +182,9 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     try {
       await connection.open();
       // The reply to a probe can wait behind other replies, a stream or a slow transfer.
-      connection.onProgress(() => {
+      connection.onProgress((transferMs) => {
         this.silentMs = 0;
+        this.#transferMs = transferMs;
       });
       this.limits = connection.limits;
       const listsPeers = true;
@@ -249,7 +253,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   /**
    * Returns the header fields `notAfter` and `deadline` for a write that is sent now.
    * @param ageAtExpiryMs the age of the write when it last expired, or 0. Twice that time is added to its
-   *   allowance, so that a large write also gets through with long polling, which shows no progress.
+   *   allowance, so that a large write also gets through a proxy that buffers it, and so hides its progress.
    * @param deadline the time at which the caller stops waiting
    */
   reserveExpiry(ageAtExpiryMs: number, deadline: number): { notAfter: number; deadline: number } {

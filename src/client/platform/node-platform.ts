@@ -1,5 +1,6 @@
 /** The `ClientPlatform` of Node.js. It imports only types from Node.js, so that it builds for any target. */
 import type { ClientRequest, RequestOptions } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Manager } from 'socket.io-client';
 import { createProgressMeter } from '../../contract/progress-meter.js';
 import type { ErrorBody } from '../../model/base/errors.js';
@@ -41,6 +42,11 @@ function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
   const open = new Set<AbortController>();
   let isReleased = false;
 
+  const trackProgress = (socket: Socket): void => {
+    const onData = createProgressMeter(() => injectProgress(manager));
+    // Unlike `on`, `prependListener` does not start the stream before the WebSocket listens.
+    socket.prependListener('data', onData);
+  };
   const addRequest: AgentLike['addRequest'] = (request, options) => {
     if (isReleased) {
       request.destroy();
@@ -56,10 +62,9 @@ function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
     });
     request.once('upgrade', (_response, socket) => {
       useSmallTlsRecords(socket);
-      const onData = createProgressMeter(() => injectProgress(manager));
-      // Unlike `on`, `prependListener` does not start the stream before the WebSocket listens.
-      socket.prependListener('data', onData);
+      trackProgress(socket);
     });
+    request.once('response', ({ socket }) => trackProgress(socket));
     inner.addRequest(request, { ...options, signal, ...createDialOptions(signal) });
   };
   const destroyAll = (): void => {

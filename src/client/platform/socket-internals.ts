@@ -4,11 +4,13 @@
  */
 import type { Manager } from 'socket.io-client';
 import type { AttachedValues } from '../../contract/pipelining.js';
-import { PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
+import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import type { ErrorBody } from '../../model/base/errors.js';
 
 const UPGRADE_BACKOFF = { firstMs: 250, maxMs: 60_000 };
+/** The default of Engine.IO. */
+const PING_TIMEOUT_MS = 20_000;
 
 /**
  * Writes an event in the wire format of Socket.IO. `emit` would serialize the argument a second time. It would
@@ -36,11 +38,50 @@ export function injectProgress({ engine }: Manager): void {
   if (engine.readyState === 'open') transport.onPacket({ type: 'ping', data: PROGRESS_PAYLOAD });
 }
 
-/** Calls `listener` for each message, and for each ping that reports progress. The manager must be open. */
-export function observeProgress({ engine }: Manager, listener: () => void): void {
+/**
+ * Calls `listener` for each message, and for each ping that reports progress or announces a message. The manager
+ * must be open.
+ * @param listener receives the time that the announced message may take, or 0
+ */
+export function observeProgress({ engine }: Manager, listener: (transferMs: number) => void): void {
   engine.on('packet', ({ type, data }) => {
-    if (type === 'message' || data === PROGRESS_PAYLOAD) listener();
+    if (type === 'message') listener(0);
+    else if (type === 'ping' && data) listener(Number(data) || 0);
   });
+}
+
+/** A peer states a long ping timeout for plain clients. This client needs it only for an announced message. */
+export function shortenPingTimeout(manager: Manager): void {
+  const engine = manager.engine as unknown as { _pingTimeout: number; _resetPingTimeout(): void };
+  const baseMs = Math.min(engine._pingTimeout, PING_TIMEOUT_MS);
+  const allow = (transferMs: number): void => {
+    if (engine._pingTimeout === baseMs + transferMs) return;
+    engine._pingTimeout = baseMs + transferMs;
+    engine._resetPingTimeout();
+  };
+  allow(0);
+  observeProgress(manager, allow);
+}
+
+interface PollingTransport {
+  readonly pollXhr?: { readonly _xhr: { onprogress: (event: { loaded: number }) => void } | null };
+  on(event: 'poll', listener: () => void): void;
+}
+
+/** Reports the progress of the responses to a browser's polls. The manager must be open. */
+export function trackPolls(manager: Manager): void {
+  const transport = manager.engine.transport as unknown as PollingTransport;
+  const track = (): void => {
+    const request = transport.pollXhr?._xhr;
+    if (!request) return;
+    let meter: ReturnType<typeof createProgressMeter> | undefined;
+    request.onprogress = ({ loaded }) => {
+      meter ??= createProgressMeter(() => injectProgress(manager));
+      meter({ length: loaded });
+    };
+  };
+  track();
+  transport.on('poll', track);
 }
 
 interface ProbingEngine {

@@ -4,7 +4,8 @@ import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.js';
 import { COMMAND_HANDSHAKE } from '../../contract/client-handshake.js';
-import { coalesceWrites, createWebSocketEngine, whenWebSocket } from '../../net/engine-internals.js';
+import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.js';
+import { advertisePingTimeout, coalesceWrites, createWebSocketEngine } from '../../net/engine-internals.js';
 import { rejectUpgradeAsNotReady } from '../../net/http/http-mux.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
@@ -16,7 +17,8 @@ import { wakeWaiting } from './connection-flow.js';
 import { ConnectionTracker } from './connection-tracker.js';
 import { ConnectionLimiter } from './connection-limiter.js';
 import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded, toRefusal } from './limits.js';
-import { acknowledgeUploads } from './heartbeats.js';
+import { followTransfers } from './heartbeats.js';
+import { getPollingOptions, limitPolledPackets } from './polling-limits.js';
 import { Outboxes } from './outbox.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SocketAuthMiddleware } from './auth-middleware.js';
@@ -109,6 +111,7 @@ export function attachSocketIo(
     path: PATH,
     parser: { Encoder: ClientEncoder, Decoder: BoundedDecoder },
     maxHttpBufferSize: maxMessageBytes(limits),
+    ...getPollingOptions(maxMessageBytes(limits)),
     perMessageDeflate: false,
     httpCompression: false,
     allowRequest: ({ headers, socket }, callback) => {
@@ -176,10 +179,13 @@ function isOperator({ handshake }: Socket, auth: AuthContext): boolean {
 
 function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMiddleware | undefined): void {
   const { connectionLimiter } = shared;
+  // A plain client cannot see that a large value is arriving, and no ping can overtake that value.
+  advertisePingTimeout(io, MAX_VALUE_TRANSFER_MS);
   io.engine.on('connection', (connection: Socket['conn']) => {
     connectionLimiter.onConnection(connection);
     socketAuth?.onConnection(connection);
     coalesceWrites(connection);
+    limitPolledPackets(connection);
   });
   const admit = async (socket: Socket): Promise<AuthContext> => {
     const takeSlot = (auth: AuthContext): void => {
@@ -203,7 +209,7 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     if (auth.identity.name !== null) connectionLimiter.markActive(socket.conn);
     const connection = new ClientConnection(socket, auth, shared, socketAuth?.startRefresher(socket));
     socketAuth?.onEnd(socket, (error) => connection.failStreams(error));
-    whenWebSocket(socket.conn, (tcp) => acknowledgeUploads(socket.conn, tcp, connection.expiry));
+    followTransfers(socket, connection.expiry);
     // Also close the underlying connection. There is only one namespace, so after the client leaves that
     // namespace, its connection would only waste a client slot.
     socket.on('disconnect', () => socket.conn.close());

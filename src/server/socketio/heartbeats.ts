@@ -1,24 +1,60 @@
-/** Extra Engine.IO pings. They keep a slow upload alive, and detect a dead owner of ephemeral keys sooner. */
-import type { Readable } from 'node:stream';
+/** Extra Engine.IO pings. They keep a slow transfer alive, and detect a dead owner of ephemeral keys sooner. */
+import type { Duplex } from 'node:stream';
 import type { Socket } from 'socket.io';
+import type { WebSocket } from 'ws';
 import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
-import type { RequestExpiry } from './library-clients.js';
-import { onFlush, onPacketReceived, resetHeartbeat, sendPing } from '../../net/engine-internals.js';
+import { getMaxTransferMs, MAX_RTT_MS } from '../../model/base/supported-links.js';
+import { isLibraryClient, type RequestExpiry } from './library-clients.js';
+import {
+  encodePing,
+  interceptFrames,
+  onFlush,
+  onPacketReceived,
+  onPoll,
+  onPollingDownload,
+  onPollingUpload,
+  resetHeartbeat,
+  sendPing,
+  whenWebSocket,
+} from '../../net/engine-internals.js';
+
+type Connection = Socket['conn'];
 
 const PING_MS = 1_000;
 /** A client is disconnected if it sends nothing during this many consecutive ping intervals. */
 const MAX_MISSED_PINGS = 3;
+/** The slowest supported link carries this much in about one second. */
+const FRAGMENT_BYTES = 8192;
+/** The `ws` module of Bun sends each fragment as a message of its own. */
+const CAN_FRAGMENT = !('bun' in process.versions);
 
 /**
- * While bytes arrive from an admitted client, resets the heartbeat timeouts at both ends.
+ * Keeps the heartbeats of an admitted client from timing out behind a transfer, at both ends.
  * @param expiry present for a library client
  */
-export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable, expiry?: RequestExpiry): void {
+export function followTransfers(socket: Socket, expiry?: RequestExpiry): void {
+  const connection = socket.conn;
+  const onProgress = createProgressReporter(connection, expiry);
+  const onUpload = createProgressMeter(onProgress);
+  // Unlike `on`, `prependListener` does not start the stream.
+  onPollingUpload(connection, (request) => request.prependListener('data', onUpload));
+  // A library client reports the progress of a download itself, unless a browser's WebSocket hides it.
+  const isLibrary = isLibraryClient(socket);
+  if (!isLibrary) awaitPolledDownloads(connection, onProgress);
+  const seesWebSocketBytes = isLibrary && socket.handshake.auth['isBrowser'] !== true;
+  whenWebSocket(connection, (tcp, websocket) => {
+    tcp.prependListener('data', onUpload);
+    if (!seesWebSocketBytes) traceDownloads(connection, tcp, websocket);
+  });
+}
+
+/** Returns a function that resets the heartbeat timeouts at both ends. */
+function createProgressReporter(connection: Connection, expiry?: RequestExpiry): () => void {
   let isPingQueued = false;
   onFlush(connection, () => {
     isPingQueued = false;
   });
-  const onProgress = (): void => {
+  return () => {
     resetHeartbeat(connection);
     // Pings must not pile up for a client that does not read.
     if (isPingQueued) return;
@@ -26,7 +62,55 @@ export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable, ex
     sendPing(connection, expiry ? PROGRESS_PAYLOAD : undefined);
     expiry?.onProgress();
   };
-  tcp.prependListener('data', createProgressMeter(onProgress));
+}
+
+/**
+ * Serves a client that sees only whole messages. After every `FRAGMENT_BYTES`, an Engine.IO ping precedes the next
+ * message, and states how many milliseconds that may take. WebSocket pings separate the fragments of a large
+ * message. Every WebSocket answers those by itself (RFC 6455, section 5.4), which shows how far it has read.
+ */
+function traceDownloads(connection: Connection, tcp: Duplex, websocket: WebSocket): void {
+  let bytesSincePing = 0;
+  websocket.on('pong', () => resetHeartbeat(connection));
+  interceptFrames(websocket, (frame, onSent, send) => {
+    const size = Buffer.byteLength(frame);
+    bytesSincePing += size;
+    if (bytesSincePing < FRAGMENT_BYTES) {
+      send(frame, onSent);
+      return;
+    }
+    bytesSincePing = 0;
+    const binary = typeof frame !== 'string';
+    let rest = binary ? frame : Buffer.from(frame);
+    tcp.cork();
+    send(encodePing(String(getMaxTransferMs(size))));
+    while (CAN_FRAGMENT && rest.length > FRAGMENT_BYTES) {
+      send(rest.subarray(0, FRAGMENT_BYTES), { binary, fin: false });
+      websocket.ping();
+      rest = rest.subarray(FRAGMENT_BYTES);
+    }
+    send(rest, { binary }, onSent);
+    tcp.uncork();
+  });
+}
+
+/**
+ * Only its next poll shows that a plain client has received a response. Until then, a large response counts as
+ * moving for as long as the slowest link needs.
+ */
+function awaitPolledDownloads(connection: Connection, onProgress: () => void): void {
+  let timer: NodeJS.Timeout | undefined;
+  const stop = (): void => clearInterval(timer);
+  onPollingDownload(connection, (bytes) => {
+    if (bytes <= FRAGMENT_BYTES) return;
+    const dueAt = performance.now() + getMaxTransferMs(bytes) + MAX_RTT_MS;
+    timer = setInterval(() => {
+      const isMoving = connection.readyState === 'open' && performance.now() < dueAt;
+      if (isMoving) onProgress();
+      else stop();
+    }, PING_MS).unref();
+  });
+  onPoll(connection, stop);
 }
 
 /**

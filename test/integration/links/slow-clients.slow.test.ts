@@ -1,8 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
+import { connect as connectAsBrowser } from '../../../src/client/connect-browser.js';
 import type { Database } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
 import { isLong } from '../../tools/long.js';
 import { Proxy } from '../../tools/proxy.js';
+import { callForValue, connect as connectSocket } from '../../tools/socket-client.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const BYTES_PER_SECOND = 20_000;
@@ -15,9 +18,10 @@ const CLIENTS = {
   plain: ([url]: string[]) => connect(url as string, { timeoutMs }),
   // The second endpoint responds quickly, so the client does not blame the network for a silent one.
   cluster: (endpoints: string[]) => connect({ endpoints, discover: false, timeoutMs }),
+  browser: (endpoints: string[]) => connectAsBrowser({ endpoints, discover: false, timeoutMs }),
 };
 
-async function startBehindThinLinks() {
+async function startBehindThinLinks(transport = 'websocket') {
   const fixture = new PeerFixture();
   const config = { storage: 'memory' } as const;
   const peer = await fixture.openWith(config);
@@ -25,8 +29,12 @@ async function startBehindThinLinks() {
   const other = await fixture.openWith({ ...config, peers: [peer.url] });
   await other.whenReady();
   const proxies = await Promise.all([peer, other].map(({ port }) => Proxy.to(port, { noDelay: true })));
-  for (const proxy of proxies) proxy.bytesPerSecond = BYTES_PER_SECOND;
+  for (const proxy of proxies) {
+    proxy.bytesPerSecond = BYTES_PER_SECOND;
+    proxy.forcesPolling = transport === 'polling';
+  }
   return {
+    peer,
     proxies,
     urls: proxies.map(({ port }) => `http://127.0.0.1:${port}`),
     [Symbol.asyncDispose]: async () => {
@@ -45,6 +53,7 @@ test.concurrent.each([
   ['plain', 'upload'],
   ['cluster', 'download'],
   ['cluster', 'upload'],
+  ['browser', 'download'],
 ] as const)(
   'a %s client with an ephemeral key keeps its connection during a slow %s',
   async (client, transfer) => {
@@ -56,6 +65,61 @@ test.concurrent.each([
     // The first attempt of a cluster client's write expires on its way.
     const bytes = site.proxies.reduce((sum, proxy) => sum + proxy.bytes, 0);
     expect(bytes).toBeLessThan(3 * PHOTO.length);
+  },
+  timeoutMs,
+);
+
+test.concurrent.each(['download', 'upload'] as const)(
+  'a polling client with an ephemeral key keeps it during a slow %s',
+  async (transfer) => {
+    await using site = await startBehindThinLinks('polling');
+    await using db = await CLIENTS.cluster(site.urls);
+    await db.set('online', true, { ephemeral: true });
+    await eventually('the key has spread', () => site.peer.has('online'));
+    const change = site.peer.watch({ prefix: 'online' }).next();
+    await TRANSFERS[transfer](db);
+    await db.set('online/still', true);
+    expect(await change).toMatchObject({ value: { key: 'online/still' } });
+    const bytes = site.proxies.reduce((sum, proxy) => sum + proxy.bytes, 0);
+    expect(bytes).toBeLessThan(3 * PHOTO.length);
+  },
+  timeoutMs,
+);
+
+const EVENTS = { download: ['get', 'photo'], upload: ['set', 'copy', PHOTO] } as const;
+
+test.concurrent.each([
+  ['websocket', 'download'],
+  ['polling', 'download'],
+  ['polling', 'upload'],
+] as const)(
+  'a Socket.IO client on %s with an ephemeral key keeps its connection during a slow %s',
+  async (transport, transfer) => {
+    await using site = await startBehindThinLinks(transport);
+    const socket = await connectSocket(site.urls[0] as string, { transports: [transport] });
+    await callForValue(socket, 'set', 'online', true, { ephemeral: true });
+    const [event, ...args] = EVENTS[transfer];
+    expect(await socket.emitWithAck(event, ...args)).toMatchObject({ ok: true });
+    expect(await callForValue(socket, 'get', 'online')).toBe(true);
+    socket.close();
+  },
+  timeoutMs,
+);
+
+test.concurrent(
+  'the key of a Socket.IO client disappears within seconds if its download stalls',
+  async () => {
+    await using site = await startBehindThinLinks();
+    const [proxy] = site.proxies as [Proxy];
+    const socket = await connectSocket(site.urls[0] as string, { transports: ['websocket'] });
+    await callForValue(socket, 'set', 'online', true, { ephemeral: true });
+    socket.emit('get', 'photo', () => undefined);
+    await eventually('the download has started', () => proxy.bytes > BYTES_PER_SECOND);
+    proxy.hold('both');
+    // The slowest link would need 15 s for the whole value.
+    const isGone = async (): Promise<boolean> => !(await site.peer.has('online'));
+    expect(await eventually('the key is gone', isGone, { withinMs: 10_000 })).toBe(true);
+    socket.close();
   },
   timeoutMs,
 );

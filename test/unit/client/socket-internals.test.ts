@@ -11,9 +11,11 @@ import {
   observeProgress,
   retryWebSocket,
   setAgent,
+  shortenPingTimeout,
   toFailedAttempt,
   writeEvent,
 } from '../../../src/client/platform/socket-internals.js';
+import { sendPing } from '../../../src/net/engine-internals.js';
 
 let server: Server;
 let url: string;
@@ -87,6 +89,21 @@ test.each(['websocket', 'polling'])('%s takes its sockets from the agent', async
 test.each(['websocket', 'polling'])('%s reveals the code of a system error', async (transport) => {
   await server.close();
   expect(await failToConnect(createClient(transport))).toMatchObject({ code: 'ECONNREFUSED', status: 0 });
+});
+
+test('the client waits the default time for a ping, and longer only for an announced message', async () => {
+  server.engine.opts.pingTimeout = 180_000;
+  const socket = await connect();
+  const readWaitSeconds = (): number =>
+    Math.round((Number(Reflect.get(client.io.engine, '_pingTimeoutTime')) - Date.now()) / 5000) * 5;
+  shortenPingTimeout(client.io);
+  expect(readWaitSeconds()).toBe(45);
+  sendPing(socket.conn, '100000');
+  await once(socket.conn, 'heartbeat');
+  expect(readWaitSeconds()).toBe(145);
+  socket.emit('news');
+  await new Promise((resolve) => client.once('news', resolve));
+  expect(readWaitSeconds()).toBe(45);
 });
 
 test('polling reveals the status and the body of a refusal', async () => {

@@ -130,6 +130,49 @@ describe('the server', () => {
     expect(pings).toBe(4);
   });
 
+  test('tells a client another ping timeout than its own', async () => {
+    const { server, url } = await listen();
+    internals.advertisePingTimeout(server, 123_000);
+    const response = await fetch(`${url}&transport=polling`);
+    const handshake: unknown = JSON.parse((await response.text()).slice(1));
+    expect(handshake).toMatchObject({ pingTimeout: 123_000, pingInterval: 25_000 });
+  });
+
+  test('reports the uploads, the polls and the downloads of a polling client', async () => {
+    const { port, accepted } = await listen();
+    const client = dial(port, ['polling']);
+    const socket = await accepted;
+    const seen = new Set<string>();
+    internals.onPollingUpload(socket.conn, ({ method = '' }) => seen.add(method));
+    internals.onPollingDownload(socket.conn, (bytes) => seen.add(bytes > 2000 ? 'large' : 'small'));
+    internals.onPoll(socket.conn, () => seen.add('poll'));
+    socket.on('ask', (reply: (text: string) => void) => reply('é'.repeat(1000)));
+    await client.emitWithAck('ask');
+    await eventually('the client polls again', () => seen.has('poll'));
+    expect([...seen]).toEqual(expect.arrayContaining(['POST', 'large']));
+  });
+
+  test('passes each packet to the WebSocket as a frame, before which a ping can go', async () => {
+    const { port, accepted } = await listen();
+    const client = dial(port);
+    const socket = await accepted;
+    await next(client, 'connect');
+    const received: unknown[] = [];
+    client.io.engine.on('packet', ({ type, data }) => received.push([type, data]));
+    internals.whenWebSocket(socket.conn, (_tcp, websocket) =>
+      internals.interceptFrames(websocket, (frame, onSent, send) => {
+        send(internals.encodePing('5'));
+        send(frame, onSent);
+      }),
+    );
+    socket.emit('news');
+    await next(client, 'news');
+    expect(received).toEqual([
+      ['ping', '5'],
+      ['message', '2["news"]'],
+    ]);
+  });
+
   test('refuses a client without the help of Socket.IO', async () => {
     const { server, port } = await listen();
     const refusal = Object.assign(new Error('no'), { data: { code: 'X' } });
