@@ -15,7 +15,6 @@ import {
   type PeerId,
   TRUST_BUCKET,
   isSystemBucket,
-  type LinkId,
 } from '../../model/base/ids.js';
 import type { TableKind } from '../../model/base/table-definitions.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
@@ -245,11 +244,6 @@ export class ReplicaInspector {
     if (!link || link.rtt.recentMinMs > maxRttMs) return false;
     const quietMs = core.pauses.toAwakeTime(performance.now()) - link.heardAt;
     return quietMs > link.rtt.timeoutMs(Infinity);
-  }
-
-  /** Returns when a slow message last made progress on a link, or `-Infinity` if the link has closed. */
-  getReceivingAt(id: LinkId): number {
-    return this.#replica.core.links.get(id)?.receivingAt ?? -Infinity;
   }
 
   /** Returns the cluster members that count towards write quorums. */
