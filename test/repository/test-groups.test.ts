@@ -18,8 +18,8 @@ const listFiles = (folder: string): string[] =>
     .map((file) => join(ROOT, folder, file))
     .sort();
 
-test('npm test and npm run test:e2e together run every test file once, except the long ones', () => {
-  expect([...listTests('core'), ...listTests('e2e')].sort()).toEqual(listFiles('test'));
+test('npm test, test:e2e and test:release together run every test file once, except the long ones', () => {
+  expect(['core', 'e2e', 'release'].flatMap(listTests).sort()).toEqual(listFiles('test'));
 });
 
 test('npm run test:simulations runs every simulation, except the long ones', () => {
