@@ -42,6 +42,7 @@ export { withReplayCondition } from './placement/replay-condition.js';
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
 export { HeldCalls } from './held-calls.js';
+export { estimateParsedBytes, findMemoryError, parseWithinHeap } from './parse-memory.js';
 export { ConnectionSession } from './sessions/connection-session.js';
 export { validateOptions };
 export type { LocalOwner } from './ephemeral/local-owner.js';

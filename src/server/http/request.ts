@@ -12,7 +12,7 @@ import {
   type OptionSet,
   toJsonSchema,
 } from '../../contract/parameter-builders.js';
-import { parseWithinHeap } from '../parse-memory.js';
+import { parseWithinHeap } from '../../services/dispatcher.js';
 import { parseConditions } from './etag.js';
 import { checkBody } from './request-encoding-checks.js';
 import type { RouteMatch } from './route-matching.js';

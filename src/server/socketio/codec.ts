@@ -3,7 +3,7 @@ import { Decoder, Encoder, type Packet, PacketType } from 'socket.io-parser';
 import { MAX_LIST } from '../../contract/limits.js';
 import { renderJson } from '../../contract/value-codec.js';
 import type { RumeurError } from '../../model/base/errors.js';
-import { estimateParsedBytes, findMemoryError } from '../parse-memory.js';
+import { estimateParsedBytes, findMemoryError } from '../../services/dispatcher.js';
 
 /**
  * A marker that replaces an event's arguments if the event has invalid binary attachments. For example, the

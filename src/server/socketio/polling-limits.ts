@@ -2,7 +2,7 @@
 import type { ServerOptions, Socket } from 'socket.io';
 import { getMaxTransferMs } from '../../model/base/supported-links.js';
 import { countPacketSeparators, onPollingUpload } from '../../net/engine-internals.js';
-import { findMemoryError } from '../parse-memory.js';
+import { findMemoryError } from '../../services/dispatcher.js';
 
 /** On a slow link, each TCP segment is a chunk. This is the smallest usual payload of a segment. */
 const MIN_CHUNK_BYTES = 512;
