@@ -264,8 +264,9 @@ function* checkLinks({ cluster, peers, status: { refusedPeers = [] } }: RunningF
   }
   for (const { code, reason, ...peer } of refusedPeers) {
     // This peer has dialled the address, so the loop above has reported it.
-    if (code !== 'CLUSTER_MISMATCH' || peers.some(({ url, failure }) => failure && url === peer.url))
+    if (code !== 'CLUSTER_MISMATCH' || peers.some(({ url, failure }) => failure && url === peer.url)) {
       continue;
+    }
     const fix =
       'run `doctor` at the peer that has dialled, which shows how to merge the clusters or keep them apart';
     yield reportLink(peer, { cause: code, message: reason, fix });

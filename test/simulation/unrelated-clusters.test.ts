@@ -158,8 +158,10 @@ test('a peer of protocol 18, which lists no peers, is accepted at the address of
   world.network.tamper = (from, to, bytes) => {
     const message = decodeMessage(bytes);
     if (message.type !== 'hello' || ![from, to].includes(wiped)) return bytes;
-    const { knownPeers: _peers, expectsMember: _expects, ...older } = message;
-    return encodeMessage({ ...older, protocol: [18, 18] });
+    const older = { ...message, protocol: [18, 18] as const };
+    delete older.knownPeers;
+    delete older.expectsMember;
+    return encodeMessage(older);
   };
   survivor.crash();
   wiped.wipe();

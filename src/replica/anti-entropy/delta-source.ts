@@ -206,8 +206,9 @@ export class DeltaSource {
     this.#core.counters.deltaEntriesSent += count;
     this.#core.counters.deltaBytesSent += bytes.length;
     // The broadcast may skip this link, so the requester must learn of the later writes.
-    if (chunk.last && !bucket.vector.within(snapshot.vector))
+    if (chunk.last && !bucket.vector.within(snapshot.vector)) {
       turn.emit({ kind: 'vectorNeeded', link, bucket });
+    }
     return !chunk.last;
   }
 
