@@ -22,6 +22,7 @@ const NODE_CLIENT = { source: 'client/connect-node', name: 'client-node' };
 /** Its `browser` condition, which leaves out the code that only Node.js runs. */
 const BROWSER_CLIENT = { source: 'client/connect-browser', name: 'client-browser' };
 const EDGE_ENTRY_POINT = { in: 'scripts/edge-runtime.mjs', out: 'edge-runtime' };
+const CLIENT = ENTRIES.find(({ name }) => name === 'client');
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
 
 /**
@@ -83,17 +84,16 @@ function removeMemberComments(file) {
   writeFileSync(file, withoutDocComments.replaceAll(/^ +\/\/ .*\n/gm, ''));
 }
 
-/** esbuild cannot split CommonJS. All bundles require one errors.cjs, so that `instanceof` works. */
-const shareErrors = {
-  name: 'share-errors',
+/** esbuild cannot split CommonJS, so a bundle requires these entry points instead of copying them. */
+const requireEntries = (entries) => ({
+  name: 'require-entries',
   setup(bundler) {
-    bundler.onResolve({ filter: /^\..*\/errors\.js$/ }, ({ path, resolveDir }) =>
-      join(resolveDir, path) === join(ROOT, `src/${ERRORS.source}.js`)
-        ? { path: `./${ERRORS.name}.cjs`, external: true }
-        : undefined,
-    );
+    bundler.onResolve({ filter: /^\./ }, ({ path, resolveDir, kind }) => {
+      const entry = entries.find(({ source }) => join(resolveDir, path) === join(ROOT, `src/${source}.js`));
+      return entry && kind !== 'entry-point' ? { path: `./${entry.name}.cjs`, external: true } : undefined;
+    });
   },
-};
+});
 
 /**
  * Bundles each entry point into one CommonJS file, for hosts such as Jest that cannot require an ES module.
@@ -102,11 +102,13 @@ const shareErrors = {
  */
 export async function bundleCommonJs(external) {
   const [peer, ...others] = [...ENTRIES, NODE_CLIENT, ERRORS];
-  // These files share no code, so only that of the peer is worth a copy of Zod.
-  return [await bundleEach([peer], external), await bundleEach(others, [...external, 'zod'])];
+  // Only the file of the peer is worth a copy of Zod.
+  const withZod = [...external, 'zod'];
+  // All bundles require one errors.cjs, so that `instanceof` works.
+  return [await bundleEach([peer], external, [ERRORS]), await bundleEach(others, withZod, [ERRORS, CLIENT])];
 }
 
-async function bundleEach(entries, external) {
+async function bundleEach(entries, external, required) {
   const { metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: entries.map(toEntryPoint),
@@ -120,7 +122,7 @@ async function bundleEach(entries, external) {
     platform: 'node',
     external,
     inject: REAL_TIMERS,
-    plugins: [shareErrors, optionalCommonJsImports],
+    plugins: [requireEntries(required), optionalCommonJsImports],
     footer: { js: COMMONJS_FOOTER },
     ...COMPACT,
     metafile: true,

@@ -18,6 +18,7 @@ import { checkSchema } from './bucket-schema.js';
 import { CallGuard } from './call-guard.js';
 import { Lifetime } from './lifetime.js';
 import { createKeyValueStore } from './key-value-store.js';
+import { runTransaction } from './transactions/run-transaction.js';
 import { createLocks } from './locks/locks.js';
 import { refuseCallbacks } from './refuse-callbacks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
@@ -44,10 +45,7 @@ export function createDatabase(guard: CallGuard): Database {
     ...createAdmin(guard),
     locks: refuseCallbacks(createLocks(guard)),
     atomic: () => createAtomicOperation(guard),
-    async transaction(callback, options) {
-      const { runTransaction } = await import('./transactions/run-transaction.js');
-      return runTransaction(guard, callback, options);
-    },
+    transaction: (callback, options) => runTransaction(guard, callback, options),
     bucket<T>(name: string, options: BucketDefaults & { readonly schema?: StandardSchema } = {}): Bucket<T> {
       checkString(name, 'the name of a bucket');
       checkOptionNames(options, ['schema', 'acks', 'consistency']);
