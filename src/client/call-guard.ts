@@ -143,7 +143,7 @@ export class CallGuard {
     const defaults = this.defaults && selectDefaults(traits, this.defaults);
     const allOptions = defaults && isRecord(options) ? { ...defaults, ...options } : options;
     const context = signal && { signal };
-    const mayFollowTake = this.lifetime.takeOrder?.size && !(TAKE_STEP in Object(userOptions));
+    const mayFollowTake = this.lifetime.takeOrder?.size && !(TAKE_STEP in (Object(userOptions) as object));
     const reply = mayFollowTake
       ? this.runInTurn(
           listCallKeys(name, args[0], options),
