@@ -48,8 +48,9 @@ export const command: CommandModule = {
     const { createBackup, printBackups, verifySource } = await import('../backup/actions.js');
     if (action === 'create') return createBackup(cliSession, location, { withKeys, allowInconsistent });
     if (action === 'verify') return verifySource(cliSession, location);
-    if (action !== 'list')
+    if (action !== 'list') {
       throw usageError('backup', 'expected create, verify or list, followed by a location');
+    }
     await printBackups(cliSession, location);
     return undefined;
   },

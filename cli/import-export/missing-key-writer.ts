@@ -83,8 +83,9 @@ export class MissingKeyWriter implements BulkWriter<WholeKey> {
     const wanted = [value, ...siblings.map((sibling) => sibling.value)];
     const { value: current } = await this.#client.call('get', key, { ...options, siblings: true });
     if (current.length > 0) return isDeepStrictEqual(current, wanted) ? 'unchanged' : 'exists';
-    for (const text of wanted)
+    for (const text of wanted) {
       await this.#client.call('set', key, text, { ...options, context: EMPTY_CONTEXT });
+    }
     return 'created';
   }
 

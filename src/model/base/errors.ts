@@ -61,8 +61,8 @@ export const invalidArgument = (message: string, hint?: string): RumeurError =>
 export function toRumeurError(thrown: unknown): RumeurError {
   if (thrown instanceof RumeurError) return thrown;
   // If every address of a name fails, Node.js throws an `AggregateError` with a code and no message.
-  const reason = thrown instanceof Error && (thrown.message || (thrown as { code?: unknown }).code);
-  return new RumeurError('INTERNAL', String(reason || thrown), { cause: thrown });
+  const reason = thrown instanceof Error ? thrown.message || (thrown as { code?: unknown }).code : thrown;
+  return new RumeurError('INTERNAL', String(reason ?? thrown), { cause: thrown });
 }
 
 /** Throws if an internal invariant is violated. Use it for bugs, never to validate input. */

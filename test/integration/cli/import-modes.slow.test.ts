@@ -74,7 +74,7 @@ test('siblings are written or skipped together, also if they exceed one message'
   const bucket = 'siblings';
   const toSiblings = (key: string, values: string[]): object[] =>
     values.map((value, i) => ({ bucket, key, value, beside: i > 0 ? true : undefined }));
-  const large = [...'abcdef'].map((letter) => letter.repeat(900_000));
+  const large = Array.from({ length: 6 }, (_, i) => String(i).repeat(900_000));
   await peer.bucket(bucket).set('resolved', 'a');
   const records = [
     toSiblings('resolved', ['a', 'b']),

@@ -70,7 +70,7 @@ describe.each([
     await writeText('id', ID);
     const id = await getCached('id');
     expect(String(id)).toBe(ID);
-    expect(BigInt(id as bigint)).toBe(BigInt(ID));
+    expect(BigInt(id as number)).toBe(BigInt(ID));
     expect(JSON.stringify({ id })).toBe(`{"id":${ID}}`);
   });
 
