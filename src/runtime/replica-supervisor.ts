@@ -1,5 +1,6 @@
 import { access, constants } from 'node:fs/promises';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
+import { toOutageError } from '../model/outage-error.js';
 import type { ReadableStore, Store, StoreSizes } from '../storage/store-types.js';
 import {
   buildFailureEvent,
@@ -8,7 +9,6 @@ import {
   buildReleaseFailedEvent,
   buildResumedEvent,
   buildStoreMissingEvent,
-  toOutageError,
 } from './disk-failure-messages.js';
 import type { Config } from '../config/config.js';
 import type { InitialStore, StoreOpener } from './store-opener.js';

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { isRestart } from '../../runtime/disk-failure-messages.js';
+import { isRestart } from '../../model/outage-error.js';
 import type { Caller } from '../define-operation.js';
 import { isUnavailable, openFeed, pullFeed, type StreamScope, type StreamService } from './routed-streams.js';
 import { toStoreKey } from './change-buffer.js';

@@ -1,7 +1,7 @@
 import { streamChanges, type FeedSource } from './stream-changes.js';
 import { type FeedState, FeedReader } from './feed-reader.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { isRestart } from '../../runtime/disk-failure-messages.js';
+import { isRestart } from '../../model/outage-error.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
