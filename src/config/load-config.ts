@@ -25,7 +25,7 @@ const SYNTAX_ERROR_MESSAGE = /^(?<problem>.*) at position (?<position>\d+)$/s;
  */
 export async function loadConfig(
   from: string | ConfigInput,
-  cwd: string = process.cwd(),
+  cwd = process.cwd(),
   variables: EnvironmentVariables = {},
   addDefaults = (fields: unknown): unknown => fields,
 ): Promise<Config> {
