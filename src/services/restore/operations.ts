@@ -12,10 +12,10 @@ import { getBucket, OPTIONS, pickOptions } from '../../contract/shared-options.j
 import { isId, MAX_KEY_BYTES, type WriterId } from '../../model/base/ids.js';
 import { MAX_SHARDS } from '../../model/placement/stored-names.js';
 import { MAX_WRITER_IDS } from '../../protocol/limits.js';
-import { defineOperation, type Operation } from '../define-operation.js';
+import { type Caller, defineOperation, type Operation } from '../define-operation.js';
 import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
 import { routeCheck, routeEntries, routePrune } from './restore-routes.js';
-import { RESTORE_OUTCOMES, type RestoreEntry } from '../../contract/types/restore.js';
+import { RESTORE_OUTCOMES, type RestoreEntry, type RestoreResult } from '../../contract/types/restore.js';
 import { startWait } from '../cluster/sync-wait.js';
 
 /** Leaves room for the restores that continue a sequence number. */
@@ -64,6 +64,12 @@ const buildResultSchema = (count: z.ZodType) =>
       z.strictObject({ count, examples: z.array(z.string()) }),
     ),
   });
+
+/** Fails with `NOT_LEADER` before the caller's deadline, which would hide the cause. */
+async function waitForLeader({ services, leaderWaitMs }: Caller<'consensus'>, bucket: string): Promise<void> {
+  const group = services.consensus.buckets.get(bucket);
+  if (leaderWaitMs !== undefined && group && !group.isLeaderReady) await group.waitForLeader(leaderWaitMs);
+}
 
 export const RESTORE_OPERATIONS: readonly Operation[] = [
   defineOperation({
@@ -116,11 +122,15 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     resource: 'rangeContent',
     http: { method: 'POST', path: '/restore' },
     route: routeEntries,
-    uses: ['restore'],
+    uses: ['consensus', 'restore'],
     handler: async (caller, [entries], options) => {
       const bytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
       const restore = await caller.services.restore();
-      return { value: await caller.trackWrite(bytes, () => restore.restore(entries, options)) };
+      const write = async (): Promise<RestoreResult> => {
+        await waitForLeader(caller, getBucket(options));
+        return restore.restore(entries, options);
+      };
+      return { value: await caller.trackWrite(bytes, write) };
     },
   }),
   defineOperation({
