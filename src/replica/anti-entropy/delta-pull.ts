@@ -12,7 +12,7 @@ import { getProgressAt, type Link } from '../../protocol/link-state.js';
 import type { Chunk } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { checkVectorGrowth, isFragmented, enforceWriterLimit } from '../state/vector-limits.js';
-import type { ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { applyRemoteFrames, applyRemoteWrite } from '../sync/apply-remote.js';
 import { clearRemoteVector, findMissingDots } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
@@ -57,6 +57,8 @@ interface Pull extends ActiveSync {
   hasNewDots: boolean;
   receivedBytes: number;
   heardAt: number;
+  /** Whether the first chunk is outstanding, and has not been found late yet. */
+  awaitsReply: boolean;
 }
 
 /**
@@ -100,6 +102,7 @@ export class DeltaPull {
       startedAt: turn.now,
       receivedBytes: 0,
       heardAt: turn.now,
+      awaitsReply: true,
       mustYield: false,
     };
     this.#pulls.set(request, pull);
@@ -129,6 +132,7 @@ export class DeltaPull {
     const { bucket } = pull;
     if (chunk.n !== pull.nextChunk) throw new MalformedMessage('delta chunk out of order');
     pull.nextChunk++;
+    pull.awaitsReply = false;
     const cancelReason = this.#findCancelReason(pull, chunk);
     if (cancelReason) return this.#cancel(turn, pull, cancelReason);
     checkBucket(chunk.frames, bucket.name);
@@ -377,7 +381,7 @@ export class DeltaPull {
   }
 
   /**
-   * Ends a delta in three cases: its link has closed, it has stalled, or it must be interrupted so that this
+   * Ends a delta if its link has closed, if it has stalled, or if it must be interrupted so that this
    * peer can pull from another neighbour.
    */
   wake(turn: Turn): void {
@@ -385,7 +389,23 @@ export class DeltaPull {
       if (pull.link.closing) this.#end(turn, pull);
       else if (pull.mustYield) this.#cancel(turn, pull, 'other sources are waiting');
       else if (turn.now - getProgressAt(pull.link, pull.heardAt) >= STALL_MS) this.#onStall(turn, pull);
+      else if (turn.now >= getReplyDueAt(pull)) this.#onLateReply(turn, pull);
     }
+  }
+
+  /** A source may have failed without closing its link. Its delta must not delay writes that others can send. */
+  #onLateReply(turn: Turn, pull: Pull): void {
+    const { link, bucket, wanted, startedAt } = pull;
+    pull.awaitsReply = false;
+    // The reply may be behind other data.
+    if (getProgressAt(link, startedAt) > startedAt) return;
+    const hasWanted = (other: Link): boolean => {
+      if (other === link || bucket.backoff.rank(other, turn.now) > 0) return false;
+      return wanted.within(other.vectors.get(bucket.name) ?? new VersionVector());
+    };
+    if (!activeLinks(this.#core).some(hasWanted)) return;
+    this.#cancel(turn, pull, 'no reply');
+    backOffFromSource(turn, pull);
   }
 
   #onStall(turn: Turn, pull: Pull): void {
@@ -403,13 +423,17 @@ export class DeltaPull {
 
   nextWakeAt(now: number): number {
     let next = Infinity;
-    for (const { link, mustYield, heardAt } of this.#pulls.values()) {
+    for (const pull of this.#pulls.values()) {
+      const { link, mustYield, heardAt } = pull;
       const endsAt = link.closing || mustYield ? now : getProgressAt(link, heardAt) + STALL_MS;
-      next = Math.min(next, endsAt);
+      next = Math.min(next, endsAt, getReplyDueAt(pull));
     }
     return next;
   }
 }
+
+const getReplyDueAt = ({ awaitsReply, startedAt, link }: Pull): number =>
+  awaitsReply ? startedAt + link.rtt.timeoutMs(STALL_MS) : Infinity;
 
 /**
  * Returns whether a chunk may claim a collected tombstone while this peer stores the deleted value (rule

@@ -168,8 +168,21 @@ describe('pulling a delta', () => {
     expect(subject.sent('deltaRequest')).toHaveLength(1);
   });
 
+  test.each([
+    ['a:1-3', ['no reply']],
+    ['a:1-2', []],
+  ])('gives up an unanswered request early only if a neighbour has all its writes: %s', (other, reasons) => {
+    const { subject, link } = startPull('a:1-3');
+    const b = subject.connect('B');
+    subject.receive(b, { type: 'vectors', reply: false, buckets: [[BUCKET, vector(other)]] });
+    subject.advance(4_000);
+    expect(subject.sent('cancel', link).map(({ reason }) => reason)).toEqual(reasons);
+    expect(subject.sent('deltaRequest', b)).toHaveLength(reasons.length);
+  });
+
   test('cancels a stalled delta and requests it from another neighbour', () => {
     const { subject, link, request } = startPull('a:1-3');
+    subject.receive(link, chunk({ request }));
     const b = subject.connect('B');
     subject.receive(b, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-3')]] });
     subject.advance(14_000);
