@@ -65,13 +65,8 @@ export function dialPeer(
       closed: () => link?.closed(),
     });
   };
-  const tcpOptions = createDialOptions(aborter.signal);
-  const webSocket = createBoundedWebSocket(
-    options.maxMessageBytes,
-    () => secureSocket,
-    onCreated,
-    tcpOptions,
-  );
+  const tcp = createDialOptions(aborter.signal);
+  const webSocket = createBoundedWebSocket(options.maxMessageBytes, () => secureSocket, onCreated, tcp);
   const manager = createManager(url, webSocket);
   const timer = setTimeout(() => fail(describeTimeout(url)), options.timeoutMs);
   const socket = manager.socket('/');

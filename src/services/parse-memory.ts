@@ -4,7 +4,7 @@
  */
 import { findClosingQuote } from '../contract/json-text.js';
 import { RumeurError } from '../model/base/errors.js';
-import { type JsHeap, MIB, processHeap } from '../runtime/js-heap.js';
+import { MIB, processHeap } from '../runtime/js-heap.js';
 
 /** What V8 allocates for an array or an object, for each further item, and for a property with a new name. */
 const CONTAINER_BYTES = 64;
@@ -42,7 +42,7 @@ export function estimateParsedBytes(text: string): number {
 }
 
 /** Returns `TOO_LARGE` if the heap could never hold that much, and `OVERLOADED` if it has no room now. */
-export function findMemoryError(parsedBytes: number, heap: JsHeap = processHeap): RumeurError | undefined {
+export function findMemoryError(parsedBytes: number, heap = processHeap): RumeurError | undefined {
   if (parsedBytes < UNCHECKED_BYTES) return undefined;
   const neededBytes = SAFETY_FACTOR * parsedBytes;
   if (neededBytes <= heap.maxBytes - heap.readUsedBytes()) return undefined;

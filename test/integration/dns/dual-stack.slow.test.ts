@@ -78,7 +78,7 @@ async function writeToSink(to: object): Promise<void> {
   const sinkSession = { connector: 'copy', from: { bucket: 'default', prefix: '' }, timeoutMs: 5000 };
   await sink.open?.({ ...sinkSession, readSecret, signal } as unknown as SinkSession);
   const record = { id: '1', bucket: 'default', key: 'k', value: 1, json: '1', version: 'a:1' };
-  await sink.write({ records: [record as never], checkpoint: '' });
+  await sink.write({ records: [record], checkpoint: '' });
 }
 
 async function listBackups(port: number): Promise<void> {
