@@ -14,7 +14,7 @@ export const GOLDEN = join(REPOSITORY, 'test/compatibility/golden');
 export const CURRENT_FORMATS = { protocol: PROTOCOL_MAX, log: LOG_FORMAT, backup: BACKUP_FORMAT };
 export type FormatName = keyof typeof CURRENT_FORMATS;
 
-export interface Release extends Record<FormatName, number> {
+interface Release extends Record<FormatName, number> {
   readonly commit: string;
   /** The result of `digestGoldenFiles` at the time of the release. */
   readonly digest: string;

@@ -63,6 +63,7 @@ export class FakeService {
       ...services,
       placement,
       catchUp: { isPending: false, addSeed: (add: () => unknown) => add() },
+      engine: { state: { error: undefined } },
       lagGuard: { mayDelay: () => false },
       waitingCalls: new WaitingCalls(),
       readConnectors: () => [],

@@ -29,7 +29,7 @@ export const CREATED_BUCKETS = {
   shards: { policy: 'lww', shards: 4, replicas: 2 },
 } as const;
 
-export const VALUE_BUCKETS: Readonly<Record<string, BucketPolicy>> = {
+const VALUE_BUCKETS: Readonly<Record<string, BucketPolicy>> = {
   default: 'lww',
   first: 'fww',
   carts: 'siblings',

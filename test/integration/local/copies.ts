@@ -14,7 +14,7 @@ export const BUCKET = { bucket: 'todos' };
 export const fixture = new PeerFixture();
 const opened: LocalBucket[] = [];
 export let peer: Peer;
-export let user: string;
+let user: string;
 
 beforeAll(async () => {
   peer = await fixture.open('peer', { buckets: { todos: { policy: 'leader', voters: 1 } } });
