@@ -12,7 +12,12 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
     },
   };
   const auth = { identity: { name: null }, callerId };
-  const services = { kv: service, lagGuard: { mayDelay: () => false }, waitingCalls: new WaitingCalls() };
+  const services = {
+    kv: service,
+    engine: { state: {} },
+    lagGuard: { mayDelay: () => false },
+    waitingCalls: new WaitingCalls(),
+  };
   const context = { services, auth } as unknown as Caller;
   await findOperation('invalidate').execute(context, [], {
     tag: 'user:7',
