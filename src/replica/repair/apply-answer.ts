@@ -155,7 +155,8 @@ function mustWait(core: ReplicaCore, turn: Turn, bucket: BucketState, entry: Ent
 
 /**
  * Resolves two different writes that have the same version, possibly under different keys. Every peer sorts
- * the two writes in the same way and keeps the one that sorts last.
+ * the two writes in the same way and keeps the one that sorts last. A permanent value sorts before a
+ * collectable entry, because a peer never lists a tombstone or an idempotency record, and so never replaces it.
  */
 function resolveDuplicateDot(turn: Turn, repair: StartedRepair, entry: Entry, duplicate: Entry): void {
   const { bucket, stats } = repair;
@@ -165,7 +166,8 @@ function resolveDuplicateDot(turn: Turn, repair: StartedRepair, entry: Entry, du
     turn.log('error', 'duplicate-write-id', message, { bucket: bucket.name, key: entry.key });
     repair.hasDuplicateDots = true;
   }
-  const order = compareEntries(entry, duplicate) || compareUtf8(entry.key, duplicate.key);
+  const kindOrder = Number(isPermanent(duplicate)) - Number(isPermanent(entry));
+  const order = kindOrder || compareEntries(entry, duplicate) || compareUtf8(entry.key, duplicate.key);
   if (order <= 0) return;
   // Remove the losing write first, because the store can index only one entry per version.
   turn.remove(bucket, duplicate);
