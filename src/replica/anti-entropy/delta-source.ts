@@ -1,5 +1,6 @@
 import { LogThrottle } from '../../model/base/log-throttle.js';
 import type { WriterId } from '../../model/base/ids.js';
+import { isPermanent, without } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { createStamp, MAX_COUNTER, stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -15,7 +16,7 @@ import { findLink, getSharedBucket, type ReplicaCore } from '../core/replica-cor
 import { checkRemoteVector, mergeRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import { subtract, atLeast, atMost } from '../../model/base/intervals.js';
-import type { StoreBatch } from '../state/store-interface.js';
+import type { CellChange, StoreBatch } from '../state/store-interface.js';
 import { BucketSnapshot } from './bucket-snapshot.js';
 import { LinkBaselines } from './link-baselines.js';
 import { findCurrentPeer, logSyncWait } from '../sync/outdated-neighbours.js';
@@ -32,6 +33,9 @@ const TARGET_TURN_BYTES = 64 * 2 ** 10;
 
 /** The memory that all snapshots may use for entries which the store has removed. It fits the largest value. */
 const MAX_KEPT_BYTES = 16 * 2 ** 20;
+
+/** From this protocol on, a requester collects no tombstone during a delta from a peer that is not a member. */
+const SNAPSHOT_PROTOCOL = 19;
 
 interface OutgoingDelta {
   readonly link: Link;
@@ -127,15 +131,27 @@ export class DeltaSource {
     this.baselines.recordRemoved(changes);
     let keptBytes = 0;
     for (const { snapshot } of this.#serving) keptBytes += snapshot?.keptBytes ?? 0;
-    for (const { bucket, snapshot } of this.#serving) {
+    for (const { link, bucket, snapshot } of this.#serving) {
       if (!snapshot) continue;
+      const bucketChanges = changes.get(bucket.name) ?? [];
       const otherBytes = keptBytes - snapshot.keptBytes;
-      for (const change of changes.get(bucket.name) ?? []) {
+      for (const change of bucketChanges) {
         snapshot.keepRemoved(change);
         if (otherBytes + snapshot.keptBytes > MAX_KEPT_BYTES) snapshot.discard();
       }
+      const mayKeepDeleted = snapshot.keptBytes > 0 && bucketChanges.some(addsCollectable);
+      if (mayKeepDeleted && this.#mayCollectEarly(link, bucket)) snapshot.discard();
       keptBytes = otherBytes + snapshot.keptBytes;
     }
+  }
+
+  /** Whether the requester may collect a tombstone before the delta delivers the deleted value. */
+  #mayCollectEarly({ hello }: Link, bucket: BucketState): boolean {
+    if (!hello || hello.protocol[1] >= SNAPSHOT_PROTOCOL) return false;
+    // A member announces the value together with its tombstone, so the requester waits for that value.
+    const { members, self } = this.#core;
+    const own = members.listActive().find(({ peer }) => peer === self.peer);
+    return !own?.vectors.some(([name]) => name === bucket.name);
   }
 
   /** Whether a chunk could be sent now. */
@@ -272,6 +288,9 @@ export class DeltaSource {
     return { entries, exhausted: true };
   }
 }
+
+const addsCollectable = ({ before, after }: CellChange): boolean =>
+  without(after, before).some((entry) => !isPermanent(entry));
 
 /** Records that an entry is too far in the future for the requester (rule "deferred writes"). */
 function deferEntry(serving: OutgoingDelta, { writerId, seq, stamp }: Entry): void {

@@ -193,6 +193,42 @@ describe('serving a delta', () => {
     expect(source.sent('cancel', link)).toMatchObject([{ reason: 'the bucket has changed too much' }]);
   });
 
+  describe('to a requester of protocol 18, which collects tombstones during any delta', () => {
+    function startDelta(durable: boolean): { source: TestReplica; link: LinkId; other: LinkId } {
+      const source = new TestReplica({ durable });
+      // A durable peer announces itself in this time.
+      source.advance(20_000);
+      const other = source.connect('O');
+      source.receiveWrites(other, op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
+      const link = source.connect('A', { hello: { protocol: [18, 18] } });
+      source.receive(link, request());
+      expect(nextChunk(source, link)).toBe('a2 | ');
+      return { source, link, other };
+    }
+
+    test('a peer that is not a member sends a replaced value', () => {
+      const { source, link, other } = startDelta(false);
+      source.receiveWrites(other, op('e', 1, 30, 'x'));
+      expect(readRemainingChunks(source, link)).toEqual(['a1 | a:1-1 last']);
+    });
+
+    test.each([
+      ['deleted', [op('e', 1, 30, 'x', null)]],
+      ['replaced and then deleted', [op('e', 1, 30, 'x'), op('e', 2, 31, 'x', null)]],
+    ])('a peer that is not a member does not send a value that was %s', (_, writes) => {
+      const { source, link, other } = startDelta(false);
+      for (const write of writes) source.receiveWrites(other, write);
+      expect(readRemainingChunks(source, link)).toEqual([]);
+      expect(source.sent('cancel', link)).toHaveLength(1);
+    });
+
+    test('a member sends a deleted value', () => {
+      const { source, link, other } = startDelta(true);
+      source.receiveWrites(other, op('e', 1, 30, 'x', null));
+      expect(readRemainingChunks(source, link)).toEqual(['a1 | a:1-1 last']);
+    });
+  });
+
   test('waits until the last chunk to claim a writer id that has no entries to send (rule "bounded claims")', () => {
     // Write a.1 supersedes writes c.1 and c.2. It is the oldest current write, so it is sent last.
     const { source, link } = createSource(
