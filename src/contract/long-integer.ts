@@ -4,7 +4,7 @@
  */
 
 /** The only field of a `LongInteger`. Its name also identifies a copy that has lost the class. */
-export const DIGITS = '~digits';
+const DIGITS = '~digits';
 /** The JSON text of such a copy, as `structuredClone` or IndexedDB makes it. */
 const COPY = /\{"~digits":"(-?[1-9]\d+)"\}/g;
 
@@ -39,8 +39,18 @@ export function parseExactly(text: string): unknown {
 
 export function stringifyExactly(value: unknown): string {
   const text = JSON.stringify(value);
-  return text.includes(DIGITS) ? text.replace(COPY, '$1') : text;
+  if (!text.includes(DIGITS)) return text;
+  return text.replace(COPY, (copy, digits: string) => (isRounded(digits) ? digits : copy));
 }
+
+/** Whether the object is a `LongInteger` or a copy of one. An application's own object may have the field too. */
+export function isLongInteger(value: object): boolean {
+  const digits = (value as Record<string, unknown>)[DIGITS];
+  return typeof digits === 'string' && isRounded(digits) && Object.keys(value).length === 1;
+}
+
+/** Whether the text is an integer that JavaScript would print with other digits. */
+const isRounded = (text: string): boolean => /^-?[1-9]\d{15,}$/.test(text) && text !== String(Number(text));
 
 function hasLargeNumber(value: unknown): boolean {
   if (typeof value === 'object') return containsLargeNumber(value);
@@ -57,6 +67,5 @@ function containsLargeNumber(container: object | null): boolean {
 }
 
 function keepDigits(_name: string, value: unknown, { source = '' }: { source?: string }): unknown {
-  const isRounded = /^-?\d{16,}$/.test(source) && source !== String(value);
-  return isRounded ? new LongInteger(source) : value;
+  return isRounded(source) ? new LongInteger(source) : value;
 }

@@ -1,11 +1,11 @@
 import { RumeurError } from '../client/connect-browser.js';
-import { DIGITS, LongInteger, parseExactly } from '../contract/long-integer.js';
+import { isLongInteger, LongInteger, parseExactly } from '../contract/long-integer.js';
 
 const isObject = (value: unknown): value is object =>
   Object.prototype.toString.call(value) === '[object Object]';
 
 export const isRecord = (value: unknown): value is Record<string, unknown> =>
-  isObject(value) && !(DIGITS in value);
+  isObject(value) && !isLongInteger(value);
 
 export const getField = (record: Record<string, unknown>, name: string): unknown =>
   Object.hasOwn(record, name) ? record[name] : undefined;
@@ -25,7 +25,7 @@ export function freezeDeeply(value: unknown): void {
   // The backend can write bytes, which cannot be frozen.
   if (Object.isFrozen(value) || ArrayBuffer.isView(value)) return;
   // IndexedDB and messages between tabs drop the class.
-  if (DIGITS in (value as object)) Object.setPrototypeOf(value, LongInteger.prototype);
+  if (isLongInteger(value as object)) Object.setPrototypeOf(value, LongInteger.prototype);
   Object.freeze(value);
   for (const field of Object.values(value as object)) freezeDeeply(field);
 }

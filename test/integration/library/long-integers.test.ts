@@ -74,6 +74,12 @@ describe.each([
     expect(JSON.stringify({ id })).toBe(`{"id":${ID}}`);
   });
 
+  test("keeps an application's own object with the field of a long integer", async () => {
+    const objects = [{ '~digits': '42' }, { '~digits': String(2 ** 53) }, { '~digits': ID, unit: 'm' }];
+    await db.set('objects', objects);
+    expect(await db.get('objects')).toEqual(objects);
+  });
+
   test('returns every number that JavaScript wrote as a number', async () => {
     const numbers = [2 ** 53, -(2 ** 63), 1e21, Number.MAX_VALUE, 0.1 + 0.2];
     await db.set('numbers', numbers);

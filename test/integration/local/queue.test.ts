@@ -233,3 +233,9 @@ test('an edit keeps the digits of a 64-bit id that the copy has stored', async (
   await synced(await open());
   expect(JSON.stringify(await read('order'))).toBe(`{"id":${id},"paid":true}`);
 });
+
+test("an edit keeps an application's own object with the field of a long integer", async () => {
+  const copy = await goOfflineWith({ phone: { '~digits': '0612', owner: 'Ann' } });
+  await copy.set(toKey('phone'), { copied: copy.get(toKey('phone')) });
+  expect(copy.get(toKey('phone'))).toEqual({ copied: { '~digits': '0612', owner: 'Ann' } });
+});
