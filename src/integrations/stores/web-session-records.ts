@@ -14,6 +14,7 @@
 import QuickLRU from 'quick-lru';
 import { checkOptionNames } from '../../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
+import { parseExactly } from '../../contract/long-integer.js';
 import type { KeyChange, KeyValue, ReadOptions } from '../../contract/types/options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type BucketSource, checkInteger, type StoreOptions } from '../arguments.js';
@@ -262,7 +263,7 @@ export const hasMaxAge = ({ cookie }: WebSession): boolean =>
  */
 export function toRecord(session: WebSession): WebSession {
   try {
-    return JSON.parse(JSON.stringify(session)) as WebSession;
+    return parseExactly(JSON.stringify(session)) as WebSession;
   } catch (cause) {
     const hint = 'remove bigints and circular references from the session';
     throw new RumeurError('VALUE_INVALID', `the session is not JSON: ${String(cause)}`, { hint, cause });

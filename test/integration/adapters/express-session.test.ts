@@ -3,6 +3,8 @@ import session from 'express-session';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { promisify } from 'node:util';
+import { LongInteger } from '../../../src/contract/long-integer.js';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
 import { eventually } from '../../tools/eventually.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
@@ -105,4 +107,12 @@ test('a session expires an hour after its last request', async () => {
     visits.push((await browse('/', cookie)).visits);
   }
   expect(visits).toEqual(['1', '1', '0']);
+});
+
+test('a session keeps the digits of a 64-bit id', async () => {
+  const store = new RumeurStore(await fixture.openWith({ storage: 'memory' }));
+  const saved = { cookie: { originalMaxAge: null }, userId: new LongInteger('9007199254740993') };
+  await promisify(store.set.bind(store))('ann', saved as unknown as session.SessionData);
+  const loaded = await promisify(store.get.bind(store))('ann');
+  expect(JSON.stringify(loaded)).toContain('"userId":9007199254740993');
 });
