@@ -100,7 +100,7 @@ async function follow(options: DownloadOptions, start: Start): Promise<Start | u
   } catch (error) {
     if (start !== 'cursor') throw error;
     const restart = chooseRestart(error as RumeurError);
-    // After a failover, the peer may only be behind. A new connection tells, because it starts with a read.
+    // After a failover, the peer may only be behind. A new connection shows that, because it starts with a read.
     return outages > 0 ? undefined : restart;
   }
   throw new RumeurError('PEER_UNREACHABLE', 'the client of the local copy was closed');

@@ -1,6 +1,6 @@
 /*
  * A voter id starts with the peer id. A store that may have forgotten a vote gets a new one (rule "voter
- * identity" in docs/internals/consensus.md), whose form tells the other voters why.
+ * identity" in docs/internals/consensus.md), whose form shows the other voters why.
  */
 import type { PeerId } from '../base/ids.js';
 

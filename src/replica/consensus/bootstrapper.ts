@@ -116,7 +116,7 @@ export class Bootstrapper {
     if (!this.#isUnflushed) this.#sendHelloToAll(turn);
   }
 
-  /** Gives up this peer's vote for good, and tells the neighbours. */
+  /** Gives up this peer's vote for good, and sends the new voter id to the neighbours. */
   yieldVote(turn: Turn): void {
     this.#context.log.yieldVote(turn);
     this.#sendHelloToAll(turn);
