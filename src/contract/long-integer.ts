@@ -43,14 +43,18 @@ export function stringifyExactly(value: unknown): string {
   return text.replace(COPY, (copy, digits: string) => (isRounded(digits) ? digits : copy));
 }
 
+/** Returns the JSON text of a copy, which `stringifyExactly` turns into the integer again. */
+export const formatCopy = (digits: string): string => `{"${DIGITS}":"${digits}"}`;
+
 /** Whether the object is a `LongInteger` or a copy of one. An application's own object may have the field too. */
-export function isLongInteger(value: object): boolean {
+export function isLongInteger(value: object): value is Pick<LongInteger, typeof DIGITS> {
   const digits = (value as Record<string, unknown>)[DIGITS];
   return typeof digits === 'string' && isRounded(digits) && Object.keys(value).length === 1;
 }
 
 /** Whether the text is an integer that JavaScript would print with other digits. */
-const isRounded = (text: string): boolean => /^-?[1-9]\d{15,}$/.test(text) && text !== String(Number(text));
+export const isRounded = (text: string): boolean =>
+  /^-?[1-9]\d{15,}$/.test(text) && text !== String(Number(text));
 
 function hasLargeNumber(value: unknown): boolean {
   if (typeof value === 'object') return containsLargeNumber(value);

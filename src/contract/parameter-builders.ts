@@ -7,8 +7,10 @@ import { invalidArgument, type RumeurError } from '../model/base/errors.js';
 import { describeType, type ValueLimits } from './json-validation.js';
 import type { RawOption, ValueCodec } from './value-codec.js';
 import { MAX_LIST } from './limits.js';
+import { isLongInteger, stringifyExactly } from './long-integer.js';
 import { didYouMean, quote } from './did-you-mean.js';
 import { getOrCreate } from '../model/base/collections.js';
+import { isRecord } from '../model/base/is-json.js';
 
 /** An error message quotes a value only up to this length. */
 const MAX_QUOTED_LENGTH = 50;
@@ -219,6 +221,7 @@ function describeSchema(schema: JsonSchema): string {
  */
 function describeValue(schema: JsonSchema, value: unknown): string {
   if (typeof value === 'number') return String(value);
+  if (isRecord(value) && isLongInteger(value)) return stringifyExactly(value);
   if (!canQuote(schema, value)) return describeType(value);
   const text = JSON.stringify(value);
   return text.length <= MAX_QUOTED_LENGTH ? text : describeType(value);

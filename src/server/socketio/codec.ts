@@ -4,6 +4,7 @@ import { MAX_LIST } from '../../contract/limits.js';
 import { renderJson } from '../../contract/value-codec.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import { estimateParsedBytes, findMemoryError } from '../../services/dispatcher.js';
+import { findLongIntegers, MARK_BYTES, markLongIntegers } from './mark-long-integers.js';
 
 /**
  * A marker that replaces an event's arguments if the event has invalid binary attachments. For example, the
@@ -54,8 +55,9 @@ const MAX_HANDSHAKE_LENGTH = 2 ** 17;
 const EVENT_START = /^2(?:\/,)?\d{0,16}\["\w{1,64}"/;
 
 /**
- * Decodes packets like the default parser, except for attachments. The default parser buffers any number of
- * bytes, inserts attachments recursively, and silently closes the connection if there are too many.
+ * Decodes packets like the default parser, except for long integers and attachments. The default parser buffers
+ * any number of bytes, inserts attachments recursively, and silently closes the connection if there are too
+ * many.
  *
  * This decoder inserts attachments only where a value is expected, and drops excess attachments as they
  * arrive. An event with misplaced or excess attachments gets an `Attachments` marker as its argument, so that
@@ -131,14 +133,16 @@ export class ClientDecoder extends EventEmitter {
   #decode(frame: string): void {
     const isHandshake = frame.startsWith(String(PacketType.CONNECT));
     if (isHandshake && frame.length > MAX_HANDSHAKE_LENGTH) throw new Error('the handshake is too large');
-    const parsedBytes = estimateParsedBytes(frame);
+    const isEvent = frame.startsWith(String(PacketType.EVENT));
+    const longIntegers = isEvent ? findLongIntegers(frame) : [];
+    const parsedBytes = estimateParsedBytes(frame) + MARK_BYTES * longIntegers.length;
     const error = findMemoryError(this.#parsedBytesOfTick + parsedBytes);
     if (error) {
       this.#refuse(frame, error);
       return;
     }
     this.#countParsed(parsedBytes);
-    this.#inner.add(frame);
+    this.#inner.add(markLongIntegers(frame, longIntegers));
   }
 
   #countParsed(bytes: number): void {

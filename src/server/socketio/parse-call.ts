@@ -1,4 +1,5 @@
 import { invalidValue } from '../../contract/json-validation.js';
+import { isLongInteger } from '../../contract/long-integer.js';
 import { createUsageError, type Signature } from '../../contract/operation.js';
 import { CALLS_EVENT, MAX_PACKET_CALLS, splitValues } from '../../contract/pipelining.js';
 import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
@@ -88,7 +89,7 @@ function countArguments({ args }: Signature, payload: readonly unknown[]): numbe
   if (!args.at(-1)?.optional) return args.length;
   const last = payload[args.length - 1];
   // An object in the position of an optional argument is the options.
-  const isOptions = typeof last === 'object' && last !== null;
+  const isOptions = typeof last === 'object' && last !== null && !isLongInteger(last);
   const isOmitted = last === undefined || isOptions;
   return isOmitted ? args.length - 1 : args.length;
 }

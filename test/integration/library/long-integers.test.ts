@@ -1,6 +1,8 @@
 import { afterAll, describe, expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
+import { parseExactly } from '../../../src/contract/long-integer.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
+import { type Ack, call, connect as connectSocket } from '../../tools/socket-client.js';
 
 const ID = '9007199254740993';
 const ORDER = `{"id":${ID},"parts":[-18446744073709551615],"note":"${ID}","paid":false}`;
@@ -84,5 +86,52 @@ describe.each([
     const numbers = [2 ** 53, -(2 ** 63), 1e21, Number.MAX_VALUE, 0.1 + 0.2];
     await db.set('numbers', numbers);
     expect(await db.get('numbers')).toEqual(numbers);
+  });
+});
+
+describe('a program in another language', () => {
+  const order = parseExactly(ORDER);
+
+  /** The client's `JSON.stringify` sends the digits of each long integer. */
+  async function emit(event: string, ...args: unknown[]): Promise<Ack> {
+    const socket = await connectSocket(peer.url);
+    return call(socket, event, ...args).finally(() => socket.close());
+  }
+
+  const post = (path: string, body: unknown): Promise<Response> =>
+    fetch(peer.url + path, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    });
+
+  test.each<[string, (key: string) => Promise<unknown>]>([
+    ['the event set', (key) => emit('set', key, order)],
+    ['the event setMany', (key) => emit('setMany', [[key, order]])],
+    ['the event batch', (key) => emit('batch', [{ key, value: order }])],
+    ['the event txn', (key) => emit('txn', [{ key, value: order }])],
+    ['POST /batch', (key) => post('/batch', [{ key, value: order }])],
+    ['POST /txn', (key) => post('/txn', [{ key, value: order }])],
+  ])('stores its digits with %s', async (_, write) => {
+    await peer.delete('foreign');
+    await write('foreign');
+    expect(await readText('foreign')).toBe(ORDER);
+  });
+
+  test.each<[string, () => Promise<unknown>]>([
+    ['the event publish', () => emit('publish', 'orders', order)],
+    ['POST /topics', () => post('/topics/orders', order)],
+  ])('publishes its digits with %s', async (_, publish) => {
+    const subscription = peer.subscribe('orders');
+    await subscription.ready;
+    await publish();
+    const received = await subscription.next();
+    await subscription.return();
+    expect(JSON.stringify(received.value)).toContain(ORDER);
+  });
+
+  test('learns that an increment is too large', async () => {
+    const { error } = await emit('incr', 'count', parseExactly(ID));
+    expect(error?.message).toContain(ID);
   });
 });

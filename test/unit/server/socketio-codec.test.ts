@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { Decoder, Encoder, type Packet, PacketType } from 'socket.io-parser';
 import { Attachments, ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec.js';
+import { stringifyExactly } from '../../../src/contract/long-integer.js';
 import { JsonText, renderJson } from '../../../src/contract/value-codec.js';
 
 const packet = (data: unknown, more: Partial<Packet> = {}): Packet => ({
@@ -105,5 +106,36 @@ describe('ClientDecoder', () => {
     ['an unknown type', ['8']],
   ])('throws on %s', (_what, frames) => {
     expect(() => decode(...frames)).toThrow();
+  });
+});
+
+describe('long integers in an event', () => {
+  const ID = '9007199254740993';
+
+  test.each([
+    `["set","k",${ID}]`,
+    `["set","k",{"${ID}":[-${ID},"\\",${ID}","\\\\",${ID}]}]`,
+    '["set","k",[9007199254740992,0.30000000000000004,1e+21]]',
+  ])('keep their digits, also in the JSON of a held call: %s', (text) => {
+    const held = JSON.stringify(decode(`21${text}`)[0]?.data);
+    expect(stringifyExactly(JSON.parse(held))).toBe(text);
+  });
+
+  test('keep their digits beside an attachment', () => {
+    const frame = `51-["setMany",[["a",${ID}],["b",{"_placeholder":true,"num":0}]]]`;
+    expect(stringifyExactly(decode(frame, Uint8Array.of(1))[0]?.data)).toContain(`["a",${ID}]`);
+  });
+
+  test('do not include the parts of a fraction', () => {
+    const text = `["set","k",[${ID}.5,0.${ID},${ID}e2,1e-${ID}]]`;
+    expect(decode(`2${text}`)[0]?.data).toEqual(JSON.parse(text));
+  });
+
+  test('do not make invalid JSON valid', () => {
+    expect(() => decode(`2["set","k",0${ID}]`)).toThrow('invalid payload');
+  });
+
+  test('do not overflow the stack in a deep value', () => {
+    expect(decode(`2["set",${ID},${deepText}]`)).toHaveLength(1);
   });
 });
