@@ -76,7 +76,8 @@ async function findFormerDirectory(config: Config, port: string): Promise<string
     const sibling = join(parent, name);
     const formerPort = await readPortIfStopped(sibling);
     if (formerPort === undefined) continue;
-    const isSamePort = formerPort === port && port !== ANY_PORT;
+    // Two peers without a fixed port count as having the same one, because nothing else distinguishes them.
+    const isSamePort = formerPort === port;
     const areNamedByPort = NAME_FROM_PORT.test(name) && NAME_FROM_PORT.test(config.name);
     const isNeighbour = config.peers.some((url) => getPort(url) === formerPort);
     const hasNewPort = areNamedByPort && !isNeighbour;

@@ -1,5 +1,5 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadConfig } from '../../../src/config/load-config.js';
 import { type ConfigInput, Peer } from '../../../src/index.js';
@@ -132,4 +132,37 @@ test('a data directory with other files does not hide them from git', async () =
   const patterns = readFileSync(join(fixture.folder, 'data/.gitignore'), 'utf8').split('\n');
   expect(patterns).toContain('/keys/key.pem');
   expect(patterns).not.toContain('*');
+});
+
+test.each([
+  [{}, { name: 'app' }],
+  [{ name: 'app' }, { name: 'shop' }],
+  [{ name: 'app' }, {}],
+])('a change from %j to %j is refused, until dataDir names the former directory', async (before, after) => {
+  const first = await open({ ...QUIET, ...before });
+  await first.set('city', 'Lyon');
+  await first.close();
+  const former = join(fixture.folder, '.rumeur', first.name);
+  await expect(open({ ...QUIET, ...after })).rejects.toMatchObject({
+    code: 'CONFIG_INVALID',
+    hint: expect.stringContaining(`set dataDir to ${former}.`),
+  });
+  const second = await open({ ...QUIET, ...after, dataDir: former });
+  expect(await second.get('city')).toBe('Lyon');
+});
+
+test('a program opens two named peers, and opens them again in any order', async () => {
+  for (const names of [
+    ['shop', 'blog'],
+    ['blog', 'shop'],
+  ]) {
+    const peers: Peer[] = [];
+    for (const name of names) {
+      const peer = await open({ ...QUIET, name });
+      await peer.set('owner', name);
+      peers.push(peer);
+    }
+    await Promise.all(peers.map((peer) => peer.close()));
+  }
+  expect(readdirSync(join(fixture.folder, '.rumeur'))).toHaveLength(2);
 });

@@ -16,8 +16,8 @@ const UNSUPPORTED_VERSIONS = ['0.0.1', '999.0.0'];
 const PROGRAM = `async function main({ Peer }) {
   const log = { level: 'error', format: 'pretty' };
   const security = { mode: 'required' };
-  const one = await Peer.open({ port: 0, name: 'one' + process.pid, security, log });
-  const two = await Peer.open({ port: 0, name: 'two' + process.pid, security, log });
+  const one = await Peer.open({ port: 0, dataDir: 'one' + process.pid, security, log });
+  const two = await Peer.open({ port: 0, dataDir: 'two' + process.pid, security, log });
   await two.join((await one.invite()).invitation);
   await one.set('city', 'Lyon', { acks: 2 });
   const open = await Peer.open({ port: 0, storage: 'memory', log });
