@@ -79,13 +79,16 @@ export function configFromEnv(
   return environment.applyTo({}) as ConfigInput;
 }
 
+/** The data directory that all peers in memory without a name or a fixed port share. */
+export const IN_MEMORY_DIRECTORY = '.rumeur/in-memory';
+
 /** Keeps a script without a name or a fixed port away from the permanent peer in `.rumeur/peer`. */
 function avoidDefaultDirectory(config: ConfigInput): ConfigInput {
   const { port, name, dataDir, storage, durability, temporary } = Object(config) as ConfigInput;
   const isAnonymous = port === 0 && name === undefined && dataDir === undefined;
   if (!isAnonymous) return config;
   // A secure peer in memory keeps its key on disk, and must not take the key of that peer.
-  if (storage === 'memory') return { ...config, dataDir: '.rumeur/in-memory' };
+  if (storage === 'memory') return { ...config, dataDir: IN_MEMORY_DIRECTORY };
   // A temporary peer would hand over that peer's data to its cluster. One that asks for the disk may own the data.
   const asksForDisk = storage !== undefined || durability !== undefined;
   if (temporary === true && !asksForDisk) return { ...config, dataDir: '.rumeur/temporary' };

@@ -1,14 +1,15 @@
 /** Decides whether a starting peer is secure. See "What each mode protects against" in SECURITY.md. */
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { join, sep } from 'node:path';
 import { configError } from '../config/config-errors.js';
 import type { Config } from '../config/config.js';
+import { IN_MEMORY_DIRECTORY } from '../config/load-config.js';
 import { isSecure } from '../config/security-mode.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { SecurityHooks } from '../security/credentials.js';
 import { getKeyFilePaths } from '../security/key-files.js';
-import { isDefaultDirectory } from './former-directory.js';
 import type { SecurityModule } from './security-module.js';
 
 const SHARED_SERVER_HINT =
@@ -76,8 +77,9 @@ async function secureSharedServer(
 
 async function wasSecure({ dataDir, storage, port, temporary }: Config): Promise<boolean> {
   const isInMemory = storage === 'memory';
-  // Unrelated peers share such a directory, and none of them has data or an address to protect.
-  if (isInMemory && port === 0 && isDefaultDirectory(dataDir)) return false;
+  const isUnnamed = port === 0 && dataDir.endsWith(join(sep, IN_MEMORY_DIRECTORY));
+  // Unrelated peers share that directory, and none of them has data or an address to protect.
+  if (isInMemory && isUnnamed) return false;
   const { key, trustStore } = getKeyFilePaths(dataDir);
   // These peers sign no trust record when they start.
   if (isInMemory || temporary) return existsSync(key);

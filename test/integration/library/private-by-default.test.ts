@@ -160,6 +160,17 @@ describe('a peer that was secure', () => {
     },
   );
 
+  test('in memory on any port is recognized by its name', async () => {
+    jest.spyOn(process, 'cwd').mockReturnValue(fixture.folder);
+    for (const config of [{ name: 'one' }, {}]) {
+      const secure = await fixture.openWith({ ...config, storage: 'memory', cluster: createSecret() });
+      await secure.close();
+    }
+    await expect(fixture.openWith({ name: 'one', storage: 'memory' })).rejects.toMatchObject(REFUSAL);
+    const unnamed = await fixture.openWith({ storage: 'memory' });
+    expect((await fetch(`${unnamed.url}/entries`)).status).toBe(200);
+  });
+
   test('is not one whose fingerprint was only printed', async () => {
     const config = await loadConfig({ port: 0, dataDir: join(fixture.folder, 'one') });
     await withKeyring(config, () => undefined);
