@@ -285,7 +285,9 @@ export class PeerNode {
           fields: { hint: refusal.hint },
         });
       }
-      security?.reportConsoleLogin(logger, server ? undefined : ownAddress.port, environment.commandLine);
+      const hasConsole = isAttached || !requested.isDialOnly;
+      if (hasConsole)
+        security?.reportConsoleLogin(logger, server ? undefined : ownAddress.port, environment.commandLine);
       // The processes of a shared peer are waiting, and most never need the API. Its first request builds it,
       // which is fast because `preload` has loaded the module.
       const isShared = environment.trustedServer !== undefined;

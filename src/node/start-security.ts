@@ -10,12 +10,13 @@ import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { SecurityHooks } from '../security/credentials.js';
 import { getKeyFilePaths } from '../security/key-files.js';
+import type { EmbeddedConfig } from './embedded-config.js';
 import type { SecurityModule } from './security-module.js';
 
 const SHARED_SERVER_HINT =
   'give all peers the same cluster.secretFile, or set security.mode to "required" and join by invitation. Set it to "off" only if every visitor of the server may read and write';
 const LOST_SECURITY_HINT =
-  'restore the setting that is missing, such as cluster.secretFile, or set security.mode to "required". To serve the data without credentials, set it to "off"';
+  'set security.mode to "required", or restore what made the peer secure, such as cluster.secretFile or a shared server. To serve the data without credentials, set it to "off"';
 
 interface SecurityOptions extends SecurityHooks {
   readonly ownAddress: AdvertisedAddress;
@@ -29,19 +30,27 @@ interface SecurityOptions extends SecurityHooks {
  * @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED`
  */
 export async function startSecurity(
-  config: Config,
+  config: EmbeddedConfig,
   options: SecurityOptions,
 ): Promise<SecurityModule | undefined> {
   if (isSecure(config)) return loadSecurity(config, options);
   if (config.security.mode === 'off') return undefined;
   if (options.isAttached) return secureSharedServer(config, options);
   if (!(await wasSecure(config))) return undefined;
+  const exposesNothing = config.isDialOnly === true && config.peers.length === 0;
+  // It stays secure, because it still dials the addresses in its store and those of `addPeer`.
+  if (exposesNothing) return loadSecurity(requireSecurity(config), options);
   throw new RumeurError(
     'CONFIG_INVALID',
     `the peer in ${config.dataDir} has run in secure mode, but this config does not turn security on`,
     { hint: LOST_SECURITY_HINT },
   );
 }
+
+const requireSecurity = (config: Config): Config => ({
+  ...config,
+  security: { ...config.security, mode: 'required' },
+});
 
 async function loadSecurity(config: Config, options: SecurityOptions): Promise<SecurityModule> {
   const { ownAddress, clock, onLog } = options;
@@ -60,7 +69,7 @@ async function secureSharedServer(
     throw configError('the config', [{ path: ['peers'], text, hint: SHARED_SERVER_HINT }]);
   }
   try {
-    return await loadSecurity({ ...config, security: { ...config.security, mode: 'required' } }, options);
+    return await loadSecurity(requireSecurity(config), options);
   } catch (thrown) {
     if (await wasSecure(config)) throw thrown;
     // The program itself needs no keys, for example in memory on a read-only disk. The server refuses all callers.

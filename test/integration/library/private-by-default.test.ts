@@ -82,6 +82,25 @@ describe('a peer on a shared server', () => {
     await expect(connect(peer.url)).rejects.toMatchObject({ code: 'FORBIDDEN' });
   });
 
+  test.each([
+    // eslint-disable-next-line no-restricted-properties -- the fixture would add a port
+    ['Peer.open', (config: ConfigInput) => Peer.open(config)],
+    ['openShared', (config: ConfigInput) => openShared(config)],
+  ])('leaves its data to a script that calls %s without a port', async (_, open) => {
+    const peer = await share();
+    await peer.set('city', 'Lyon');
+    await peer.close();
+    const config = { ...QUIET, dataDir: join(fixture.folder, 'app') };
+    const script = fixture.track(await open(config));
+    expect(await script.get('city')).toBe('Lyon');
+    expect(await script.status()).toMatchObject({ id: peer.id, url: '', fingerprint: expect.any(String) });
+    await script.close();
+    const refusal = errorWithHint('CONFIG_INVALID', 'security.mode');
+    await expect(open({ ...config, port: 0 })).rejects.toMatchObject(refusal);
+    const stranger = await fixture.open('stranger');
+    await expect(open({ ...config, temporary: true, peers: [stranger.url] })).rejects.toMatchObject(refusal);
+  });
+
   test('opens the data that it stored without security', async () => {
     const open = await share({ security: { mode: 'off' } });
     await open.set('city', 'Lyon');
