@@ -56,13 +56,15 @@ export async function rejectRenamedPeer(config: Config, isAttached: boolean): Pr
   if (!isChosenByName) return;
   const hasStore = listSegments(await listNames(dataDir)).length > 0;
   if (hasStore) return;
-  const former = await findFormerDirectory(config, getPort(formatAddress(config, isAttached)));
+  const port = getPort(formatAddress(config, isAttached));
+  const former = await findFormerDirectory(config, port);
   if (former === undefined) return;
+  const memoryHint = port === ANY_PORT ? '. For a peer that keeps nothing, set storage to "memory"' : '';
   throw new RumeurError(
     'CONFIG_INVALID',
     `a new name, file name or port selects the empty directory ${dataDir}, and would leave the data in ${former} behind`,
     {
-      hint: `to keep the data, set dataDir to ${former}. To start an additional, empty peer, set dataDir to a directory outside .rumeur, or delete the file ${join(former, LAST_START_FILE)}`,
+      hint: `to keep the data, set dataDir to ${former}. To start an additional, empty peer, set dataDir to a directory outside .rumeur, or delete the file ${join(former, LAST_START_FILE)}${memoryHint}`,
       details: { formerDataDir: former },
     },
   );

@@ -68,6 +68,13 @@ test.each<[string, () => [before: ConfigInput, after: ConfigInput]]>([
   expect(await peer.get('order')).toBe(1);
 });
 
+test('a script with port 0 learns how to run in memory beside a stopped peer', async () => {
+  await writeAndStop({ port });
+  const hint = expect.stringContaining('set storage to "memory"');
+  await expect(open({ port: 0 })).rejects.toMatchObject({ code: 'CONFIG_INVALID', hint });
+  expect(await (await open({ port: 0, storage: 'memory' })).get('order')).toBeUndefined();
+});
+
 test('a new name is refused after a crash too', async () => {
   const former = await writeAndStop({ port, name: 'shop' });
   rmSync(join(former, '1.closed'));
