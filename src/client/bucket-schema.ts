@@ -1,12 +1,15 @@
 import { invalidArgument, RumeurError } from '../model/base/errors.js';
 import { describeType, formatPropertyPath } from '../contract/json-validation.js';
 import { decodeValue } from '../contract/key-value-validation.js';
+import { isLongInteger } from '../contract/long-integer.js';
 import { andThen, type MaybePromise } from '../contract/maybe-promise.js';
 import type { SchemaIssue, StandardSchema } from '../contract/types/standard-schema.js';
 import { MAX_LISTED_ISSUES, MAX_QUOTED_KEY_LENGTH } from './client-limits.js';
 
 const ROUND_TRIP_HINT =
   'the schema must keep its own output after a JSON round trip: for a date, use z.coerce.date() or a string';
+const LONG_INTEGER_HINT =
+  'an integer that JavaScript would round is read as an object: accept it with z.unknown(), or round it with z.coerce.number()';
 
 /** @throws `ARGUMENT_INVALID` */
 export function checkSchema(schema: unknown): void {
@@ -20,13 +23,24 @@ export function checkSchema(schema: unknown): void {
 
 /**
  * Validates a value and returns the schema's output. Returns a promise only if the schema is asynchronous.
- * @throws `VALUE_INVALID`, with the given `hint`, if the value does not match
+ * @throws `VALUE_INVALID`, if the value does not match. It has the given `hint`, unless a long integer is the cause.
  */
 export function applySchema(schema: StandardSchema, key: unknown, value: unknown, hint?: string): unknown {
   return andThen(schema['~standard'].validate(value), (result) => {
     if (!result.issues) return result.value;
-    throw createValueError(key, `does not match the schema: ${formatIssues(result.issues)}`, hint);
+    const problem = `does not match the schema: ${formatIssues(result.issues)}`;
+    const rejectsLongInteger = result.issues.some((issue) => isAboutLongInteger(issue, value));
+    throw createValueError(key, problem, rejectsLongInteger ? LONG_INTEGER_HINT : hint);
   });
+}
+
+const listPathKeys = ({ path = [] }: SchemaIssue): PropertyKey[] =>
+  Array.from(path, (step) => (typeof step === 'object' ? step.key : step));
+
+function isAboutLongInteger(issue: SchemaIssue, value: unknown): boolean {
+  let part = value;
+  for (const key of listPathKeys(issue)) part = (Object(part) as Record<PropertyKey, unknown>)[key];
+  return isLongInteger(Object(part) as object);
 }
 
 function createValueError(key: unknown, problem: string, hint?: string): RumeurError {
@@ -63,12 +77,11 @@ export function refuseComputedWrite(): Promise<never> {
 }
 
 function formatIssues(issues: readonly SchemaIssue[]): string {
-  const texts = issues.slice(0, MAX_LISTED_ISSUES).map(({ path = [], message }) => {
-    const steps = path.map((step) => {
-      const key = typeof step === 'object' ? step.key : step;
-      return typeof key === 'number' ? `[${key}]` : formatPropertyPath(String(key));
-    });
-    return `$${steps.join('')}: ${message}`;
+  const texts = issues.slice(0, MAX_LISTED_ISSUES).map((issue) => {
+    const steps = listPathKeys(issue).map((key) =>
+      typeof key === 'number' ? `[${key}]` : formatPropertyPath(String(key)),
+    );
+    return `$${steps.join('')}: ${issue.message}`;
   });
   const more = issues.length - texts.length;
   if (more > 0) texts.push(`and ${more} more`);

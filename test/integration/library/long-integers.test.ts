@@ -1,4 +1,5 @@
 import { afterAll, describe, expect, test } from '@jest/globals';
+import * as z from 'zod';
 import { connect } from '../../../src/client/connect.js';
 import { parseExactly } from '../../../src/contract/long-integer.js';
 import { PeerFixture } from '../../tools/peer-fixture.js';
@@ -80,6 +81,16 @@ describe.each([
     const objects = [{ '~digits': '42' }, { '~digits': String(2 ** 53) }, { '~digits': ID, unit: 'm' }];
     await db.set('objects', objects);
     expect(await db.get('objects')).toEqual(objects);
+  });
+
+  test('names the remedy if a schema expects a number', async () => {
+    await writeText('order', ORDER);
+    const orders = db.bucket('default', { schema: z.object({ parts: z.array(z.number()) }) });
+    const refusal = { code: 'VALUE_INVALID', hint: expect.stringContaining('z.unknown()') };
+    await expect(orders.get('order')).rejects.toMatchObject(refusal);
+    await expect(orders.set('order', (await db.get('order')) as never)).rejects.toMatchObject(refusal);
+    const otherRefusal = { code: 'VALUE_INVALID', hint: undefined };
+    await expect(orders.set('order', { parts: [null] } as never)).rejects.toMatchObject(otherRefusal);
   });
 
   test('returns every number that JavaScript wrote as a number', async () => {
