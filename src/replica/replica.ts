@@ -292,7 +292,8 @@ export class Replica {
       generation: core.generation === oldGeneration ? undefined : core.generation,
       addresses: core.addresses.takeChanges(),
     });
-    if (effects.persist) this.#antiEntropy.beforeCommit(turn, effects.persist);
+    const antiEntropy = this.#antiEntropy;
+    if (effects.persist && antiEntropy.followsCommits) antiEntropy.beforeCommit(turn, effects.persist);
     return effects;
   }
 

@@ -1,3 +1,5 @@
+import type { Link } from '../../protocol/link-state.js';
+import type { BucketState } from '../core/bucket-state.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
@@ -20,6 +22,8 @@ export class AntiEntropy implements Component {
   readonly #source: DeltaSource;
   readonly handlers: MessageHandlers;
   readonly on: EventListeners;
+  /** Whether a delta or a baseline may need `beforeCommit`. */
+  followsCommits = false;
 
   constructor(core: ReplicaCore) {
     const source = new DeltaSource(core);
@@ -35,7 +39,10 @@ export class AntiEntropy implements Component {
       digest: (turn, link, message) => digests.onDigest(turn, link, message),
       same: (_turn, link, message) => digests.onSame(link, message),
       vectors: (turn, link, message) => digests.onVectors(turn, link, message),
-      deltaRequest: (turn, link, message) => source.onRequest(turn, link, message),
+      deltaRequest: (turn, link, message) => {
+        this.followsCommits = true;
+        source.onRequest(turn, link, message);
+      },
       chunk: (turn, link, message, size) => pull.onChunk(turn, link, message, size),
       repairRequired: (turn, link, { request }) => pull.onRepairRequired(turn, link, request),
       credit: (_turn, link, { request, chunks }) => source.onCredit(link, request, chunks),
@@ -49,12 +56,12 @@ export class AntiEntropy implements Component {
         digests.linkUp(turn, link, hello.buckets);
         for (const name of link.differsSince.keys()) {
           const bucket = core.buckets.get(name);
-          if (bucket) source.baselines.add(turn, link, bucket);
+          if (bucket) this.#addBaseline(turn, link, bucket);
         }
       },
       shared: (turn, { link, bucket }) => {
         digests.onShared(turn, link, bucket);
-        source.baselines.add(turn, link, bucket);
+        this.#addBaseline(turn, link, bucket);
       },
       copyChanged: (turn, { bucket }) => core.links.forEach((link) => digests.sendVector(turn, link, bucket)),
       caughtUp: (turn) => digests.onCaughtUp(turn),
@@ -82,10 +89,16 @@ export class AntiEntropy implements Component {
     };
   }
 
-  /** The replica calls it with the changes of each turn, which the store does not have yet. */
+  #addBaseline(turn: Turn, link: Link, bucket: BucketState): void {
+    this.followsCommits = true;
+    this.#source.baselines.add(turn, link, bucket);
+  }
+
+  /** While `followsCommits` is set, the replica calls it with each turn's changes, which the store does not have yet. */
   beforeCommit({ now }: Turn, batch: StoreBatch): void {
     this.#source.baselines.expire(now);
-    this.#source.keepRemoved(batch);
+    this.followsCommits = this.#source.needsChanges;
+    if (this.followsCommits) this.#source.keepRemoved(batch);
   }
 
   wake(turn: Turn): void {

@@ -123,10 +123,14 @@ export class DeltaSource {
     this.#serving = this.#serving.filter((delta) => !matchesRequest(delta, link, request));
   }
 
+  /** Whether a delta or a baseline depends on `keepRemoved`. */
+  get needsChanges(): boolean {
+    return this.#serving.length > 0 || !this.baselines.isEmpty;
+  }
+
   /** Keeps the snapshots whole. Call it with each batch, before the store commits that batch. */
   keepRemoved(batch: StoreBatch): void {
-    const isIdle = this.#serving.length === 0 && this.baselines.isEmpty;
-    if (isIdle || batch.areNew) return;
+    if (batch.areNew) return;
     const changes = Map.groupBy(batch.puts, ({ bucket }) => bucket);
     this.baselines.recordRemoved(changes);
     let keptBytes = 0;
