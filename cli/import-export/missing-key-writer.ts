@@ -63,7 +63,8 @@ export class MissingKeyWriter implements BulkWriter<WholeKey> {
       return await this.#restore(records.flatMap((record) => [record, ...(record.siblings ?? [])]));
     } catch (cause) {
       const { code, message } = toRumeurError(cause);
-      if (code !== 'FORBIDDEN') throw cause;
+      // An anonymous caller whose grants do not suffice is asked for a token.
+      if (code !== 'FORBIDDEN' && code !== 'UNAUTHENTICATED') throw cause;
       if (records.length === 1) {
         const hint =
           'to keep existing values, the token needs read,write on a prefix; to overwrite them, pass --mode replace';

@@ -89,7 +89,8 @@ test('an import with a write-only grant uses the clock of the cluster', async ()
   const { url, fingerprint } = service.status();
   const target = ['--url', url, '--fingerprint', String(fingerprint)];
   const input = JSON.stringify({ key: 'city', value: 'Lyon', expiresAt: Date.now() - 1 });
-  const { stdout, stderr } = await cli([...target, 'import', '-', '--json'], { input });
+  expect((await cli([...target, 'import', '-'], { input })).stderr).toContain('--mode replace');
+  const { stdout, stderr } = await cli([...target, 'import', '-', '--mode', 'replace', '--json'], { input });
   expect(stderr).toContain('1 key written');
   expect(JSON.parse(stdout)).toMatchObject({ written: 1, expired: 0 });
 });
