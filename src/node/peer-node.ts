@@ -286,8 +286,8 @@ export class PeerNode {
         });
       }
       const hasConsole = isAttached || !requested.isDialOnly;
-      if (hasConsole)
-        security?.reportConsoleLogin(logger, server ? undefined : ownAddress.port, environment.commandLine);
+      const consolePort = server ? undefined : ownAddress.port;
+      if (hasConsole) security?.reportConsoleLogin(logger, consolePort, environment.commandLine);
       // The processes of a shared peer are waiting, and most never need the API. Its first request builds it,
       // which is fast because `preload` has loaded the module.
       const isShared = environment.trustedServer !== undefined;

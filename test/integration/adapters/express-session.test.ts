@@ -3,7 +3,6 @@ import session from 'express-session';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { promisify } from 'node:util';
 import { LongInteger } from '../../../src/contract/long-integer.js';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
 import { eventually } from '../../tools/eventually.js';
@@ -112,7 +111,7 @@ test('a session expires an hour after its last request', async () => {
 test('a session keeps the digits of a 64-bit id', async () => {
   const store = new RumeurStore(await fixture.openWith({ storage: 'memory' }));
   const saved = { cookie: { originalMaxAge: null }, userId: new LongInteger('9007199254740993') };
-  await promisify(store.set.bind(store))('ann', saved as unknown as session.SessionData);
-  const loaded = await promisify(store.get.bind(store))('ann');
+  await store.set('ann', saved as unknown as session.SessionData);
+  const loaded = await store.get('ann');
   expect(JSON.stringify(loaded)).toContain('"userId":9007199254740993');
 });

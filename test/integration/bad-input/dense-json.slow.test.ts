@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import { connect as connectLibrary } from '../../../src/client/connect.js';
+import { eventually } from '../../tools/eventually.js';
 import { callForValue, connect, disconnected, nextEvent, sendRaw } from '../../tools/socket-client.js';
 import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 
@@ -20,7 +21,12 @@ beforeAll(async () => {
   await peer.start();
 }, 60_000);
 afterAll(async () => {
+  // A polling client sends its last packets after `close` has returned.
+  const engines = sockets.map(({ io }) => io.engine);
   for (const socket of sockets) socket.close();
+  await eventually('the clients have closed', () =>
+    engines.every(({ readyState }) => readyState === 'closed'),
+  );
   await cluster.stop();
 });
 

@@ -88,7 +88,8 @@ describe.each([
     const orders = db.bucket('default', { schema: z.object({ parts: z.array(z.number()) }) });
     const refusal = { code: 'VALUE_INVALID', hint: expect.stringContaining('z.unknown()') };
     await expect(orders.get('order')).rejects.toMatchObject(refusal);
-    await expect(orders.set('order', (await db.get('order')) as never)).rejects.toMatchObject(refusal);
+    const order: unknown = await db.get('order');
+    await expect(orders.set('order', order as never)).rejects.toMatchObject(refusal);
     const otherRefusal = { code: 'VALUE_INVALID', hint: undefined };
     await expect(orders.set('order', { parts: [null] } as never)).rejects.toMatchObject(otherRefusal);
   });
