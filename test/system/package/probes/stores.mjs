@@ -32,10 +32,10 @@ async function compare(opening, pairs, calls) {
   await bucket.clear({ all: true });
   await bucket.set('session:1', 'foreign');
   for (let step = 0; step < STEPS; step++) {
-    const { ours, theirs, options } = pick(pairs);
+    const { ours, theirs, options, keys = KEYS } = pick(pairs);
     const call = pick(calls);
-    const key = pick(KEYS);
-    const other = pick(KEYS.filter((candidate) => candidate !== key));
+    const key = pick(keys);
+    const other = pick(keys.filter((candidate) => candidate !== key));
     const input = { key, other, value: pick(VALUES), hours: pick([undefined, 0, 2]) };
     const result = { call: String(call), input, options };
     assert.deepEqual(
@@ -140,7 +140,9 @@ export const STORE_PROBES = {
         const options = { ...common, namespace };
         const ours = new Keyv({ ...options, store: new RumeurKeyvStore(db, { bucket: 'sharded' }) });
         const theirs = new Keyv({ ...options, store: new KeyvRedis(REDIS_URL) });
-        return { ours, theirs, options };
+        // Without a namespace, the Redis store neither lists nor clears a key with `::`.
+        const keys = namespace ? KEYS : KEYS.filter((key) => !key.includes('::'));
+        return { ours, theirs, options, keys };
       });
       await compare(db, pairs, KEYV_CALLS);
     }
