@@ -1,6 +1,6 @@
 /*
- * Two peers that start alone each bootstrap a group. Once they meet, both would keep granting the same locks,
- * so one of them gives up its vote (rule "one group" in docs/internals/consensus.md).
+ * Peers that start apart bootstrap two groups. Once they meet, both would keep granting the same locks, so the
+ * voters of one group give up their votes (rule "one group" in docs/internals/consensus.md).
  */
 import { toOriginalVoterId } from '../../model/consensus/voter-ids.js';
 import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
@@ -10,7 +10,7 @@ import { findVoterOrCopy } from './copied-voters.js';
 import type { GroupContext } from './group-context.js';
 import { getBaseIndex } from './recoveries.js';
 
-/** Whether this peer is the only voter of its group, and the sender votes in another group that outranks it. */
+/** Whether this peer is a voter, and the sender votes in another group that outranks its own. */
 export function mustYield(context: GroupContext, hello: VoterHello): boolean {
   const { core, log } = context;
   const local = log.hardState.bootstrapConfig;
@@ -18,10 +18,11 @@ export function mustYield(context: GroupContext, hello: VoterHello): boolean {
   if (!local || !remote || local.writerId === remote.writerId) return false;
   // The catalog decides which group of a bucket that was created at run time is the current one.
   if (parseStoredName(log.bucket.name).id !== CONFIG_ID) return false;
-  const isOnlyVoter = log.voterSets
-    .flat()
-    .every((voter) => findVoterOrCopy(context, voter)?.peer === core.self.peer);
-  if (!isOnlyVoter) return false;
+  const voters = log.voterSets.flat();
+  const ownVotes = voters.filter((voter) => findVoterOrCopy(context, voter)?.peer === core.self.peer);
+  if (ownVotes.length === 0) return false;
+  // Only a leader proves that its group works. A stray voter of a former group must not stop a healthy majority.
+  if (ownVotes.length < voters.length && !hello.isLeader) return false;
   // A non-voter may hold a copy of a group that has ended.
   const senderId = toOriginalVoterId(hello.voterId);
   const isFromVoter = remote.voters.some(({ voterId }) => toOriginalVoterId(voterId) === senderId);

@@ -69,14 +69,15 @@ function findWarning(context: GroupContext, voters: readonly VoterInfo[]): strin
   return isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined;
 }
 
-/** Describes a group whose only voter has given up its vote (rule "one group"). */
+/** Describes a group in which a voter has given up its vote (rule "one group"). */
 function describeYielded({ log, peers }: GroupContext): string | undefined {
-  const [voter] = log.voters;
-  const current = voter && peers.toVoter(voter.peer);
-  if (!current || peers.isConnected(voter) || !hasYielded(current.voterId)) return undefined;
+  const changed = log.voters.filter((voter) => !peers.isConnected(voter));
+  const identities = changed.flatMap(({ peer }) => peers.toVoter(peer) ?? []);
+  const current = identities.find(({ voterId }) => hasYielded(voterId));
+  if (!current) return undefined;
   const bucket = toUserName(log.bucket.name);
   return (
-    `the bucket was bootstrapped twice, so ${current.name} has stopped leading its copy: export that copy, then empty the data directories of the peers that hold it. ` +
+    `the bucket was bootstrapped twice, so ${current.name} has given up its vote in its copy: export that copy, then empty the data directories of the peers that hold it. ` +
     `To keep it instead, empty those of the other copy, and run \`rumeur <config> voters ${bucket} --recover-quorum\` at ${current.name}`
   );
 }

@@ -2,6 +2,7 @@
  * The voter changes that a leader starts without an operator. They use joint consensus like any other change,
  * so a wrong decision cannot lose a write. The rules named below are in docs/internals/consensus.md.
  */
+import { hasYielded, toOriginalVoterId } from '../../model/consensus/voter-ids.js';
 import { count, type Intervals, NO_INTERVALS, prefix } from '../../model/base/intervals.js';
 import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
@@ -73,7 +74,8 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
   const isResponding = (voter: Voter): boolean => peers.isConnected(voter) && !context.isSuspect(voter.peer);
   if (!isMajority([current], isResponding)) return;
 
-  const candidates = peers.listPermanent().filter((voter) => hasCaughtUp(context, leader, voter));
+  const willing = peers.listPermanent().filter((voter) => !hasGivenUpVote(current, voter));
+  const candidates = willing.filter((voter) => hasCaughtUp(context, leader, voter));
   for (const old of current) {
     const successor = candidates.find((candidate) => mayReplace(context, leader, turn, old, candidate));
     if (successor) {
@@ -96,6 +98,12 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
   leader.changeVoters(turn, [...current, spare]);
   const message = `${spare.name} has filled a vacant place among the voters of bucket '${log.bucket.name}'`;
   leader.whenConfirmed((later) => later.log('info', 'voter-added', message, { peer: spare.peer }));
+}
+
+/** Whether a peer has yielded (rule "one group"), and no operator has made it a voter since. */
+function hasGivenUpVote(current: readonly Voter[], { voterId }: Voter): boolean {
+  if (!hasYielded(voterId)) return false;
+  return !current.some((voter) => toOriginalVoterId(voter.voterId) === toOriginalVoterId(voterId));
 }
 
 /** Whether a peer that is not a voter was removed on purpose, for example by a decommission. */

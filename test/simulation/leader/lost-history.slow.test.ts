@@ -295,3 +295,41 @@ describe('two voters that have each started alone', () => {
     expect(lock(younger, 'b')).toHaveProperty('held');
   });
 });
+
+describe('two groups of three voters', () => {
+  let older: Peers;
+  let younger: Peers;
+  beforeEach(() => {
+    older = startCluster(3);
+    younger = [3, 4, 5].map(() => cluster.add([3, 4, 5])) as Peers;
+    expect(cluster.within(20_000, () => cluster.leaders.length === 2)).toBe(true);
+  });
+
+  function link(): void {
+    younger[0].request({ kind: 'addPeer', url: older[0].url });
+    expect(cluster.within(5_000, () => younger[0].hasLogged('group-id-mismatch'))).toBe(true);
+    cluster.within(10_000);
+  }
+
+  test('grant no lock twice once an operator has linked them', () => {
+    link();
+    const refusal = { ...NO_LEADER, hint: expect.stringContaining('bootstrapped twice') };
+    expect(lock(older[0], 'a')).toHaveProperty('held');
+    for (const peer of younger) expect(lock(peer, 'b')).toMatchObject(refusal);
+  });
+
+  test('keep the younger one working if only a stray voter of the older one is left', () => {
+    older[1].crash();
+    older[2].crash();
+    cluster.within(5_000);
+    link();
+    expect(lock(younger[0], 'b')).toHaveProperty('held');
+  });
+
+  test('continue with the younger one if the operator recovers it', () => {
+    link();
+    for (const peer of older) peer.crash();
+    cluster.recoverQuorum(younger[0]);
+    expect(lock(younger[0], 'b')).toHaveProperty('held');
+  });
+});
