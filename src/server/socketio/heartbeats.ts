@@ -25,6 +25,8 @@ const PING_MS = 1_000;
 const MAX_MISSED_PINGS = 3;
 /** The slowest supported link carries this much in about one second. */
 const FRAGMENT_BYTES = 8192;
+/** A client of the `ws` package closes its connection if it has 60 pings to answer. */
+const MAX_UNANSWERED_PINGS = 56;
 /** The `ws` module of Bun sends each fragment as a message of its own. */
 const CAN_FRAGMENT = !('bun' in process.versions);
 
@@ -71,7 +73,13 @@ function createProgressReporter(connection: Connection, expiry?: RequestExpiry):
  */
 function traceDownloads(connection: Connection, tcp: Duplex, websocket: WebSocket): void {
   let bytesSincePing = 0;
-  websocket.on('pong', () => resetHeartbeat(connection));
+  let lastPing = 0;
+  let lastAnswered = 0;
+  websocket.on('pong', (payload) => {
+    // A pong repeats the number of its ping, and may skip earlier ones.
+    lastAnswered = Math.min(lastPing, Number(payload.toString()) || lastAnswered);
+    resetHeartbeat(connection);
+  });
   interceptFrames(websocket, (frame, onSent, send) => {
     const size = Buffer.byteLength(frame);
     bytesSincePing += size;
@@ -84,10 +92,13 @@ function traceDownloads(connection: Connection, tcp: Duplex, websocket: WebSocke
     let rest = binary ? frame : Buffer.from(frame);
     tcp.cork();
     send(encodePing(String(getMaxTransferMs(size))));
-    while (CAN_FRAGMENT && rest.length > FRAGMENT_BYTES) {
-      send(rest.subarray(0, FRAGMENT_BYTES), { binary, fin: false });
-      websocket.ping();
-      rest = rest.subarray(FRAGMENT_BYTES);
+    const allowedPings = CAN_FRAGMENT ? Math.max(0, MAX_UNANSWERED_PINGS - (lastPing - lastAnswered)) : 0;
+    const fragmentBytes = Math.max(FRAGMENT_BYTES, Math.ceil(size / (allowedPings + 1)));
+    while (rest.length > fragmentBytes) {
+      send(rest.subarray(0, fragmentBytes), { binary, fin: false });
+      lastPing++;
+      websocket.ping(String(lastPing));
+      rest = rest.subarray(fragmentBytes);
     }
     send(rest, { binary }, onSent);
     tcp.uncork();
