@@ -48,7 +48,6 @@ export default {
   // `npm run jest -- <path>` selects no group and runs any file except the long ones.
   testMatch: GROUPS[process.env.RUMEUR_TEST] ?? [...ALL, ...exclude(LONG)],
   extensionsToTreatAsEsm: ['.ts'],
-  moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
   transform: {
     '^.+\\.ts$': [
       '<rootDir>/test/tools/jest-transform.mjs',

@@ -1,26 +1,26 @@
-import { HELP } from './harness/options.js';
-import { runSuite } from './harness/run-suite.js';
+import { HELP } from './harness/options.ts';
+import { runSuite } from './harness/run-suite.ts';
 import {
   formatConditions,
   formatPromiseTable,
   formatRatioTable,
   formatValueTable,
-} from './report/comparison-tables.js';
-import { writeDocs } from './report/docs-report.js';
-import { ROWS, formatResultTable } from './report/result-table.js';
-import { evaluateAll, type BenchResults } from './report/results.js';
-import { calls, leaderCalls, shapes } from './scenarios/core/calls.js';
-import { catchUp, joinManyWriters } from './scenarios/core/catch-up.js';
-import { cliGet } from './scenarios/core/cli-get.js';
-import { guest } from './scenarios/core/guest.js';
-import { idle } from './scenarios/core/idle.js';
-import { latency } from './scenarios/core/latency.js';
-import { leader } from './scenarios/core/leader.js';
-import { limits } from './scenarios/core/machine-limits.js';
-import { paced } from './scenarios/core/paced.js';
-import { read, ycsb } from './scenarios/core/read.js';
-import type { BenchScenario } from './scenarios/core/scenario.js';
-import { overwrite, threeWriters, write, writeTtl } from './scenarios/core/write.js';
+} from './report/comparison-tables.ts';
+import { writeDocs } from './report/docs-report.ts';
+import { ROWS, formatResultTable } from './report/result-table.ts';
+import { evaluateAll, type BenchResults } from './report/results.ts';
+import { calls, leaderCalls, shapes } from './scenarios/core/calls.ts';
+import { catchUp, joinManyWriters } from './scenarios/core/catch-up.ts';
+import { cliGet } from './scenarios/core/cli-get.ts';
+import { guest } from './scenarios/core/guest.ts';
+import { idle } from './scenarios/core/idle.ts';
+import { latency } from './scenarios/core/latency.ts';
+import { leader } from './scenarios/core/leader.ts';
+import { limits } from './scenarios/core/machine-limits.ts';
+import { paced } from './scenarios/core/paced.ts';
+import { read, ycsb } from './scenarios/core/read.ts';
+import type { BenchScenario } from './scenarios/core/scenario.ts';
+import { overwrite, threeWriters, write, writeTtl } from './scenarios/core/write.ts';
 
 const SCENARIOS: readonly BenchScenario[] = [
   write,

@@ -1,7 +1,7 @@
-import { RumeurError } from '../src/model/base/errors.js';
-import { resolveCommand, STANDALONE, type CommandName } from './command-registry.js';
-import { PROGRAM_NAME } from './program-name.js';
-import { DEFAULT_CONFIG_FILE } from './find-default-config.js';
+import { RumeurError } from '../src/model/base/errors.ts';
+import { resolveCommand, STANDALONE, type CommandName } from './command-registry.ts';
+import { PROGRAM_NAME } from './program-name.ts';
+import { DEFAULT_CONFIG_FILE } from './find-default-config.ts';
 
 /** The parsed command line, before the command's own arguments are validated. */
 export type Invocation =

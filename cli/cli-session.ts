@@ -1,27 +1,27 @@
 import { randomUUID } from 'node:crypto';
-import { RumeurError } from '../src/model/base/errors.js';
-import type { Config } from '../src/config/config.js';
-import type { Connection } from '../src/client/connection.js';
-import type { Database } from '../src/contract/database.js';
+import { RumeurError } from '../src/model/base/errors.ts';
+import type { Config } from '../src/config/config.ts';
+import type { Connection } from '../src/client/connection.ts';
+import type { Database } from '../src/contract/database.ts';
 import {
   findConfig,
   toTarget,
   resolveConfigTarget,
   resolveUrlTarget,
   type TargetPeer,
-} from './target-peer.js';
-import type { CliEndpoint } from './connection.js';
-import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.js';
-import { findOtherPeer, hasDemoPort } from './find-other-peer.js';
-import { formatName, printDiagnostic } from './output.js';
-import { PROGRAM_NAME } from './program-name.js';
-import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
-import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './find-default-config.js';
-import type { ArgsOf, OptionsOf, ReplyOf } from '../src/contract/operations/operation-map.js';
-import type { OptionalFields } from '../src/contract/shared-arguments.js';
-import type { Options } from '../src/contract/shared-options.js';
-import { retry } from '../src/contract/retry.js';
-import type { EndpointPool } from '../src/client/cluster/endpoint-pool.js';
+} from './target-peer.ts';
+import type { CliEndpoint } from './connection.ts';
+import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.ts';
+import { findOtherPeer, hasDemoPort } from './find-other-peer.ts';
+import { formatName, printDiagnostic } from './output.ts';
+import { PROGRAM_NAME } from './program-name.ts';
+import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.ts';
+import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './find-default-config.ts';
+import type { ArgsOf, OptionsOf, ReplyOf } from '../src/contract/operations/operation-map.ts';
+import type { OptionalFields } from '../src/contract/shared-arguments.ts';
+import type { Options } from '../src/contract/shared-options.ts';
+import { retry } from '../src/contract/retry.ts';
+import type { EndpointPool } from '../src/client/cluster/endpoint-pool.ts';
 
 /** Delay between attempts to reconnect. */
 const RECONNECT_DELAY_MS = 200;
@@ -92,7 +92,7 @@ export class CliSession {
    * @throws RumeurError `CONFIG_INVALID`; `ARGUMENT_INVALID` if neither provides a config
    */
   async config(addDefaults?: (fields: unknown) => unknown): Promise<Config> {
-    const { configFromEnv, EnvironmentOverrides, loadConfig } = await import('./config-on-demand.js');
+    const { configFromEnv, EnvironmentOverrides, loadConfig } = await import('./config-on-demand.ts');
     const { env } = process;
     let file = this.#config;
     if (this.options.url === undefined) file ??= findDefaultConfig();
@@ -154,7 +154,7 @@ export class CliSession {
     const target = await this.target();
     try {
       this.close();
-      const { openFirst } = await import('./open-first.js');
+      const { openFirst } = await import('./open-first.ts');
       const all = await this.#listEndpoints(target, { hasSecret });
       const endpoints = onlyUrl === undefined ? all : all.filter(({ url }) => url === onlyUrl);
       this.#connection = await openFirst(endpoints, this.options.timeoutMs);
@@ -183,7 +183,7 @@ export class CliSession {
    */
   async openDatabase(): Promise<Database> {
     const target = await this.target();
-    const { connect } = await import('../src/client/connect.js');
+    const { connect } = await import('../src/client/connect.ts');
     try {
       const endpoints = await this.#listEndpoints(target, { hasSecret: false });
       const access = endpoints[0]?.access;
@@ -208,7 +208,7 @@ export class CliSession {
     let urls = targets.map(({ url }) => url);
     let access: CliEndpoint['access'];
     if (usesTls) {
-      const { buildSecureAccess } = await import('./security/secure-access.js');
+      const { buildSecureAccess } = await import('./security/secure-access.ts');
       access = buildSecureAccess(target, credentials, timeoutMs);
       // Peers are listed with `http://` URLs, but a secure peer serves both protocols on the same port.
       urls = urls.map((url) => url.replace(/^http:/, 'https:'));
@@ -223,8 +223,8 @@ export class CliSession {
    */
   async withInvoker<T>(work: (invoker: ClusterInvoker, pool: EndpointPool) => Promise<T>): Promise<T> {
     const target = await this.target();
-    const { createRemoteClient } = await import('../src/client/cluster/remote-client.js');
-    const { createConnection } = await import('./connection.js');
+    const { createRemoteClient } = await import('../src/client/cluster/remote-client.ts');
+    const { createConnection } = await import('./connection.ts');
     const { timeoutMs } = this.options;
     try {
       const endpoints = await this.#listEndpoints(target, { hasSecret: false });

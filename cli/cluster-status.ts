@@ -7,16 +7,16 @@ import {
   findPartitions,
   getNamesById,
   sortByZone,
-} from '../src/reporting/health/peer-conditions.js';
-import { runHealthChecks } from '../src/reporting/health/health-checks.js';
-import type { ClusterStatus, LinkSummary } from '../src/contract/schemas/diagnostics.js';
-import { LAG_THRESHOLD_MS } from '../src/contract/limits.js';
-import type { Connection } from '../src/client/connection.js';
-import { formatName } from './output.js';
-import { pc } from './format/colors.js';
-import { formatTable } from './format/table.js';
-import type { OptionsOf } from '../src/contract/operations/operation-map.js';
-import { chooseShownUrl } from '../src/model/base/address-checks.js';
+} from '../src/reporting/health/peer-conditions.ts';
+import { runHealthChecks } from '../src/reporting/health/health-checks.ts';
+import type { ClusterStatus, LinkSummary } from '../src/contract/schemas/diagnostics.ts';
+import { LAG_THRESHOLD_MS } from '../src/contract/limits.ts';
+import type { Connection } from '../src/client/connection.ts';
+import { formatName } from './output.ts';
+import { pc } from './format/colors.ts';
+import { formatTable } from './format/table.ts';
+import type { OptionsOf } from '../src/contract/operations/operation-map.ts';
+import { chooseShownUrl } from '../src/model/base/address-checks.ts';
 
 /** In a larger cluster, the table omits the peers that are in sync. */
 const MAX_HEALTHY_ROWS = 16;

@@ -1,12 +1,12 @@
 import { Command, CommanderError } from 'commander';
-import { RumeurError } from '../src/model/base/errors.js';
-import type { CommandModule, CommandUsage } from './command.js';
-import { listCommands, COMMAND_GROUPS, COMMANDS, STANDALONE, type CommandName } from './command-registry.js';
-import type { GlobalOptions } from './cli-session.js';
-import { PROGRAM_NAME } from './program-name.js';
-import type { OptionsOf } from '../src/contract/operations/operation-map.js';
-import { isUrl } from '../src/model/base/address-checks.js';
-import { checkPath } from '../src/config/check-path.js';
+import { RumeurError } from '../src/model/base/errors.ts';
+import type { CommandModule, CommandUsage } from './command.ts';
+import { listCommands, COMMAND_GROUPS, COMMANDS, STANDALONE, type CommandName } from './command-registry.ts';
+import type { GlobalOptions } from './cli-session.ts';
+import { PROGRAM_NAME } from './program-name.ts';
+import type { OptionsOf } from '../src/contract/operations/operation-map.ts';
+import { isUrl } from '../src/model/base/address-checks.ts';
+import { checkPath } from '../src/config/check-path.ts';
 
 export const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   [
@@ -83,7 +83,7 @@ interface HelpTexts {
  * because only the help and the completion need it.
  */
 export async function loadTexts(): Promise<HelpTexts> {
-  const { OPERATIONS } = await import('../src/services/dispatcher.js');
+  const { OPERATIONS } = await import('../src/services/dispatcher.ts');
   const options = OPERATIONS.flatMap((operation) => Object.entries(operation.options));
   const replaceBackticks = (text = ''): string => text.replaceAll('`', '"');
   const commands: ReadonlyMap<string, { readonly summary?: string }> = new Map(listCommands());
@@ -150,7 +150,7 @@ const TERM_WIDTH = 29;
 
 /** Lists the commands by group, each on one line with its aliases, arguments and summary. */
 async function formatOverview(texts: HelpTexts): Promise<string> {
-  const { pc } = await import('./format/colors.js');
+  const { pc } = await import('./format/colors.ts');
   const lines = [
     `${pc.bold('Usage:')} ${PROGRAM_NAME} <config> <command> [arguments] | --version`,
     'A peer-to-peer gossip database over Socket.IO.',
@@ -175,7 +175,7 @@ async function formatOverview(texts: HelpTexts): Promise<string> {
  * this captures the output of `outputHelp` instead.
  */
 async function renderHelp(command: Command): Promise<string> {
-  const { pc } = await import('./format/colors.js');
+  const { pc } = await import('./format/colors.ts');
   let text = '';
   command
     .configureOutput({ writeOut: (part) => (text += part) })

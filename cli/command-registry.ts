@@ -1,4 +1,4 @@
-import type { CommandModule } from './command.js';
+import type { CommandModule } from './command.ts';
 
 /** The sections of `--help`, in order, with their headings. */
 export const COMMAND_GROUPS = {
@@ -33,10 +33,10 @@ function selectFrom<Name extends string>(importChunk: () => Promise<Record<Name,
     };
 }
 
-const loadBasic = selectFrom(() => import('./command-helpers/basic-commands.js'));
-const loadTabular = selectFrom(() => import('./command-helpers/tabular-commands.js'));
-const loadTransfer = selectFrom(() => import('./command-helpers/transfer-commands.js'));
-const loadOffline = selectFrom(() => import('./command-helpers/offline-commands.js'));
+const loadBasic = selectFrom(() => import('./command-helpers/basic-commands.ts'));
+const loadTabular = selectFrom(() => import('./command-helpers/tabular-commands.ts'));
+const loadTransfer = selectFrom(() => import('./command-helpers/transfer-commands.ts'));
+const loadOffline = selectFrom(() => import('./command-helpers/offline-commands.ts'));
 
 /** All commands. Within each group, the help lists them in this order. */
 export const COMMANDS = {
@@ -44,7 +44,7 @@ export const COMMANDS = {
     group: 'basics',
     aliases: [],
     summary: 'runs the peer in the foreground',
-    load: () => import('./commands/start.js'),
+    load: () => import('./commands/start.ts'),
   },
   set: { group: 'basics', aliases: ['put'], load: loadBasic('set') },
   get: { group: 'basics', aliases: [], load: loadBasic('get') },
@@ -140,7 +140,7 @@ export const COMMANDS = {
     group: 'streams',
     aliases: [],
     summary: 'runs a program while holding a lock',
-    load: () => import('./commands/lock.js'),
+    load: () => import('./commands/lock.ts'),
   },
   locks: { group: 'streams', aliases: [], load: loadTabular('locks') },
   forceUnlock: {
@@ -279,7 +279,7 @@ export const COMMANDS = {
     group: 'diagnostics',
     aliases: [],
     summary: 'runs a local demo cluster',
-    load: () => import('./commands/demo.js'),
+    load: () => import('./commands/demo.ts'),
   },
   fault: {
     group: 'diagnostics',
@@ -291,13 +291,13 @@ export const COMMANDS = {
     group: 'diagnostics',
     aliases: [],
     summary: 'simulates a cluster in virtual time',
-    load: () => import('./commands/simulate.js'),
+    load: () => import('./commands/simulate.ts'),
   },
   completion: {
     group: 'diagnostics',
     aliases: [],
     summary: 'prints a completion script for a shell',
-    load: () => import('./commands/completion.js'),
+    load: () => import('./commands/completion.ts'),
   },
 } as const satisfies Record<string, CommandEntry>;
 

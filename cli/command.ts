@@ -1,7 +1,7 @@
-import { RumeurError } from '../src/model/base/errors.js';
-import { PROGRAM_NAME } from './program-name.js';
-import type { CliSession } from './cli-session.js';
-import { parseDuration } from './format/units.js';
+import { RumeurError } from '../src/model/base/errors.ts';
+import { PROGRAM_NAME } from './program-name.ts';
+import type { CliSession } from './cli-session.ts';
+import { parseDuration } from './format/units.ts';
 
 /** The syntax of a command. The parser and the help are generated from it. */
 export interface CommandUsage {

@@ -1,3 +1,3 @@
 /** What a command needs only if it loads a config. These modules share one chunk. */
-export { EnvironmentOverrides } from '../src/config/environment.js';
-export { configFromEnv, loadConfig } from '../src/config/load-config.js';
+export { EnvironmentOverrides } from '../src/config/environment.ts';
+export { configFromEnv, loadConfig } from '../src/config/load-config.ts';

@@ -1,10 +1,10 @@
 /** Opens a library `Connection` with the CLI's error hints and TLS settings. */
-import { Connection } from '../src/client/connection.js';
-import type { Hints } from '../src/client/connection-errors.js';
-import { NODE_PLATFORM } from '../src/client/platform/node-platform.js';
-import { COMMAND_HANDSHAKE } from '../src/contract/client-handshake.js';
+import { Connection } from '../src/client/connection.ts';
+import type { Hints } from '../src/client/connection-errors.ts';
+import { NODE_PLATFORM } from '../src/client/platform/node-platform.ts';
+import { COMMAND_HANDSHAKE } from '../src/contract/client-handshake.ts';
 import { io } from '../src/net/socket-io-client.cjs';
-import type { SecureAccess } from './security/secure-access.js';
+import type { SecureAccess } from './security/secure-access.ts';
 
 /** The address of a peer. `access` is set if the connection uses TLS. */
 export interface CliEndpoint {

@@ -6,7 +6,7 @@ import {
   EXIT_TIMED_OUT,
   EXIT_UNREACHABLE,
   EXIT_USAGE,
-} from '../src/model/base/error-table.js';
+} from '../src/model/base/error-table.ts';
 
 /** Process exit codes. They are part of the public contract. */
 export const EXIT = {

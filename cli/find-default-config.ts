@@ -1,6 +1,6 @@
 import { existsSync, lstatSync } from 'node:fs';
-import { RumeurError } from '../src/model/base/errors.js';
-import { PROGRAM_NAME } from './program-name.js';
+import { RumeurError } from '../src/model/base/errors.ts';
+import { PROGRAM_NAME } from './program-name.ts';
 
 /**
  * The config file that is used when the command line does not specify one. The file is in the working

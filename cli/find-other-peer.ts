@@ -1,5 +1,5 @@
-import type { Connection } from '../src/client/connection.js';
-import { DEMO_CLUSTER, FIRST_DEMO_PORT, MAX_DEMO_PEERS } from '../src/model/base/demo-cluster.js';
+import type { Connection } from '../src/client/connection.ts';
+import { DEMO_CLUSTER, FIRST_DEMO_PORT, MAX_DEMO_PEERS } from '../src/model/base/demo-cluster.ts';
 
 /** Whether a demo or a sample config can listen at this URL by default. Commands ask no other peer for its name. */
 export function hasDemoPort(url: string): boolean {

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { toRumeurError } from '../src/model/base/errors.js';
-import { listenError } from '../src/net/http/listen-error.js';
-import { MAX_PORT } from '../src/model/base/addresses.js';
-import { getErrorCode } from '../src/storage/disk-errors.js';
+import { toRumeurError } from '../src/model/base/errors.ts';
+import { listenError } from '../src/net/http/listen-error.ts';
+import { MAX_PORT } from '../src/model/base/addresses.ts';
+import { getErrorCode } from '../src/storage/disk-errors.ts';
 
 /**
  * Keeps the OS from choosing a port for another process before its peer listens. The server closes this

@@ -1,5 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
-import { MIB, processHeap } from '../src/runtime/js-heap.js';
+import { MIB, processHeap } from '../src/runtime/js-heap.ts';
 
 /** V8 leaves a larger heap enough room by itself. */
 const SMALL_HEAP_BYTES = 64 * MIB;

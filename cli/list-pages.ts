@@ -1,7 +1,7 @@
-import type { Connection } from '../src/client/connection.js';
-import { readPages } from '../src/client/pagination.js';
-import { DEFAULT_PAGE_ROWS } from '../src/contract/limits.js';
-import type { ArgsOf, ListingName, OptionsOf, ValueOf } from '../src/contract/operations/operation-map.js';
+import type { Connection } from '../src/client/connection.ts';
+import { readPages } from '../src/client/pagination.ts';
+import { DEFAULT_PAGE_ROWS } from '../src/contract/limits.ts';
+import type { ArgsOf, ListingName, OptionsOf, ValueOf } from '../src/contract/operations/operation-map.ts';
 
 /** Requests every page of a listing operation such as `keys`, and yields the rows of each page. */
 export function listPages<N extends ListingName>(

@@ -1,17 +1,17 @@
-import { RumeurError, toRumeurError } from '../src/model/base/errors.js';
-import { containsInvitation, parseArgv, type Invocation } from './argv.js';
-import { exitDespiteHungDisk } from './exit.js';
-import { EXIT, getExitCode } from './exit-codes.js';
-import { exitOnOutputError, formatError, flushOutput, printDiagnostic, print } from './output.js';
-import { formatFix } from './format/link-failure.js';
-import { COMMANDS } from './command-registry.js';
-import { VERSION } from '../src/model/base/package-version.js';
-import { PROGRAM_NAME } from './program-name.js';
-import { buildHelp, parseCommand } from './command-parser-and-help.js';
-import { CliSession } from './cli-session.js';
-import { findConfig } from './target-peer.js';
-import { suggestCommand } from './suggest-command.js';
-import { hasDefaultPeer } from './find-default-config.js';
+import { RumeurError, toRumeurError } from '../src/model/base/errors.ts';
+import { containsInvitation, parseArgv, type Invocation } from './argv.ts';
+import { exitDespiteHungDisk } from './exit.ts';
+import { EXIT, getExitCode } from './exit-codes.ts';
+import { exitOnOutputError, formatError, flushOutput, printDiagnostic, print } from './output.ts';
+import { formatFix } from './format/link-failure.ts';
+import { COMMANDS } from './command-registry.ts';
+import { VERSION } from '../src/model/base/package-version.ts';
+import { PROGRAM_NAME } from './program-name.ts';
+import { buildHelp, parseCommand } from './command-parser-and-help.ts';
+import { CliSession } from './cli-session.ts';
+import { findConfig } from './target-peer.ts';
+import { suggestCommand } from './suggest-command.ts';
+import { hasDefaultPeer } from './find-default-config.ts';
 
 /** Runs one command line and ends the process with its exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -31,7 +31,7 @@ async function runCommandLine(argv: readonly string[]): Promise<number> {
   try {
     // The completion scripts pass an unfinished command line, which `parseArgv` would reject.
     if (argv[0] === 'complete' && argv[1] === '--') {
-      const { printCandidates } = await import('./print-candidates.js');
+      const { printCandidates } = await import('./print-candidates.ts');
       await printCandidates(argv.slice(2));
       return EXIT.done;
     }

@@ -1,7 +1,7 @@
-import type { Connection } from '../src/client/connection.js';
-import { waitAtMost } from '../src/contract/abort.js';
-import { RumeurError, toRumeurError } from '../src/model/base/errors.js';
-import { type CliEndpoint, createConnection } from './connection.js';
+import type { Connection } from '../src/client/connection.ts';
+import { waitAtMost } from '../src/contract/abort.ts';
+import { RumeurError, toRumeurError } from '../src/model/base/errors.ts';
+import { type CliEndpoint, createConnection } from './connection.ts';
 
 /** How long an endpoint may take before the next one is tried in parallel (RFC 8305, section 5). */
 const ATTEMPT_DELAY_MS = 250;

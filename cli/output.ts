@@ -1,6 +1,6 @@
 import { fstatSync, writeFileSync } from 'node:fs';
-import { RumeurError } from '../src/model/base/errors.js';
-import { EXIT } from './exit-codes.js';
+import { RumeurError } from '../src/model/base/errors.ts';
+import { EXIT } from './exit-codes.ts';
 
 let isStdoutFile: boolean | undefined;
 

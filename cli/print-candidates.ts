@@ -2,11 +2,11 @@
 import { readdirSync } from 'node:fs';
 import { type Complete, RootCommand } from '@bomb.sh/tab';
 import { Option } from 'commander';
-import { splitWords } from './argv.js';
-import type { CommandUsage } from './command.js';
-import { GLOBAL_OPTIONS, listOptions, loadTexts } from './command-parser-and-help.js';
-import { COMMANDS, type CommandName, listCommands, resolveCommand, STANDALONE } from './command-registry.js';
-import { listConfigFolders } from './target-peer.js';
+import { splitWords } from './argv.ts';
+import type { CommandUsage } from './command.ts';
+import { GLOBAL_OPTIONS, listOptions, loadTexts } from './command-parser-and-help.ts';
+import { COMMANDS, type CommandName, listCommands, resolveCommand, STANDALONE } from './command-registry.ts';
+import { listConfigFolders } from './target-peer.ts';
 
 const SHARED_CHOICES: CommandUsage['choices'] = { '--consistency': ['linearizable', 'stale'] };
 

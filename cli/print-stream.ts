@@ -1,12 +1,12 @@
-import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.js';
-import type { ResumingStream } from '../src/client/cluster/resuming-stream.js';
-import { unlessAborted } from '../src/contract/abort.js';
-import type { ItemOf, StreamName } from '../src/contract/operations/operation-map.js';
-import { resumeStream } from '../src/contract/resume-stream.js';
-import type { StreamStatus } from '../src/contract/types/options.js';
-import type { RumeurError } from '../src/model/base/errors.js';
-import type { CliSession } from './cli-session.js';
-import { print, printDiagnostic } from './output.js';
+import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.ts';
+import type { ResumingStream } from '../src/client/cluster/resuming-stream.ts';
+import { unlessAborted } from '../src/contract/abort.ts';
+import type { ItemOf, StreamName } from '../src/contract/operations/operation-map.ts';
+import { resumeStream } from '../src/contract/resume-stream.ts';
+import type { StreamStatus } from '../src/contract/types/options.ts';
+import type { RumeurError } from '../src/model/base/errors.ts';
+import type { CliSession } from './cli-session.ts';
+import { print, printDiagnostic } from './output.ts';
 
 interface PrintedStream<N extends StreamName> {
   readonly open: (invoker: ClusterInvoker) => ResumingStream;

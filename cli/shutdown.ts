@@ -1,7 +1,7 @@
-import { toRumeurError } from '../src/model/base/errors.js';
-import { forceExit } from './exit.js';
-import { EXIT } from './exit-codes.js';
-import { formatError, printDiagnostic } from './output.js';
+import { toRumeurError } from '../src/model/base/errors.ts';
+import { forceExit } from './exit.ts';
+import { EXIT } from './exit-codes.ts';
+import { formatError, printDiagnostic } from './output.ts';
 
 /**
  * How long a peer may take to close. It allows for slow clients and slow links, and ends before

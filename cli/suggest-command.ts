@@ -1,5 +1,5 @@
 import { closest, distance } from 'fastest-levenshtein';
-import { COMMAND_NAMES, type CommandName } from './command-registry.js';
+import { COMMAND_NAMES, type CommandName } from './command-registry.ts';
 
 /** A shorter word would be a part of too many commands. */
 const MIN_FRAGMENT_LENGTH = 3;

@@ -1,14 +1,14 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isLoopbackHost } from '../src/model/base/address-checks.js';
-import { parsePeerUrl, MAX_PORT } from '../src/model/base/addresses.js';
-import type { Config } from '../src/config/config.js';
-import { RumeurError } from '../src/model/base/errors.js';
-import type { ValueLimits } from '../src/contract/key-value-validation.js';
-import { isSecure } from '../src/config/security-mode.js';
-import { checkPath } from '../src/config/check-path.js';
-import { toPeerName } from '../src/config/to-peer-name.js';
+import { isLoopbackHost } from '../src/model/base/address-checks.ts';
+import { parsePeerUrl, MAX_PORT } from '../src/model/base/addresses.ts';
+import type { Config } from '../src/config/config.ts';
+import { RumeurError } from '../src/model/base/errors.ts';
+import type { ValueLimits } from '../src/contract/key-value-validation.ts';
+import { isSecure } from '../src/config/security-mode.ts';
+import { checkPath } from '../src/config/check-path.ts';
+import { toPeerName } from '../src/config/to-peer-name.ts';
 
 /** The peer that a command talks to. */
 export interface TargetPeer {
@@ -167,7 +167,7 @@ function readListenConfig(path: string): ListenConfig | undefined {
 }
 
 async function loadFullConfig(path: string): Promise<Config> {
-  const { loadConfig } = await import('./config-on-demand.js');
+  const { loadConfig } = await import('./config-on-demand.ts');
   return loadConfig(path, undefined, process.env);
 }
 

@@ -1,20 +1,20 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
-import { LoginPage, LogOut } from './auth/login-page.js';
-import { InsecureWarning } from './auth/security-status.js';
-import { RumeurError } from '../src/model/base/errors.js';
-import { Dialog } from './base/dialog.js';
-import { useKeys } from './base/hooks.js';
-import { updateQuery, href, useRoute } from './base/route.js';
-import { getLoginProof } from './base/login.js';
-import { StatusIcon } from './base/status-icon.js';
-import { useClusterStatus } from './use-cluster-status.js';
-import { ClientsPage } from './clients/clients-page.js';
-import { DataPage } from './data/data-page.js';
-import { MetricsPage } from './metrics/metrics-page.js';
-import { NetworkPage } from './network/network-page.js';
-import { SimulatePage } from './simulate/simulate-page.js';
+import type { ClusterStatus } from '../src/contract/schemas/diagnostics.ts';
+import { LoginPage, LogOut } from './auth/login-page.tsx';
+import { InsecureWarning } from './auth/security-status.tsx';
+import { RumeurError } from '../src/model/base/errors.ts';
+import { Dialog } from './base/dialog.tsx';
+import { useKeys } from './base/hooks.ts';
+import { updateQuery, href, useRoute } from './base/route.ts';
+import { getLoginProof } from './base/login.ts';
+import { StatusIcon } from './base/status-icon.tsx';
+import { useClusterStatus } from './use-cluster-status.ts';
+import { ClientsPage } from './clients/clients-page.tsx';
+import { DataPage } from './data/data-page.tsx';
+import { MetricsPage } from './metrics/metrics-page.tsx';
+import { NetworkPage } from './network/network-page.tsx';
+import { SimulatePage } from './simulate/simulate-page.tsx';
 
 const PAGES = [
   { id: 'network', title: 'Network', Page: NetworkPage },

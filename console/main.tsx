@@ -1,6 +1,6 @@
 import { render } from 'preact';
-import { App } from './app.js';
-import { LoginLink } from './auth/login-link.js';
+import { App } from './app.tsx';
+import { LoginLink } from './auth/login-link.tsx';
 
 render(
   <LoginLink>

@@ -89,7 +89,7 @@ const requireEntries = (entries) => ({
   name: 'require-entries',
   setup(bundler) {
     bundler.onResolve({ filter: /^\./ }, ({ path, resolveDir, kind }) => {
-      const entry = entries.find(({ source }) => join(resolveDir, path) === join(ROOT, `src/${source}.js`));
+      const entry = entries.find(({ source }) => join(resolveDir, path) === join(ROOT, `src/${source}.ts`));
       return entry && kind !== 'entry-point' ? { path: `./${entry.name}.cjs`, external: true } : undefined;
     });
   },
@@ -145,7 +145,7 @@ export function copyPublicTypes() {
     mkdirSync(dirname(copy), { recursive: true });
     copyFileSync(file, copy);
     for (const [, path] of readFileSync(file, 'utf8').matchAll(
-      /(?:from |import\(?\s*)['"](\.[^'"]*)\.js['"]/g,
+      /(?:from |import\(?\s*)['"](\.[^'"]*)\.ts['"]/g,
     )) {
       modules.add(join(dirname(module), path));
     }

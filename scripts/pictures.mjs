@@ -6,8 +6,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { openConnection } from '../dist/cli/connection.js';
-import { launchChromium } from '../dist/test/system/browser/chromium.js';
+import { openConnection } from '../cli/connection.ts';
+import { launchChromium } from '../test/system/browser/chromium.ts';
 
 const resolvePath = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
 const CITIES = ['Lyon', 'Nice', 'Lille', 'Rennes', 'Metz', 'Brest', 'Nantes', 'Dijon'];

@@ -1,6 +1,6 @@
-import type { LinkId } from '../src/model/base/ids.js';
-import type { Random } from '../src/model/base/random.js';
-import type { ReceivedMessage } from '../src/replica/core/inputs-and-effects.js';
+import type { LinkId } from '../src/model/base/ids.ts';
+import type { Random } from '../src/model/base/random.ts';
+import type { ReceivedMessage } from '../src/replica/core/inputs-and-effects.ts';
 
 /** One connection between two processes. */
 export interface SimLink<Peer> {

@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
-import { equalBytes } from '../src/model/base/bytes.js';
-import { Frame } from '../src/protocol/frame/frame.js';
-import { HOPS_OFFSET } from '../src/protocol/frame/layout.js';
-import type { PeerId } from '../src/model/base/ids.js';
-import type { MemberRecord } from '../src/protocol/member-records.js';
+import { equalBytes } from '../src/model/base/bytes.ts';
+import { Frame } from '../src/protocol/frame/frame.ts';
+import { HOPS_OFFSET } from '../src/protocol/frame/layout.ts';
+import type { PeerId } from '../src/model/base/ids.ts';
+import type { MemberRecord } from '../src/protocol/member-records.ts';
 
 /** The cache size, which is far larger than the number of frames in flight at any time. */
 const MAX_CACHED_FRAMES = 4096;

@@ -1,5 +1,5 @@
-import type { ReplicaInput } from '../src/replica/core/inputs-and-effects.js';
-import type { VirtualTime } from './sim-timer.js';
+import type { ReplicaInput } from '../src/replica/core/inputs-and-effects.ts';
+import type { VirtualTime } from './sim-timer.ts';
 
 /**
  * The events that are queued for a paused or slow process. Consecutive events of the same kind are merged, as

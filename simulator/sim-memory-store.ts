@@ -1,17 +1,17 @@
-import { compareUtf8 } from '../src/model/base/compare-utf8.js';
-import type { BucketName, WriterId, PeerId } from '../src/model/base/ids.js';
-import { type Cell, EMPTY_CELL, isPermanent, without } from '../src/model/cell.js';
-import type { Entry } from '../src/model/entry.js';
-import { STAMP_ZERO } from '../src/model/timestamp.js';
+import { compareUtf8 } from '../src/model/base/compare-utf8.ts';
+import type { BucketName, WriterId, PeerId } from '../src/model/base/ids.ts';
+import { type Cell, EMPTY_CELL, isPermanent, without } from '../src/model/cell.ts';
+import type { Entry } from '../src/model/entry.ts';
+import { STAMP_ZERO } from '../src/model/timestamp.ts';
 import {
   type StoreBatch,
   type StoredState,
   type DotOrder,
   type StoreView,
   wipesBucket,
-} from '../src/replica/state/store-interface.js';
-import { toKeyBounds, type IndexRange } from '../src/model/base/key-range.js';
-import type { SimStore } from './sim-store.js';
+} from '../src/replica/state/store-interface.ts';
+import { toKeyBounds, type IndexRange } from '../src/model/base/key-range.ts';
+import type { SimStore } from './sim-store.ts';
 
 /** The current writes, indexed by key (`cells`) and by version (`dots`). */
 interface Rows {

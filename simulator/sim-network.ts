@@ -1,14 +1,14 @@
-import type { LinkId } from '../src/model/base/ids.js';
-import type { Random } from '../src/model/base/random.js';
-import { pairs } from '../src/model/base/intervals.js';
-import { decodeMessage } from '../src/protocol/codec.js';
-import { collectEntries } from '../src/protocol/frame/frame-builder.js';
-import { listFrames } from '../src/protocol/push-message-codec.js';
-import { FRAME_KIND } from '../src/protocol/frame/layout.js';
-import type { PeerMessage } from '../src/protocol/messages.js';
-import { type LinkEnd, LinkTable, type SimLink } from './link-table.js';
-import type { ReplicaInput } from '../src/replica/core/inputs-and-effects.js';
-import type { PeerIdentity } from '../src/protocol/authenticated-peer-identity.js';
+import type { LinkId } from '../src/model/base/ids.ts';
+import type { Random } from '../src/model/base/random.ts';
+import { pairs } from '../src/model/base/intervals.ts';
+import { decodeMessage } from '../src/protocol/codec.ts';
+import { collectEntries } from '../src/protocol/frame/frame-builder.ts';
+import { listFrames } from '../src/protocol/push-message-codec.ts';
+import { FRAME_KIND } from '../src/protocol/frame/layout.ts';
+import type { PeerMessage } from '../src/protocol/messages.ts';
+import { type LinkEnd, LinkTable, type SimLink } from './link-table.ts';
+import type { ReplicaInput } from '../src/replica/core/inputs-and-effects.ts';
+import type { PeerIdentity } from '../src/protocol/authenticated-peer-identity.ts';
 
 /** The part of a simulated peer that the network uses. */
 interface NetworkPeer {

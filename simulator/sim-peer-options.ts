@@ -1,11 +1,11 @@
-import type { BucketName } from '../src/model/base/ids.js';
-import type { Entry } from '../src/model/entry.js';
-import type { PolicyName } from '../src/model/policies/policy.js';
-import type { StoreBatch, StoredState } from '../src/replica/state/store-interface.js';
-import type { Replica, ReplicaSettings } from '../src/replica/replica.js';
-import type { LocalWrite, WriteOutcome } from '../src/replica/core/inputs-and-effects.js';
-import type { LogLimits } from '../src/storage/log/log.js';
-import type { SimStore } from './sim-store.js';
+import type { BucketName } from '../src/model/base/ids.ts';
+import type { Entry } from '../src/model/entry.ts';
+import type { PolicyName } from '../src/model/policies/policy.ts';
+import type { StoreBatch, StoredState } from '../src/replica/state/store-interface.ts';
+import type { Replica, ReplicaSettings } from '../src/replica/replica.ts';
+import type { LocalWrite, WriteOutcome } from '../src/replica/core/inputs-and-effects.ts';
+import type { LogLimits } from '../src/storage/log/log.ts';
+import type { SimStore } from './sim-store.ts';
 
 export interface SimPeerOptions {
   /** Seed URLs. */

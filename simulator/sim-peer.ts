@@ -1,25 +1,25 @@
-import type { Entry } from '../src/model/entry.js';
-import { type BucketName, DEFAULT_BUCKET, type WriterId, type PeerId } from '../src/model/base/ids.js';
-import type { Random } from '../src/model/base/random.js';
-import type { LocalOp } from '../src/model/write-op.js';
-import type { PolicyName } from '../src/model/policies/policy.js';
-import type { BucketState } from '../src/replica/core/bucket-state.js';
-import { Replica } from '../src/replica/replica.js';
+import type { Entry } from '../src/model/entry.ts';
+import { type BucketName, DEFAULT_BUCKET, type WriterId, type PeerId } from '../src/model/base/ids.ts';
+import type { Random } from '../src/model/base/random.ts';
+import type { LocalOp } from '../src/model/write-op.ts';
+import type { PolicyName } from '../src/model/policies/policy.ts';
+import type { BucketState } from '../src/replica/core/bucket-state.ts';
+import { Replica } from '../src/replica/replica.ts';
 import type {
   ReplicaInput,
   LocalWrite,
   LogEvent,
   ReplicaReply,
   Effects,
-} from '../src/replica/core/inputs-and-effects.js';
-import type { StoreView } from '../src/replica/state/store-interface.js';
-import type { Salvage } from '../src/storage/log/salvage.js';
-import { SimTimer } from './sim-timer.js';
-import { type DiskCorruption, SimDisk, type FileCopy } from './disk/sim-disk.js';
-import { DurableState } from './disk/durable-state.js';
-import type { AnnouncementCache, FrameCache } from './shared-caches.js';
-import { SimInbox } from './sim-inbox.js';
-import { SimMemoryStore } from './sim-memory-store.js';
+} from '../src/replica/core/inputs-and-effects.ts';
+import type { StoreView } from '../src/replica/state/store-interface.ts';
+import type { Salvage } from '../src/storage/log/salvage.ts';
+import { SimTimer } from './sim-timer.ts';
+import { type DiskCorruption, SimDisk, type FileCopy } from './disk/sim-disk.ts';
+import { DurableState } from './disk/durable-state.ts';
+import type { AnnouncementCache, FrameCache } from './shared-caches.ts';
+import { SimInbox } from './sim-inbox.ts';
+import { SimMemoryStore } from './sim-memory-store.ts';
 import {
   type AcknowledgedWrite,
   listAcknowledged,
@@ -27,9 +27,9 @@ import {
   type InjectedBugs,
   buildReplicaSettings,
   type SimPeerOptions,
-} from './sim-peer-options.js';
-import { SimLog, type SimStore } from './sim-store.js';
-import type { SimNetwork, NetworkObserver } from './sim-network.js';
+} from './sim-peer-options.ts';
+import { SimLog, type SimStore } from './sim-store.ts';
+import type { SimNetwork, NetworkObserver } from './sim-network.ts';
 
 /** A timer never fires exactly on time, so virtual time always advances. */
 const MIN_TIMER_DELAY_MS = 0.01;

@@ -1,14 +1,14 @@
-import type { StoreBatch, StoredState, StoreView } from '../src/replica/state/store-interface.js';
-import { isTransientError } from '../src/storage/disk-errors.js';
-import { BACKGROUND_FLUSH_MS } from '../src/storage/log-store.js';
-import { CorruptionError } from '../src/storage/log/corruption-error.js';
-import { Log, type LogLimits } from '../src/storage/log/log.js';
-import { type ReplayResult, Replay } from '../src/storage/log/replay.js';
-import { Salvage } from '../src/storage/log/salvage.js';
-import { chooseIds, renewVoterIds } from '../src/storage/choose-ids.js';
-import { loadStoredState } from '../src/storage/load-stored-state.js';
-import type { SimDisk } from './disk/sim-disk.js';
-import { type DiskScheduler, SimFileSystem } from './disk/sim-file-system.js';
+import type { StoreBatch, StoredState, StoreView } from '../src/replica/state/store-interface.ts';
+import { isTransientError } from '../src/storage/disk-errors.ts';
+import { BACKGROUND_FLUSH_MS } from '../src/storage/log-store.ts';
+import { CorruptionError } from '../src/storage/log/corruption-error.ts';
+import { Log, type LogLimits } from '../src/storage/log/log.ts';
+import { type ReplayResult, Replay } from '../src/storage/log/replay.ts';
+import { Salvage } from '../src/storage/log/salvage.ts';
+import { chooseIds, renewVoterIds } from '../src/storage/choose-ids.ts';
+import { loadStoredState } from '../src/storage/load-stored-state.ts';
+import type { SimDisk } from './disk/sim-disk.ts';
+import { type DiskScheduler, SimFileSystem } from './disk/sim-file-system.ts';
 
 /** The store of a simulated peer. */
 export interface SimStore {

@@ -1,6 +1,6 @@
-import type { BucketName } from '../src/model/base/ids.js';
-import { filterVisible } from '../src/model/ttl.js';
-import type { SimPeer } from './sim-peer.js';
+import type { BucketName } from '../src/model/base/ids.ts';
+import { filterVisible } from '../src/model/ttl.ts';
+import type { SimPeer } from './sim-peer.ts';
 
 /**
  * A time far in the future, in milliseconds since 1970. Values with an earlier expiry time may expire during

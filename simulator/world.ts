@@ -1,15 +1,15 @@
-import { fnv1a } from '../src/model/base/hashes.js';
-import { type BucketName, DEFAULT_BUCKET } from '../src/model/base/ids.js';
-import { Random } from '../src/model/base/random.js';
-import type { PolicyName } from '../src/model/policies/policy.js';
-import { EventQueue } from './event-queue.js';
-import { AnnouncementCache, FrameCache } from './shared-caches.js';
-import { equalBytes } from '../src/model/base/bytes.js';
-import { toCutoff } from '../src/replica/state/ttl-hash.js';
-import { YEAR_2100 } from './state-dump.js';
-import { SimNetwork, type NetworkOptions } from './sim-network.js';
-import { type SimObserver, SimPeer } from './sim-peer.js';
-import type { InjectedBugs, SimPeerOptions } from './sim-peer-options.js';
+import { fnv1a } from '../src/model/base/hashes.ts';
+import { type BucketName, DEFAULT_BUCKET } from '../src/model/base/ids.ts';
+import { Random } from '../src/model/base/random.ts';
+import type { PolicyName } from '../src/model/policies/policy.ts';
+import { EventQueue } from './event-queue.ts';
+import { AnnouncementCache, FrameCache } from './shared-caches.ts';
+import { equalBytes } from '../src/model/base/bytes.ts';
+import { toCutoff } from '../src/replica/state/ttl-hash.ts';
+import { YEAR_2100 } from './state-dump.ts';
+import { SimNetwork, type NetworkOptions } from './sim-network.ts';
+import { type SimObserver, SimPeer } from './sim-peer.ts';
+import type { InjectedBugs, SimPeerOptions } from './sim-peer-options.ts';
 
 export type { SimObserver };
 

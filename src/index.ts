@@ -3,22 +3,22 @@
  *
  * @packageDocumentation
  */
-export { Peer, type Snapshot } from './node/peer.js';
-export { openShared } from './node/shared/open-shared.js';
-export type { PeerWaits, WaitOptions } from './contract/types/peer-waits.js';
-export type { OpenSharedOptions, SharedDatabase } from './contract/types/open-shared-options.js';
-export type * from './contract/database.js';
+export { Peer, type Snapshot } from './node/peer.ts';
+export { openShared } from './node/shared/open-shared.ts';
+export type { PeerWaits, WaitOptions } from './contract/types/peer-waits.ts';
+export type { OpenSharedOptions, SharedDatabase } from './contract/types/open-shared-options.ts';
+export type * from './contract/database.ts';
 export {
   type CookieRequest,
   type CookieResponse,
   sessionFromCookie,
-} from './client/sessions/session-cookie.js';
-export type { TracedCall } from './client/call-tracing.js';
-export type { ServingPeer } from './client/serving-peer.js';
-export { configFromEnv } from './config/load-config.js';
-export type * from './contract/types/standard-schema.js';
-export type { HttpServer, AttachedServerConfig } from './node/attached-server-config.js';
-export type * from './contract/types/options.js';
+} from './client/sessions/session-cookie.ts';
+export type { TracedCall } from './client/call-tracing.ts';
+export type { ServingPeer } from './client/serving-peer.ts';
+export { configFromEnv } from './config/load-config.ts';
+export type * from './contract/types/standard-schema.ts';
+export type { HttpServer, AttachedServerConfig } from './node/attached-server-config.ts';
+export type * from './contract/types/options.ts';
 export type {
   BucketInfo,
   BucketLag,
@@ -33,12 +33,12 @@ export type {
   PeerSync,
   Status,
   SyncCheck,
-} from './contract/schemas/status.js';
-export type { LatencyStats, Percentiles } from './contract/schemas/status.js';
-export type { ExplainedArrival, ExplainedWrite, ReplacedWrite } from './contract/schemas/kv-replies.js';
-export type { PeerRef } from './contract/schemas/shared-reply-fields.js';
-export type { BucketComparison, DifferentWrite } from './contract/schemas/status.js';
-export type { VerifyOptions } from './contract/types/verify-options.js';
+} from './contract/schemas/status.ts';
+export type { LatencyStats, Percentiles } from './contract/schemas/status.ts';
+export type { ExplainedArrival, ExplainedWrite, ReplacedWrite } from './contract/schemas/kv-replies.ts';
+export type { PeerRef } from './contract/schemas/shared-reply-fields.ts';
+export type { BucketComparison, DifferentWrite } from './contract/schemas/status.ts';
+export type { VerifyOptions } from './contract/types/verify-options.ts';
 export type {
   BucketSummary,
   Checkup,
@@ -57,23 +57,23 @@ export type {
   TracedArrival,
   WriteArrival,
   WriteId,
-} from './contract/schemas/diagnostics.js';
-export type { InvalidateFilter } from './contract/wildcard-pattern.js';
-export type * from './contract/types/buckets.js';
+} from './contract/schemas/diagnostics.ts';
+export type { InvalidateFilter } from './contract/wildcard-pattern.ts';
+export type * from './contract/types/buckets.ts';
 export type {
   BucketDetails,
   BucketHolder,
   BucketIdentity,
   BucketWarning,
-} from './contract/schemas/buckets.js';
-export type { BucketPolicy } from './contract/types/bucket-policy.js';
-export type { ConnectorStatus } from './contract/schemas/connectors.js';
+} from './contract/schemas/buckets.ts';
+export type { BucketPolicy } from './contract/types/bucket-policy.ts';
+export type { ConnectorStatus } from './contract/schemas/connectors.ts';
 export type {
   BackupStatus,
   LimitWarning,
   ReplacedMember,
   WriteError,
-} from './contract/schemas/shared-reply-fields.js';
+} from './contract/schemas/shared-reply-fields.ts';
 export type {
   LeaderInfo,
   Leadership,
@@ -82,26 +82,26 @@ export type {
   Role,
   VoterInfo,
   VoterState,
-} from './model/consensus/leadership.js';
-export type * from './contract/types/locks.js';
-export type * from './contract/types/cache.js';
-export type * from './contract/types/view.js';
-export type * from './contract/types/transaction-builders.js';
-export type * from './contract/types/transactions.js';
-export { VERSION } from './model/base/package-version.js';
-export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.js';
-export { escapeSubject } from './model/security/escape-subject.js';
-export type { PeerId } from './model/base/ids.js';
-export type { LinkDirection } from './net/transport.js';
-export type { AddressSource } from './model/base/addresses.js';
-export type { ConfigInput } from './config/config.js';
+} from './model/consensus/leadership.ts';
+export type * from './contract/types/locks.ts';
+export type * from './contract/types/cache.ts';
+export type * from './contract/types/view.ts';
+export type * from './contract/types/transaction-builders.ts';
+export type * from './contract/types/transactions.ts';
+export { VERSION } from './model/base/package-version.ts';
+export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.ts';
+export { escapeSubject } from './model/security/escape-subject.ts';
+export type { PeerId } from './model/base/ids.ts';
+export type { LinkDirection } from './net/transport.ts';
+export type { AddressSource } from './model/base/addresses.ts';
+export type { ConfigInput } from './config/config.ts';
 
 export type {
   InvitationInfo,
   InviteResult,
   LastCopyWarning,
-} from './contract/schemas/lock-and-admin-replies.js';
-export type { InviteOptions, JoinResult } from './contract/types/invitations.js';
-export type { NewToken, TokenInfo } from './contract/schemas/lock-and-admin-replies.js';
-export type { TokenOptions } from './contract/types/tokens.js';
-export type { MemoryState, MemoryStatus } from './model/memory-state.js';
+} from './contract/schemas/lock-and-admin-replies.ts';
+export type { InviteOptions, JoinResult } from './contract/types/invitations.ts';
+export type { NewToken, TokenInfo } from './contract/schemas/lock-and-admin-replies.ts';
+export type { TokenOptions } from './contract/types/tokens.ts';
+export type { MemoryState, MemoryStatus } from './model/memory-state.ts';

@@ -4,8 +4,8 @@
  *
  * @packageDocumentation
  */
-import { checkString } from './contract/key-value-validation.js';
-import { createFingerprintAgent } from './security/server-verification/fingerprint-agent.js';
+import { checkString } from './contract/key-value-validation.ts';
+import { createFingerprintAgent } from './security/server-verification/fingerprint-agent.ts';
 
 /**
  * Returns the `tls` option of `connect` that trusts only the peers that a fingerprint identifies. The client

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
-import type { BenchPeerSettings, Variant } from '../systems/bench-peer.js';
-import type { ServerGroup } from '../systems/servers/server-process.js';
-import { startServers } from '../systems/servers/rivals.js';
-import { findCheckout } from '../systems/rumeur-peer.js';
-import { now } from './test-data.js';
-import type { ResourceUsage } from './peer-driver.js';
-import { ChildPeer } from './child-peer.js';
+import type { BenchPeerSettings, Variant } from '../systems/bench-peer.ts';
+import type { ServerGroup } from '../systems/servers/server-process.ts';
+import { startServers } from '../systems/servers/rivals.ts';
+import { findCheckout } from '../systems/rumeur-peer.ts';
+import { now } from './test-data.ts';
+import type { ResourceUsage } from './peer-driver.ts';
+import { ChildPeer } from './child-peer.ts';
 
 export interface BenchClusterOptions extends Pick<BenchPeerSettings, 'variant' | 'config' | 'beforeDir'> {
   /** An empty directory for the peers' data. */

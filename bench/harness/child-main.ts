@@ -1,6 +1,6 @@
 // The child process that hosts a peer. The runner calls the driver's methods over Node's IPC channel.
-import { type DriverCall, type DriverMessage, PeerDriver } from './peer-driver.js';
-import { countWireBytes } from './wire-bytes.js';
+import { type DriverCall, type DriverMessage, PeerDriver } from './peer-driver.ts';
+import { countWireBytes } from './wire-bytes.ts';
 
 const send = (message: DriverMessage): void => void process.send?.(message);
 

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { PeerProcess } from '../../cli/demo/peer-process.js';
+import { PeerProcess } from '../../cli/demo/peer-process.ts';
 import type {
   ChangeArrival,
   DriverResult,
@@ -7,7 +7,7 @@ import type {
   DriverCall,
   DriverMessage,
   DriverMethod,
-} from './peer-driver.js';
+} from './peer-driver.ts';
 
 const CHILD = fileURLToPath(new URL('child-main.js', import.meta.url));
 const ARRIVAL_TIMEOUT_MS = 20_000;

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { cpus, release, totalmem, type } from 'node:os';
-import { VERSION } from '../../src/index.js';
-import { THIS_CHECKOUT } from '../systems/rumeur-peer.js';
-import { describeCommit } from './base-commit.js';
-import { readProcessTicks } from './cpu-time.js';
+import { VERSION } from '../../src/index.ts';
+import { THIS_CHECKOUT } from '../systems/rumeur-peer.ts';
+import { describeCommit } from './base-commit.ts';
+import { readProcessTicks } from './cpu-time.ts';
 
 const GIB = 2 ** 30;
 /** Read at the start, because the checkout can change during a long run. */

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import type { Variant } from '../systems/bench-peer.js';
-import type { BenchSizes } from '../scenarios/core/scenario.js';
-import { VARIANTS } from '../systems/system-names.js';
+import type { Variant } from '../systems/bench-peer.ts';
+import type { BenchSizes } from '../scenarios/core/scenario.ts';
+import { VARIANTS } from '../systems/system-names.ts';
 
 export interface BenchOptions {
   readonly help: boolean;

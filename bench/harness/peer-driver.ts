@@ -1,20 +1,20 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setImmediate as turn, setTimeout as wait } from 'node:timers/promises';
-import { buildKey, now, buildValue, type BenchValue } from './test-data.js';
+import { buildKey, now, buildValue, type BenchValue } from './test-data.ts';
 import {
   canReconnect,
   type BenchPeer,
   type BenchPeerSettings,
   type CallTarget,
-} from '../systems/bench-peer.js';
-import { importSystem } from '../systems/import-system.js';
-import { createKeyChooser, scatter, type KeyDistribution } from './key-chooser.js';
-import { getWireBytes } from './wire-bytes.js';
-import { readOwnCpuMs } from './cpu-time.js';
-import { type CallLoad, fillKeys, type FillLoad, OPERATIONS_PER_TURN, repeatCall } from './repeat-call.js';
-import { connectClient } from '../systems/rumeur-peer.js';
-import type { CreateBucketOptions, Database } from '../../src/index.js';
-import { eventually } from '../../test/tools/eventually.js';
+} from '../systems/bench-peer.ts';
+import { importSystem } from '../systems/import-system.ts';
+import { createKeyChooser, scatter, type KeyDistribution } from './key-chooser.ts';
+import { getWireBytes } from './wire-bytes.ts';
+import { readOwnCpuMs } from './cpu-time.ts';
+import { type CallLoad, fillKeys, type FillLoad, OPERATIONS_PER_TURN, repeatCall } from './repeat-call.ts';
+import { connectClient } from '../systems/rumeur-peer.ts';
+import type { CreateBucketOptions, Database } from '../../src/index.ts';
+import { eventually } from '../../test/tools/eventually.ts';
 
 /** A range of keys: the indexes `from` to `from + count - 1`, with a one-letter prefix. */
 export interface KeyLoad {

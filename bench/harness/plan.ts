@@ -1,9 +1,9 @@
-import { COMPARED_ROWS, fillSizes } from '../report/figures.js';
-import type { BenchOptions } from './options.js';
-import type { Variant } from '../systems/bench-peer.js';
-import { ROWS, type RowSpec } from '../report/result-table.js';
-import { APP_ROWS } from '../scenarios/app/figures.js';
-import type { BenchScenario } from '../scenarios/core/scenario.js';
+import { COMPARED_ROWS, fillSizes } from '../report/figures.ts';
+import type { BenchOptions } from './options.ts';
+import type { Variant } from '../systems/bench-peer.ts';
+import { ROWS, type RowSpec } from '../report/result-table.ts';
+import { APP_ROWS } from '../scenarios/app/figures.ts';
+import type { BenchScenario } from '../scenarios/core/scenario.ts';
 
 export const ALL_ROWS: readonly RowSpec[] = [...ROWS, ...COMPARED_ROWS, ...APP_ROWS];
 

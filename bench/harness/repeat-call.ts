@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import type { CallTarget } from '../systems/bench-peer.js';
-import { type BenchValue, buildContent, buildKey, buildValue, type LargeValue } from './test-data.js';
+import type { CallTarget } from '../systems/bench-peer.ts';
+import { type BenchValue, buildContent, buildKey, buildValue, type LargeValue } from './test-data.ts';
 
 /** One kind of call, on random keys among the first `count`. */
 export interface CallLoad {

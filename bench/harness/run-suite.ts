@@ -3,24 +3,24 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, statfs } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { checkRows, formatCheckTable, judgeRounds, toExitCode } from '../report/regression-check.js';
-import { buildBase, describeCommit, resolveBase } from './base-commit.js';
-import { describeMachine, BackgroundLoad, getInstalledVersion } from './machine-info.js';
-import { parseOptions, type BenchOptions } from './options.js';
-import type { Variant } from '../systems/bench-peer.js';
-import { findLibraryEntry, THIS_CHECKOUT } from '../systems/rumeur-peer.js';
-import { ALL_ROWS, planRun, selectRows } from './plan.js';
-import type { RowSpec } from '../report/result-table.js';
+import { checkRows, formatCheckTable, judgeRounds, toExitCode } from '../report/regression-check.ts';
+import { buildBase, describeCommit, resolveBase } from './base-commit.ts';
+import { describeMachine, BackgroundLoad, getInstalledVersion } from './machine-info.ts';
+import { parseOptions, type BenchOptions } from './options.ts';
+import type { Variant } from '../systems/bench-peer.ts';
+import { findLibraryEntry, THIS_CHECKOUT } from '../systems/rumeur-peer.ts';
+import { ALL_ROWS, planRun, selectRows } from './plan.ts';
+import type { RowSpec } from '../report/result-table.ts';
 import {
   evaluateAll,
   readResultFile,
   saveResultFile,
   type BenchResults,
   type ScenarioResult,
-} from '../report/results.js';
-import type { BenchScenario } from '../scenarios/core/scenario.js';
-import { getServerVersion, isRival, RIVALS } from '../systems/servers/rivals.js';
-import { SYSTEM_NAMES } from '../systems/system-names.js';
+} from '../report/results.ts';
+import type { BenchScenario } from '../scenarios/core/scenario.ts';
+import { getServerVersion, isRival, RIVALS } from '../systems/servers/rivals.ts';
+import { SYSTEM_NAMES } from '../systems/system-names.ts';
 
 /** Scenarios that share a command, a result file and a report. */
 interface BenchSuite {

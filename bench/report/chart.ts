@@ -1,4 +1,4 @@
-import { formatNumber, type SeriesSummary } from '../harness/stats.js';
+import { formatNumber, type SeriesSummary } from '../harness/stats.ts';
 
 export interface ChartPanel {
   readonly title: string;

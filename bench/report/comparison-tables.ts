@@ -1,11 +1,11 @@
-import { FIGURES, fillSizes, toRow, type ComparedFigure } from './figures.js';
-import type { Variant } from '../systems/bench-peer.js';
-import { formatOrigin } from './pages.js';
-import { formatAlignedTable } from './result-table.js';
-import { evaluateAll, type BenchResults } from './results.js';
-import { formatNumber, formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
-import { toColdFigure } from '../harness/warm-up.js';
-import { ACKNOWLEDGEMENTS, SYSTEM_NAMES } from '../systems/system-names.js';
+import { FIGURES, fillSizes, toRow, type ComparedFigure } from './figures.ts';
+import type { Variant } from '../systems/bench-peer.ts';
+import { formatOrigin } from './pages.ts';
+import { formatAlignedTable } from './result-table.ts';
+import { evaluateAll, type BenchResults } from './results.ts';
+import { formatNumber, formatSummary, summarize, type SeriesSummary } from '../harness/stats.ts';
+import { toColdFigure } from '../harness/warm-up.ts';
+import { ACKNOWLEDGEMENTS, SYSTEM_NAMES } from '../systems/system-names.ts';
 
 /** Returns the values of one system, or `undefined` if the system was not measured on this figure. */
 export function summarizeFigure(

@@ -1,15 +1,15 @@
-import { formatBarChart, type ChartPanel } from './chart.js';
+import { formatBarChart, type ChartPanel } from './chart.ts';
 import {
   formatConditions,
   formatPromiseTable,
   formatValueTable,
   summarizeFigure,
-} from './comparison-tables.js';
-import { FIGURES, fillSizes, type ComparedFigure } from './figures.js';
-import { formatOrigin, readRepositoryFile, replaceSection, writeRepositoryFiles } from './pages.js';
-import { formatResultTable, ROWS } from './result-table.js';
-import { evaluateAll, type BenchResults } from './results.js';
-import { SYSTEM_NAMES } from '../systems/system-names.js';
+} from './comparison-tables.ts';
+import { FIGURES, fillSizes, type ComparedFigure } from './figures.ts';
+import { formatOrigin, readRepositoryFile, replaceSection, writeRepositoryFiles } from './pages.ts';
+import { formatResultTable, ROWS } from './result-table.ts';
+import { evaluateAll, type BenchResults } from './results.ts';
+import { SYSTEM_NAMES } from '../systems/system-names.ts';
 
 const RIVALS = ['redis', 'redis-default', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
 /** The systems in the charts. */

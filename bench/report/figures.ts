@@ -1,14 +1,14 @@
-import type { Variant } from '../systems/bench-peer.js';
-import type { RowSpec } from './result-table.js';
-import type { BenchSizes } from '../scenarios/core/scenario.js';
+import type { Variant } from '../systems/bench-peer.ts';
+import type { RowSpec } from './result-table.ts';
+import type { BenchSizes } from '../scenarios/core/scenario.ts';
 import {
   CALL_ROWS,
   type CallRow,
   formatCallRow,
   LEADER_CALL_ROWS,
   SHAPE_ROWS,
-} from '../scenarios/core/call-rows.js';
-import { SYSTEM_NAMES } from '../systems/system-names.js';
+} from '../scenarios/core/call-rows.ts';
+import { SYSTEM_NAMES } from '../systems/system-names.ts';
 
 /** A measurement of Rumeur with its defaults, and the systems that it is compared with. */
 export interface ComparedFigure extends Pick<RowSpec, 'scenario' | 'figure' | 'better'> {

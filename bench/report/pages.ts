@@ -1,5 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import type { MachineInfo } from '../harness/machine-info.js';
+import type { MachineInfo } from '../harness/machine-info.ts';
 
 /** Returns the sentence that names the source of published figures. */
 export const formatOrigin = ({ commit, cores, cpu, node }: MachineInfo): string =>

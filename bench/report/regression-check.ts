@@ -3,11 +3,11 @@
  * builds back to back, and casts one vote. Rounds continue until one side has a clear lead, so noise makes the
  * check longer, and one disturbed round counts no more than any other.
  */
-import { formatNumber, formatSummary } from '../harness/stats.js';
-import type { BenchRound } from '../scenarios/core/scenario.js';
-import { fillSizes } from './figures.js';
-import { evaluate, formatAlignedTable, type RowSpec } from './result-table.js';
-import type { BenchResults } from './results.js';
+import { formatNumber, formatSummary } from '../harness/stats.ts';
+import type { BenchRound } from '../scenarios/core/scenario.ts';
+import { fillSizes } from './figures.ts';
+import { evaluate, formatAlignedTable, type RowSpec } from './result-table.ts';
+import type { BenchResults } from './results.ts';
 
 /** A round votes "worse" beyond this loss. It lies halfway to the 30% that the check must detect. */
 const TOLERANCE = 0.15;

@@ -1,6 +1,6 @@
-import type { Variant } from '../systems/bench-peer.js';
-import type { BenchRound } from '../scenarios/core/scenario.js';
-import { formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
+import type { Variant } from '../systems/bench-peer.ts';
+import type { BenchRound } from '../scenarios/core/scenario.ts';
+import { formatSummary, summarize, type SeriesSummary } from '../harness/stats.ts';
 
 /** One table row. It compares Rumeur with another system on one metric of one scenario. */
 export interface RowSpec {

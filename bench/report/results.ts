@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import type { MachineInfo } from '../harness/machine-info.js';
-import { evaluate, type ResultRow, type RowSpec } from './result-table.js';
-import type { BenchRound, BenchSizes } from '../scenarios/core/scenario.js';
+import type { MachineInfo } from '../harness/machine-info.ts';
+import { evaluate, type ResultRow, type RowSpec } from './result-table.ts';
+import type { BenchRound, BenchSizes } from '../scenarios/core/scenario.ts';
 
 export interface ScenarioResult {
   readonly seconds: number;

@@ -2,16 +2,16 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { Database } from '../../src/index.js';
-import { eventually } from '../../test/tools/eventually.js';
-import { type FleetPeer, PeerFleet } from '../../test/tools/peer-fleet.js';
-import { cli } from '../../test/tools/test-peer.js';
-import { describeMachine } from '../harness/machine-info.js';
-import { formatNumber, quantile } from '../harness/stats.js';
-import { buildKey } from '../harness/test-data.js';
-import { formatOrigin, writeSection } from '../report/pages.js';
-import { formatAlignedTable } from '../report/result-table.js';
-import { readResidentMiB } from './fleet/process-usage.js';
+import type { Database } from '../../src/index.ts';
+import { eventually } from '../../test/tools/eventually.ts';
+import { type FleetPeer, PeerFleet } from '../../test/tools/peer-fleet.ts';
+import { cli } from '../../test/tools/test-peer.ts';
+import { describeMachine } from '../harness/machine-info.ts';
+import { formatNumber, quantile } from '../harness/stats.ts';
+import { buildKey } from '../harness/test-data.ts';
+import { formatOrigin, writeSection } from '../report/pages.ts';
+import { formatAlignedTable } from '../report/result-table.ts';
+import { readResidentMiB } from './fleet/process-usage.ts';
 
 interface StoreSize {
   readonly keys: number;

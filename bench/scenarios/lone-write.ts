@@ -19,8 +19,8 @@ const session = new Session();
 session.connect();
 await session.post('Profiler.enable');
 await session.post('Profiler.startPreciseCoverage', { callCount: true });
-const { Peer } = await import('../../src/index.js');
-const { Cluster } = await import('../../test/tools/test-peer.js');
+const { Peer } = await import('../../src/index.ts');
+const { Cluster } = await import('../../test/tools/test-peer.ts');
 
 type FunctionsByFile = Record<string, string[]>;
 

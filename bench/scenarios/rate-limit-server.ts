@@ -2,9 +2,9 @@
 import type { AddressInfo } from 'node:net';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
-import { type ConfigInput, Peer } from '../../src/index.js';
-import { RumeurRateLimitStore } from '../../src/integrations/rate-limit.js';
-import { eventually } from '../../test/tools/eventually.js';
+import { type ConfigInput, Peer } from '../../src/index.ts';
+import { RumeurRateLimitStore } from '../../src/integrations/rate-limit.ts';
+import { eventually } from '../../test/tools/eventually.ts';
 
 export interface LimitedRoute {
   readonly path: string;

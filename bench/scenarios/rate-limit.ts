@@ -6,12 +6,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { parsePositive } from '../../test/tools/parse-positive.js';
-import { findFreePorts } from '../../test/tools/ports.js';
-import { describeMachine } from '../harness/machine-info.js';
-import { formatOrigin, writeSection } from '../report/pages.js';
-import { formatAlignedTable } from '../report/result-table.js';
-import type { LimitedRoute, LimitedServerSetup } from './rate-limit-server.js';
+import { parsePositive } from '../../test/tools/parse-positive.ts';
+import { findFreePorts } from '../../test/tools/ports.ts';
+import { describeMachine } from '../harness/machine-info.ts';
+import { formatOrigin, writeSection } from '../report/pages.ts';
+import { formatAlignedTable } from '../report/result-table.ts';
+import type { LimitedRoute, LimitedServerSetup } from './rate-limit-server.ts';
 
 const PROCESSES = 3;
 const LIMITS = [5, 100, 1000];

@@ -1,15 +1,15 @@
 /** Compares visible writes with plain ones, at an embedded peer whose other peers are processes. */
 import { Command } from 'commander';
 import { join } from 'node:path';
-import { type Bucket, Peer } from '../../src/index.js';
-import { parsePositive } from '../../test/tools/parse-positive.js';
-import { Cluster } from '../../test/tools/test-peer.js';
-import { describeMachine } from '../harness/machine-info.js';
-import { formatNumber, median } from '../harness/stats.js';
-import { formatOrigin, writeSection } from '../report/pages.js';
-import { formatAlignedTable } from '../report/result-table.js';
-import { BUSY_CALLERS } from './app/figures.js';
-import { type LoadResult, summarizeLoad } from './app/user-load.js';
+import { type Bucket, Peer } from '../../src/index.ts';
+import { parsePositive } from '../../test/tools/parse-positive.ts';
+import { Cluster } from '../../test/tools/test-peer.ts';
+import { describeMachine } from '../harness/machine-info.ts';
+import { formatNumber, median } from '../harness/stats.ts';
+import { formatOrigin, writeSection } from '../report/pages.ts';
+import { formatAlignedTable } from '../report/result-table.ts';
+import { BUSY_CALLERS } from './app/figures.ts';
+import { type LoadResult, summarizeLoad } from './app/user-load.ts';
 
 const CLUSTER_SIZES = [3, 10, 20];
 const PHASE_MS = 2000;

@@ -4,8 +4,8 @@ import type { AddressInfo } from 'node:net';
 import { nanoid } from 'nanoid';
 import { Server, type Socket as ServerSocket } from 'socket.io';
 import { io, type Socket as ClientSocket } from 'socket.io-client';
-import type { BenchValue } from '../harness/test-data.js';
-import type { ReconnectingPeer } from './bench-peer.js';
+import type { BenchValue } from '../harness/test-data.ts';
+import type { ReconnectingPeer } from './bench-peer.ts';
 
 interface SetMessage {
   readonly id: string;

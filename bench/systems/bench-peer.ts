@@ -1,5 +1,5 @@
-import type { ConfigInput, Database } from '../../src/index.js';
-import type { BenchValue } from '../harness/test-data.js';
+import type { ConfigInput, Database } from '../../src/index.ts';
+import type { BenchValue } from '../harness/test-data.ts';
 
 /**
  * A database server that the benchmark compares with Rumeur. `redis-default` is Redis with the defaults of

@@ -1,7 +1,7 @@
-import { GrpcClient } from './grpc-client.js';
-import { encodeField, encodeFlag, readFields, readNested } from './protobuf.js';
-import type { BenchValue } from '../harness/test-data.js';
-import type { BenchChangeListener, BenchPeer, ServerAddress } from './bench-peer.js';
+import { GrpcClient } from './grpc-client.ts';
+import { encodeField, encodeFlag, readFields, readNested } from './protobuf.ts';
+import type { BenchValue } from '../harness/test-data.ts';
+import type { BenchChangeListener, BenchPeer, ServerAddress } from './bench-peer.ts';
 
 /** Field numbers from etcd's rpc.proto and kv.proto. */
 const REQUEST = { key: 1, value: 2, rangeEnd: 2, serializable: 7, countOnly: 9, createWatch: 1 };

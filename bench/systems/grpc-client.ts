@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { coalesceWrites, type PendingCall } from '../scenarios/leader/system-under-test.js';
+import { coalesceWrites, type PendingCall } from '../scenarios/leader/system-under-test.ts';
 
 /** HTTP/2 constants (RFC 9113). */
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';

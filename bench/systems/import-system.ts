@@ -1,4 +1,4 @@
-import type { BenchPeer, BenchPeerSettings } from './bench-peer.js';
+import type { BenchPeer, BenchPeerSettings } from './bench-peer.ts';
 
 const REDIS_BATCHING = {
   redis: 'corked',
@@ -19,7 +19,7 @@ export async function importSystem(settings: BenchPeerSettings): Promise<() => P
     case 'bare':
       throw new Error(`the system '${variant}' runs only inside the web application`);
     case 'plain': {
-      const { BaselinePeer } = await import('./baseline-peer.js');
+      const { BaselinePeer } = await import('./baseline-peer.ts');
       return () => BaselinePeer.open(peers);
     }
     case 'redis':
@@ -27,23 +27,23 @@ export async function importSystem(settings: BenchPeerSettings): Promise<() => P
     case 'redis-everysec':
     case 'redis-tuned':
     case 'redis-auto': {
-      const { RedisPeer } = await import('./redis-peer.js');
+      const { RedisPeer } = await import('./redis-peer.ts');
       const [primary] = peers;
       return () => RedisPeer.open(server, primary, REDIS_BATCHING[variant]);
     }
     case 'nats': {
-      const { NatsPeer } = await import('./nats-peer.js');
+      const { NatsPeer } = await import('./nats-peer.ts');
       return () => NatsPeer.open(server);
     }
     case 'etcd': {
-      const { EtcdPeer } = await import('./etcd-peer.js');
+      const { EtcdPeer } = await import('./etcd-peer.ts');
       return () => Promise.resolve(new EtcdPeer(server));
     }
     case 'fsync':
     case 'buffered':
     case 'memory':
     case 'before': {
-      const { findCheckout, importLibrary, RumeurPeer } = await import('./rumeur-peer.js');
+      const { findCheckout, importLibrary, RumeurPeer } = await import('./rumeur-peer.ts');
       const library = await importLibrary(findCheckout(settings));
       return () => RumeurPeer.open(library, settings);
     }

@@ -1,7 +1,7 @@
 import { Kvm, type KV } from '@nats-io/kv';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
-import type { BenchValue } from '../harness/test-data.js';
-import type { BenchChangeListener, BenchPeer, ServerAddress } from './bench-peer.js';
+import type { BenchValue } from '../harness/test-data.ts';
+import type { BenchChangeListener, BenchPeer, ServerAddress } from './bench-peer.ts';
 
 export const NATS_BUCKET = 'bench';
 

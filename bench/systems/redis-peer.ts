@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { Redis } from 'ioredis';
-import { eventually } from '../../test/tools/eventually.js';
-import { coalesceWrites } from '../scenarios/leader/system-under-test.js';
-import { now, type BenchValue } from '../harness/test-data.js';
-import type { BenchChangeListener, BenchPeer, ServerAddress } from './bench-peer.js';
+import { eventually } from '../../test/tools/eventually.ts';
+import { coalesceWrites } from '../scenarios/leader/system-under-test.ts';
+import { now, type BenchValue } from '../harness/test-data.ts';
+import type { BenchChangeListener, BenchPeer, ServerAddress } from './bench-peer.ts';
 
 const KEYSPACE_CHANNEL = '__keyspace@0__:';
 

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type { connect } from '../../src/client/connect.js';
-import type { Database, Peer } from '../../src/index.js';
-import type { BenchValue } from '../harness/test-data.js';
-import type { BenchPeer, BenchPeerSettings } from './bench-peer.js';
+import type { connect } from '../../src/client/connect.ts';
+import type { Database, Peer } from '../../src/index.ts';
+import type { BenchValue } from '../harness/test-data.ts';
+import type { BenchPeer, BenchPeerSettings } from './bench-peer.ts';
 
 export const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
 

@@ -1,4 +1,4 @@
-import type { Variant } from './bench-peer.js';
+import type { Variant } from './bench-peer.ts';
 
 /** The name of each variant in reports, in the order of the first round. */
 export const SYSTEM_NAMES: Readonly<Record<Variant, string>> = {

@@ -1,19 +1,19 @@
 import { Buffer } from 'node:buffer';
-import { PRIVATE_KEY_SECTION } from '../../src/backup/format/header.js';
-import { addPrivateKey } from '../../src/backup/format/key-sections.js';
-import { type BackupSummary, passVerified } from '../../src/backup/format/read-backup.js';
-import { openDestination } from '../../src/backup/targets/locations.js';
-import type { Connection } from '../../src/client/connection.js';
-import type { BackupOptions } from '../../src/contract/types/options.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { computeFingerprint } from '../../src/model/security/key-fingerprint.js';
-import { getKeyFilePaths, readIfExists } from '../../src/security/key-files.js';
-import { KeyPair } from '../../src/security/key-pair.js';
-import type { BackupPage } from '../../src/services/backup/backup-downloads.js';
-import { printDiagnostic } from '../output.js';
-import type { CliSession } from '../cli-session.js';
-import { exitWhenOverdue, FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
-import { printSummary, showProgress } from './summary.js';
+import { PRIVATE_KEY_SECTION } from '../../src/backup/format/header.ts';
+import { addPrivateKey } from '../../src/backup/format/key-sections.ts';
+import { type BackupSummary, passVerified } from '../../src/backup/format/read-backup.ts';
+import { openDestination } from '../../src/backup/targets/locations.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import type { BackupOptions } from '../../src/contract/types/options.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { computeFingerprint } from '../../src/model/security/key-fingerprint.ts';
+import { getKeyFilePaths, readIfExists } from '../../src/security/key-files.ts';
+import { KeyPair } from '../../src/security/key-pair.ts';
+import type { BackupPage } from '../../src/services/backup/backup-downloads.ts';
+import { printDiagnostic } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
+import { exitWhenOverdue, FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.ts';
+import { printSummary, showProgress } from './summary.ts';
 
 type PrivateKey = Parameters<typeof addPrivateKey>[1];
 

@@ -1,9 +1,9 @@
-import { isFromFuture } from '../../src/backup/targets/backup-name.js';
-import { listBackups } from '../../src/backup/targets/locations.js';
-import { formatTable } from '../format/table.js';
-import { formatSize } from '../format/units.js';
-import { formatName, print, printDiagnostic } from '../output.js';
-import type { CliSession } from '../cli-session.js';
+import { isFromFuture } from '../../src/backup/targets/backup-name.ts';
+import { listBackups } from '../../src/backup/targets/locations.ts';
+import { formatTable } from '../format/table.ts';
+import { formatSize } from '../format/units.ts';
+import { formatName, print, printDiagnostic } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
 
 /** Prints the backups in a directory or under an S3 prefix, oldest first. It opens none of them. */
 export async function printBackups(cliSession: CliSession, location: string): Promise<void> {

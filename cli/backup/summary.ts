@@ -1,17 +1,17 @@
-import { formatNumber } from '../../src/reporting/format.js';
+import { formatNumber } from '../../src/reporting/format.ts';
 import {
   type BackupHeader,
   INCONSISTENT_WARNING,
   listOmitted,
   PRIVATE_KEY_SECTION,
-} from '../../src/backup/format/header.js';
-import type { BackupSummary } from '../../src/backup/format/read-backup.js';
-import { EXIT } from '../exit-codes.js';
-import { formatTable } from '../format/table.js';
-import { formatSize } from '../format/units.js';
-import { TerminalLine } from '../import-export/progress.js';
-import { escapeControlCharacters, print, printDiagnostic } from '../output.js';
-import type { CliSession } from '../cli-session.js';
+} from '../../src/backup/format/header.ts';
+import type { BackupSummary } from '../../src/backup/format/read-backup.ts';
+import { EXIT } from '../exit-codes.ts';
+import { formatTable } from '../format/table.ts';
+import { formatSize } from '../format/units.ts';
+import { TerminalLine } from '../import-export/progress.ts';
+import { escapeControlCharacters, print, printDiagnostic } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
 
 /** Progress appears only after this many milliseconds. */
 const QUIET_MS = 1000;

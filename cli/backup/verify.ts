@@ -1,8 +1,8 @@
-import { verifyBackup } from '../../src/backup/format/read-backup.js';
-import { openSource } from '../../src/backup/targets/locations.js';
-import { formatName, printDiagnostic } from '../output.js';
-import type { CliSession } from '../cli-session.js';
-import { printSummary, showProgress } from './summary.js';
+import { verifyBackup } from '../../src/backup/format/read-backup.ts';
+import { openSource } from '../../src/backup/targets/locations.ts';
+import { formatName, printDiagnostic } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
+import { printSummary, showProgress } from './summary.ts';
 
 /** Verifies a backup, or the newest backup in a directory. Returns the exit code. */
 export async function verifySource(cliSession: CliSession, location: string): Promise<number> {

@@ -1,5 +1,5 @@
-import { type ErrorCode, type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import type { CallPipeline } from './call-pipeline.js';
+import { type ErrorCode, type RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import type { CallPipeline } from './call-pipeline.ts';
 
 export interface BulkRecord {
   readonly key: string;

@@ -1,6 +1,6 @@
-import { type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { retry } from '../../src/contract/retry.js';
-import { ERROR_TABLE } from '../../src/model/base/error-table.js';
+import { type RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import { retry } from '../../src/contract/retry.ts';
+import { ERROR_TABLE } from '../../src/model/base/error-table.ts';
 
 const MAX_PENDING_BYTES = 4 * 2 ** 20;
 const RETRY_BACKOFF = { firstMs: 5, maxMs: 500 };

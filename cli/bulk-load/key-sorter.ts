@@ -3,9 +3,9 @@ import { appendFileSync, closeSync, openSync, readSync, unlinkSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import TinyQueue from 'tinyqueue';
-import { compareUtf8 } from '../../src/model/base/compare-utf8.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { isUndeletable } from '../../src/storage/optional-file-features.js';
+import { compareUtf8 } from '../../src/model/base/compare-utf8.ts';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import { isUndeletable } from '../../src/storage/optional-file-features.ts';
 
 const MAX_RUN_BYTES = 16 * 2 ** 20;
 /** The estimated heap bytes of a key, apart from its characters. */

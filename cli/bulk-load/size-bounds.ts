@@ -1,5 +1,5 @@
 /* Bounds that follow from a length alone. They spare short keys and values the exact, slower checks. */
-import type { ValueLimits } from '../../src/contract/key-value-validation.js';
+import type { ValueLimits } from '../../src/contract/key-value-validation.ts';
 
 const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
 

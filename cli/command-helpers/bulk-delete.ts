@@ -1,5 +1,5 @@
-import type { CommandContext } from '../command.js';
-import { printDiagnostic, printResult, warnIfPattern } from '../output.js';
+import type { CommandContext } from '../command.ts';
+import { printDiagnostic, printResult, warnIfPattern } from '../output.ts';
 
 /** The options that `clear` and `invalidate` share. */
 export const BULK_DELETE_OPTIONS = [

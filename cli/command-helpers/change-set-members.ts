@@ -1,5 +1,5 @@
-import { getArgument, getRestArguments, type CommandContext } from '../command.js';
-import { printResult } from '../output.js';
+import { getArgument, getRestArguments, type CommandContext } from '../command.ts';
+import { printResult } from '../output.ts';
 
 /**
  * Adds or removes the set members that follow the key on the command line. Prints how many were added or

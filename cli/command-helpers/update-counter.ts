@@ -1,6 +1,6 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import { type CommandContext, getArgument, parseCommitFlags, parseTtlOption } from '../command.js';
-import { printResult } from '../output.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { type CommandContext, getArgument, parseCommitFlags, parseTtlOption } from '../command.ts';
+import { printResult } from '../output.ts';
 
 export const COUNTER_TTL = [
   '--ttl <time>',

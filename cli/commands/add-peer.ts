@@ -1,13 +1,13 @@
 import assert from 'node:assert';
-import { parseAddedPeer } from '../../src/config/dns-peers.js';
-import { MAX_LINK_WAIT_MS } from '../../src/contract/limits.js';
-import { isRefusal } from '../../src/model/links/link-failure.js';
-import { getArgument, type CommandModule } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { describeNewPeers } from '../format/describe-new-peers.js';
-import { formatLinkFailure } from '../format/link-failure.js';
-import { print, printDiagnostic } from '../output.js';
-import { isId } from '../../src/model/base/ids.js';
+import { parseAddedPeer } from '../../src/config/dns-peers.ts';
+import { MAX_LINK_WAIT_MS } from '../../src/contract/limits.ts';
+import { isRefusal } from '../../src/model/links/link-failure.ts';
+import { getArgument, type CommandModule } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { describeNewPeers } from '../format/describe-new-peers.ts';
+import { formatLinkFailure } from '../format/link-failure.ts';
+import { print, printDiagnostic } from '../output.ts';
+import { isId } from '../../src/model/base/ids.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,4 +1,4 @@
-import { type CommandModule, getArgument, usageError } from '../command.js';
+import { type CommandModule, getArgument, usageError } from '../command.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -45,7 +45,7 @@ export const command: CommandModule = {
     if (allowInconsistent && action !== 'create') {
       throw usageError('backup', '--allow-inconsistent applies only to create');
     }
-    const { createBackup, printBackups, verifySource } = await import('../backup/actions.js');
+    const { createBackup, printBackups, verifySource } = await import('../backup/actions.ts');
     if (action === 'create') return createBackup(cliSession, location, { withKeys, allowInconsistent });
     if (action === 'verify') return verifySource(cliSession, location);
     if (action !== 'list') {

@@ -1,11 +1,11 @@
-import { POLICIES } from '../../src/model/policies/policy.js';
-import type { Connection } from '../../src/client/connection.js';
-import { toQualifiedName } from '../../src/model/placement/stored-names.js';
-import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.js';
-import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { formatBucketDetails, formatDeletePlan, formatWarning } from '../format/placement.js';
-import { printResult, printDiagnostic } from '../output.js';
+import { POLICIES } from '../../src/model/policies/policy.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import { toQualifiedName } from '../../src/model/placement/stored-names.ts';
+import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.ts';
+import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { formatBucketDetails, formatDeletePlan, formatWarning } from '../format/placement.ts';
+import { printResult, printDiagnostic } from '../output.ts';
 
 /**
  * The options of each action. `update` passes `policy` and `shards` on, so that the peer explains its

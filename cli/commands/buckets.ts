@@ -1,7 +1,7 @@
-import type { CommandModule } from '../command.js';
-import { formatKeyCount } from '../format/units.js';
-import { printResult } from '../output.js';
-import { formatTable } from '../format/table.js';
+import type { CommandModule } from '../command.ts';
+import { formatKeyCount } from '../format/units.ts';
+import { printResult } from '../output.ts';
+import { formatTable } from '../format/table.ts';
 
 export const command: CommandModule = {
   usage: {

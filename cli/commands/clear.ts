@@ -1,5 +1,5 @@
-import { BULK_DELETE_OPTIONS, runBulkDelete } from '../command-helpers/bulk-delete.js';
-import type { CommandModule } from '../command.js';
+import { BULK_DELETE_OPTIONS, runBulkDelete } from '../command-helpers/bulk-delete.ts';
+import type { CommandModule } from '../command.ts';
 
 export const command: CommandModule = {
   usage: {

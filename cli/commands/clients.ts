@@ -1,6 +1,6 @@
-import { DEFAULT_LISTED_CLIENTS, MAX_LISTED_CLIENTS } from '../../src/contract/limits.js';
-import type { ClientList } from '../../src/contract/schemas/clients.js';
-import { SECOND_MS } from '../../src/model/base/time-units.js';
+import { DEFAULT_LISTED_CLIENTS, MAX_LISTED_CLIENTS } from '../../src/contract/limits.ts';
+import type { ClientList } from '../../src/contract/schemas/clients.ts';
+import { SECOND_MS } from '../../src/model/base/time-units.ts';
 import {
   CLEAR_COLUMNS,
   CLIENT_COLUMNS,
@@ -8,11 +8,11 @@ import {
   type Columns,
   describeSilentPeers,
   putCallerLast,
-} from '../../src/reporting/client-columns.js';
-import { formatNumber } from '../../src/reporting/format.js';
-import { type CommandModule, parseInteger } from '../command.js';
-import { formatTable } from '../format/table.js';
-import { formatName, printDiagnostic, printResult } from '../output.js';
+} from '../../src/reporting/client-columns.ts';
+import { formatNumber } from '../../src/reporting/format.ts';
+import { type CommandModule, parseInteger } from '../command.ts';
+import { formatTable } from '../format/table.ts';
+import { formatName, printDiagnostic, printResult } from '../output.ts';
 
 /** The layout of a table takes quadratic time, so a long list is printed as several tables. */
 const MAX_TABLE_ROWS = 100;

@@ -1,10 +1,10 @@
-import { getCopyRule } from '../../src/config/copy-rule.js';
-import { newId } from '../../src/runtime/new-id.js';
-import { compactStore } from '../../src/storage/offline-maintenance.js';
-import type { CommandModule } from '../command.js';
-import { printResult } from '../output.js';
-import { formatSize } from '../format/units.js';
-import { requireDataDir } from '../verify/check-store.js';
+import { getCopyRule } from '../../src/config/copy-rule.ts';
+import { newId } from '../../src/runtime/new-id.ts';
+import { compactStore } from '../../src/storage/offline-maintenance.ts';
+import type { CommandModule } from '../command.ts';
+import { printResult } from '../output.ts';
+import { formatSize } from '../format/units.ts';
+import { requireDataDir } from '../verify/check-store.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -3,8 +3,8 @@
  * stays correct after an upgrade. Completion never connects to a peer.
  */
 import { RootCommand } from '@bomb.sh/tab';
-import { type CommandModule, getArgument, usageError } from '../command.js';
-import { print } from '../output.js';
+import { type CommandModule, getArgument, usageError } from '../command.ts';
+import { print } from '../output.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'];
 

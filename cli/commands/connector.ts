@@ -1,4 +1,4 @@
-import { type CommandModule, getArgument, getTextOption, usageError } from '../command.js';
+import { type CommandModule, getArgument, getTextOption, usageError } from '../command.ts';
 
 const ACTIONS = ['list', 'status', 'pause', 'resume', 'resync', 'retry', 'remove', 'verify', 'run'] as const;
 
@@ -45,7 +45,7 @@ export const command: CommandModule = {
         '--bucket does not apply: the definition of a connector names its source',
       );
     }
-    const actions = await import('../connector/actions.js');
+    const actions = await import('../connector/actions.ts');
     if (action === 'run') {
       await actions.run(cliSession, name, file);
       return undefined;

@@ -1,8 +1,8 @@
-import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
-import { MINUTE_MS } from '../../src/model/base/time-units.js';
-import type { CommandModule } from '../command.js';
-import { escapeControlCharacters, printDiagnostic, printResult } from '../output.js';
-import type { TargetPeer } from '../target-peer.js';
+import { isLoopbackUrl } from '../../src/model/base/address-checks.ts';
+import { MINUTE_MS } from '../../src/model/base/time-units.ts';
+import type { CommandModule } from '../command.ts';
+import { escapeControlCharacters, printDiagnostic, printResult } from '../output.ts';
+import type { TargetPeer } from '../target-peer.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -22,7 +22,7 @@ export const command: CommandModule = {
     if (ttlMs === null) return undefined;
     printDiagnostic(`(open it in a browser; it logs you in once, within ${ttlMs / MINUTE_MS} minutes)`);
     if (target.secureConfig) {
-      const { findRemoteUrl } = await import('../start/secure-on-demand.js');
+      const { findRemoteUrl } = await import('../start/secure-on-demand.ts');
       const remoteUrl = await findRemoteUrl(target.secureConfig, target.secureConfig.port);
       if (isLoopbackUrl(remoteUrl)) return undefined;
       printDiagnostic(

@@ -1,10 +1,10 @@
-import { type Connection, isUnanswered } from '../../src/client/connection.js';
-import type { DecommissionProgress } from '../../src/contract/schemas/lock-and-admin-replies.js';
-import { toRumeurError, type RumeurError } from '../../src/model/base/errors.js';
-import type { CommandModule } from '../command.js';
-import { printResult, printDiagnostic } from '../output.js';
-import { CliSession } from '../cli-session.js';
-import { retry, shouldRetryIdempotent } from '../../src/contract/retry.js';
+import { type Connection, isUnanswered } from '../../src/client/connection.ts';
+import type { DecommissionProgress } from '../../src/contract/schemas/lock-and-admin-replies.ts';
+import { toRumeurError, type RumeurError } from '../../src/model/base/errors.ts';
+import type { CommandModule } from '../command.ts';
+import { printResult, printDiagnostic } from '../output.ts';
+import { CliSession } from '../cli-session.ts';
+import { retry, shouldRetryIdempotent } from '../../src/contract/retry.ts';
 
 /** The command gives up when a step has failed with the same message for this long. */
 const MAX_STALL_MS = 60_000;

@@ -1,4 +1,4 @@
-import { RumeurError } from '../../src/model/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
 import {
   parseConditionOptions,
   parseContextOption,
@@ -7,8 +7,8 @@ import {
   COMMIT_FLAGS,
   parseCommitFlags,
   type CommandModule,
-} from '../command.js';
-import { print } from '../output.js';
+} from '../command.ts';
+import { print } from '../output.ts';
 
 const PATTERN_HINT = 'a key is not a pattern: use clear <prefix> or invalidate <pattern> to delete many keys';
 

@@ -1,15 +1,15 @@
-import { RumeurError } from '../../src/model/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
 import {
   type CommandContext,
   type CommandModule,
   usageError,
   getTextOption,
   parseInteger,
-} from '../command.js';
-import { DemoCluster } from '../demo/demo-cluster.js';
-import { FIRST_DEMO_PORT, MAX_DEMO_PEERS } from '../../src/model/base/demo-cluster.js';
-import { findFreePorts } from '../free-ports.js';
-import { MAX_PORT } from '../../src/model/base/addresses.js';
+} from '../command.ts';
+import { DemoCluster } from '../demo/demo-cluster.ts';
+import { FIRST_DEMO_PORT, MAX_DEMO_PEERS } from '../../src/model/base/demo-cluster.ts';
+import { findFreePorts } from '../free-ports.ts';
+import { MAX_PORT } from '../../src/model/base/addresses.ts';
 
 const PLAYGROUND = { defaultPeers: 3, firstPort: FIRST_DEMO_PORT };
 const LEADER_DEMO = { peers: 3, firstPort: 4001 };
@@ -100,7 +100,7 @@ async function runDemo(context: CommandContext): Promise<number> {
     return findFreePorts(count, firstPort);
   };
   const dataFolder = getTextOption(context, 'data');
-  const demos = await import('../demo/on-demand.js');
+  const demos = await import('../demo/on-demand.ts');
   const cluster = new DemoCluster(dataFolder);
 
   if (configs) return demos.runPeersFromConfigs(cluster, configs);

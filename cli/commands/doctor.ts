@@ -1,9 +1,9 @@
-import type { CommandModule } from '../command.js';
-import { CHECKS, type Finding } from '../doctor/findings.js';
-import { EXIT } from '../exit-codes.js';
-import { pc } from '../format/colors.js';
-import { escapeControlCharacters, printResult, printDiagnostic } from '../output.js';
-import { formatList, pluralize } from '../../src/reporting/format.js';
+import type { CommandModule } from '../command.ts';
+import { CHECKS, type Finding } from '../doctor/findings.ts';
+import { EXIT } from '../exit-codes.ts';
+import { pc } from '../format/colors.ts';
+import { escapeControlCharacters, printResult, printDiagnostic } from '../output.ts';
+import { formatList, pluralize } from '../../src/reporting/format.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -18,7 +18,7 @@ export const command: CommandModule = {
   },
 
   async run({ cliSession }) {
-    const { diagnose, gatherFacts } = await import('../doctor/on-demand.js');
+    const { diagnose, gatherFacts } = await import('../doctor/on-demand.ts');
     const notice = setTimeout(() => printDiagnostic('waiting for the peers and their disks...'), 1_000);
     const facts = await gatherFacts(cliSession).finally(() => clearTimeout(notice));
     const findings = diagnose(facts);

@@ -1,19 +1,19 @@
-import type { ClusterInvoker } from '../../src/client/cluster/cluster-invoker.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { formatList, formatNumber, formatShare, formatSize, pluralize } from '../../src/reporting/format.js';
+import type { ClusterInvoker } from '../../src/client/cluster/cluster-invoker.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { formatList, formatNumber, formatShare, formatSize, pluralize } from '../../src/reporting/format.ts';
 import {
   DEFAULT_GROUPING,
   estimateKeys,
   measureSpace,
   type SpaceReport,
-} from '../../src/reporting/space/measure-space.js';
-import type { Grouping, Usage } from '../../src/reporting/space/prefix-sums.js';
-import { type CommandContext, type CommandModule, getTextOption, parseInteger } from '../command.js';
-import { getExitCode } from '../exit-codes.js';
-import { formatTable } from '../format/table.js';
-import { requireBucket } from '../import-export/list-buckets.js';
-import { TransferProgress } from '../import-export/progress.js';
-import { formatError, formatName, printDiagnostic, printResult, warnIfPattern } from '../output.js';
+} from '../../src/reporting/space/measure-space.ts';
+import type { Grouping, Usage } from '../../src/reporting/space/prefix-sums.ts';
+import { type CommandContext, type CommandModule, getTextOption, parseInteger } from '../command.ts';
+import { getExitCode } from '../exit-codes.ts';
+import { formatTable } from '../format/table.ts';
+import { requireBucket } from '../import-export/list-buckets.ts';
+import { TransferProgress } from '../import-export/progress.ts';
+import { formatError, formatName, printDiagnostic, printResult, warnIfPattern } from '../output.ts';
 
 const MAX_PREFIX_DEPTH = 64;
 const MAX_TOP = 1000;

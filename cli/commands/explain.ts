@@ -1,9 +1,9 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { ExplainedWrite, ReplacedWrite } from '../../src/contract/schemas/kv-replies.js';
-import type { PeerRef } from '../../src/contract/schemas/shared-reply-fields.js';
-import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
-import { print, formatName } from '../output.js';
-import type { ValueOf } from '../../src/contract/operations/operation-map.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { ExplainedWrite, ReplacedWrite } from '../../src/contract/schemas/kv-replies.ts';
+import type { PeerRef } from '../../src/contract/schemas/shared-reply-fields.ts';
+import { CONSISTENCY, getArgument, type CommandModule } from '../command.ts';
+import { print, formatName } from '../output.ts';
+import type { ValueOf } from '../../src/contract/operations/operation-map.ts';
 
 /** The result of `explain` when it is called with the `raw` option, which returns values as JSON text. */
 export type RawExplanation = ValueOf<'explain', 'raw'>;

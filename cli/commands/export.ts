@@ -1,29 +1,29 @@
-import { AtomicFile } from '../../src/backup/targets/atomic-file.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import type { Connection } from '../../src/client/connection.js';
-import { isControlBucket } from '../../src/services/restore/control-state.js';
-import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.js';
-import { getSignalExitCode } from '../lock/run-with-lock.js';
-import { printDiagnostic, print, warnIfPattern } from '../output.js';
+import { AtomicFile } from '../../src/backup/targets/atomic-file.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import { isControlBucket } from '../../src/services/restore/control-state.ts';
+import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.ts';
+import { getSignalExitCode } from '../lock/run-with-lock.ts';
+import { printDiagnostic, print, warnIfPattern } from '../output.ts';
 import {
   type BucketSummaries,
   canListAllBuckets,
   listBuckets,
   requireBucket,
-} from '../import-export/list-buckets.js';
+} from '../import-export/list-buckets.ts';
 import {
   type ExportPage,
   OBJECT_FORMATTER,
   readValuePages,
   readNdjsonPages,
   type ExportSelection,
-} from '../import-export/export-pages.js';
-import { detectFormat, FORMATS, STDIO } from '../import-export/files.js';
-import { getKeyField } from '../import-export/key-field.js';
-import { createRecordFormatter } from '../import-export/plain-records.js';
-import { TransferProgress, formatSeconds } from '../import-export/progress.js';
-import { pluralize } from '../../src/reporting/format.js';
+} from '../import-export/export-pages.ts';
+import { detectFormat, FORMATS, STDIO } from '../import-export/files.ts';
+import { getKeyField } from '../import-export/key-field.ts';
+import { createRecordFormatter } from '../import-export/plain-records.ts';
+import { TransferProgress, formatSeconds } from '../import-export/progress.ts';
+import { pluralize } from '../../src/reporting/format.ts';
 
 export const command: CommandModule = {
   usage: {

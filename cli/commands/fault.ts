@@ -1,13 +1,13 @@
-import { MAX_DELAY_MS } from '../../src/contract/limits.js';
-import type { DemoTopology, DemoLink } from '../../src/contract/schemas/diagnostics.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { Connection } from '../../src/client/connection.js';
-import { type CommandModule, usageError, getArgument, getRestArguments, getTextOption } from '../command.js';
-import { parseDuration } from '../format/units.js';
-import { printResult } from '../output.js';
-import { LEADER_BUCKET } from '../demo/playground/topology.js';
-import type { Fault } from '../../src/contract/demo-fault.js';
-import { getOrCreate } from '../../src/model/base/collections.js';
+import { MAX_DELAY_MS } from '../../src/contract/limits.ts';
+import type { DemoTopology, DemoLink } from '../../src/contract/schemas/diagnostics.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import { type CommandModule, usageError, getArgument, getRestArguments, getTextOption } from '../command.ts';
+import { parseDuration } from '../format/units.ts';
+import { printResult } from '../output.ts';
+import { LEADER_BUCKET } from '../demo/playground/topology.ts';
+import type { Fault } from '../../src/contract/demo-fault.ts';
+import { getOrCreate } from '../../src/model/base/collections.ts';
 
 const LINK_FAULTS = ['cut', 'slow', 'heal'];
 const PEER_FAULTS = ['stop', 'kill', 'start', 'kill-in-commit'];

@@ -1,11 +1,11 @@
 import { Buffer } from 'node:buffer';
-import { type CommandModule, usageError } from '../command.js';
-import { printDiagnostic, printResult } from '../output.js';
-import { formatClusterFingerprint } from '../../src/protocol/membership-proof.js';
-import { getFingerprint } from '../../src/security/server-verification/fingerprint-verifier.js';
-import { readOwnCertificate } from '../security/credential-files.js';
-import { withKeyring } from '../security/with-keyring.js';
-import { isSecure } from '../../src/config/security-mode.js';
+import { type CommandModule, usageError } from '../command.ts';
+import { printDiagnostic, printResult } from '../output.ts';
+import { formatClusterFingerprint } from '../../src/protocol/membership-proof.ts';
+import { getFingerprint } from '../../src/security/server-verification/fingerprint-verifier.ts';
+import { readOwnCertificate } from '../security/credential-files.ts';
+import { withKeyring } from '../security/with-keyring.ts';
+import { isSecure } from '../../src/config/security-mode.ts';
 
 const toCurlPin = (fingerprint: string): string =>
   `sha256//${Buffer.from(fingerprint, 'base64url').toString('base64')}`;

@@ -1,6 +1,6 @@
-import { type CommandModule, getArgument } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { printDiagnostic, printResult, formatName } from '../output.js';
+import { type CommandModule, getArgument } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { printDiagnostic, printResult, formatName } from '../output.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,10 +1,10 @@
-import { formatLabels } from '../../src/model/placement/selectors.js';
-import type { CommandModule } from '../command.js';
-import { formatName, print } from '../output.js';
-import { formatPeerState, formatTable, type TableCell } from '../format/table.js';
-import { formatLinkFailure } from '../format/link-failure.js';
-import { isUnencrypted } from '../format/security.js';
-import type { PeerInfo } from '../../src/contract/schemas/status.js';
+import { formatLabels } from '../../src/model/placement/selectors.ts';
+import type { CommandModule } from '../command.ts';
+import { formatName, print } from '../output.ts';
+import { formatPeerState, formatTable, type TableCell } from '../format/table.ts';
+import { formatLinkFailure } from '../format/link-failure.ts';
+import { isUnencrypted } from '../format/security.ts';
+import type { PeerInfo } from '../../src/contract/schemas/status.ts';
 
 /** A longer table ends with the number of peers in each state. */
 const MAX_UNCOUNTED_PEERS = 12;

@@ -1,9 +1,9 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { Connection } from '../../src/client/connection.js';
-import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
-import { printDiagnostic, print } from '../output.js';
-import type { CliSession } from '../cli-session.js';
-import { formatValue } from '../value-text.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import { CONSISTENCY, getArgument, type CommandModule } from '../command.ts';
+import { printDiagnostic, print } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
+import { formatValue } from '../value-text.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,18 +1,18 @@
-import type { ValueLimits } from '../../src/contract/key-value-validation.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { Connection } from '../../src/client/connection.js';
+import type { ValueLimits } from '../../src/contract/key-value-validation.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { Connection } from '../../src/client/connection.ts';
 import {
   getArgument,
   getTextOption,
   type CommandContext,
   type CommandModule,
   usageError,
-} from '../command.js';
-import { mayExceedBytes } from '../bulk-load/size-bounds.js';
-import { EXIT } from '../exit-codes.js';
-import { escapeControlCharacters, printDiagnostic, print } from '../output.js';
-import type { CliSession } from '../cli-session.js';
-import { listBuckets, requireBucket } from '../import-export/list-buckets.js';
+} from '../command.ts';
+import { mayExceedBytes } from '../bulk-load/size-bounds.ts';
+import { EXIT } from '../exit-codes.ts';
+import { escapeControlCharacters, printDiagnostic, print } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
+import { listBuckets, requireBucket } from '../import-export/list-buckets.ts';
 import {
   readChunks,
   detectFormat,
@@ -23,27 +23,27 @@ import {
   FORMATS,
   isTabular,
   type FileFormat,
-} from '../import-export/files.js';
-import { QUOTINGS } from '../import-export/csv-dialect.js';
-import { detectEncoding, UTF_8 } from '../import-export/encodings.js';
-import { CompletenessCheck } from '../import-export/completeness-check.js';
-import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../import-export/manifest.js';
-import { TransferProgress, formatSeconds } from '../import-export/progress.js';
+} from '../import-export/files.ts';
+import { QUOTINGS } from '../import-export/csv-dialect.ts';
+import { detectEncoding, UTF_8 } from '../import-export/encodings.ts';
+import { CompletenessCheck } from '../import-export/completeness-check.ts';
+import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../import-export/manifest.ts';
+import { TransferProgress, formatSeconds } from '../import-export/progress.ts';
 import {
   validateRecord,
   type ImportRecord,
   isInvalidRecord,
   type ParsedRecord,
-} from '../import-export/record-format.js';
-import { ImportLoaders, type Routed, startsValue } from '../import-export/import-loaders.js';
-import { LastRecords } from '../import-export/last-records.js';
-import { getMode, MODES, type Mode } from '../restore/mode.js';
-import { countOutcome, formatOutcomes } from '../restore/summary.js';
-import { DuplicateKeys } from '../import-export/duplicate-keys.js';
-import { getKeyField, shorten } from '../import-export/key-field.js';
-import { type InputOptions, readInput } from '../import-export/read-input.js';
-import { BucketMapper } from '../import-export/bucket-mapper.js';
-import { pluralize } from '../../src/reporting/format.js';
+} from '../import-export/record-format.ts';
+import { ImportLoaders, type Routed, startsValue } from '../import-export/import-loaders.ts';
+import { LastRecords } from '../import-export/last-records.ts';
+import { getMode, MODES, type Mode } from '../restore/mode.ts';
+import { countOutcome, formatOutcomes } from '../restore/summary.ts';
+import { DuplicateKeys } from '../import-export/duplicate-keys.ts';
+import { getKeyField, shorten } from '../import-export/key-field.ts';
+import { type InputOptions, readInput } from '../import-export/read-input.ts';
+import { BucketMapper } from '../import-export/bucket-mapper.ts';
+import { pluralize } from '../../src/reporting/format.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,5 +1,5 @@
-import { COMMIT_FLAGS, type CommandModule } from '../command.js';
-import { updateCounter, COUNTER_TTL } from '../command-helpers/update-counter.js';
+import { COMMIT_FLAGS, type CommandModule } from '../command.ts';
+import { updateCounter, COUNTER_TTL } from '../command-helpers/update-counter.ts';
 
 export const command: CommandModule = {
   usage: {

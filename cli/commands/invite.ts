@@ -1,5 +1,5 @@
-import { MAX_INVITATION_USES } from '../../src/contract/limits.js';
-import { formatLabels, type Labels, parseLabels } from '../../src/model/placement/selectors.js';
+import { MAX_INVITATION_USES } from '../../src/contract/limits.ts';
+import { formatLabels, type Labels, parseLabels } from '../../src/model/placement/selectors.ts';
 import {
   type CommandContext,
   type CommandModule,
@@ -7,12 +7,12 @@ import {
   parseInteger,
   parseTtlOption,
   usageError,
-} from '../command.js';
-import { formatValidity } from '../format/security.js';
-import { formatTable } from '../format/table.js';
-import { formatDuration } from '../format/units.js';
-import { printDiagnostic, printResult } from '../output.js';
-import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
+} from '../command.ts';
+import { formatValidity } from '../format/security.ts';
+import { formatTable } from '../format/table.ts';
+import { formatDuration } from '../format/units.ts';
+import { printDiagnostic, printResult } from '../output.ts';
+import { isLoopbackUrl } from '../../src/model/base/address-checks.ts';
 
 export const command: CommandModule = {
   usage: {

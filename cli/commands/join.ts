@@ -1,9 +1,9 @@
 import { createInterface } from 'node:readline';
-import { isTruncated, isInvitation } from '../../src/protocol/invitation.js';
-import { formatLabels } from '../../src/model/placement/selectors.js';
-import { type CommandModule, getRestArguments } from '../command.js';
-import { printDiagnostic, printResult, formatName } from '../output.js';
-import { command as addPeer } from './add-peer.js';
+import { isTruncated, isInvitation } from '../../src/protocol/invitation.ts';
+import { formatLabels } from '../../src/model/placement/selectors.ts';
+import { type CommandModule, getRestArguments } from '../command.ts';
+import { printDiagnostic, printResult, formatName } from '../output.ts';
+import { command as addPeer } from './add-peer.ts';
 
 /**
  * Matches an invitation whose beginning was cut off. Such text must not be parsed as an address, because the
@@ -29,7 +29,7 @@ export const command: CommandModule = {
     const isFromStdin = argument === '' || argument === '-';
     const mayBeInvitation = words.length > 1 || isInvitation(argument) || INVITATION_FRAGMENT.test(argument);
     if (!isFromStdin && !mayBeInvitation) return addPeer.run(context);
-    const { redeemInvitation } = await import('../security/redeem-invitation.js');
+    const { redeemInvitation } = await import('../security/redeem-invitation.ts');
     const invitation = isFromStdin ? await readInvitation() : argument;
     const merge = context.options['merge'] === true;
     const { joined, remarks } = await redeemInvitation(context.cliSession, invitation, merge);

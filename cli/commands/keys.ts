@@ -1,6 +1,6 @@
-import { CONSISTENCY, LIMIT_FLAG, parseLimitOption, type CommandModule } from '../command.js';
-import { printNames, warnIfPattern } from '../output.js';
-import { listFirstNames } from '../list-pages.js';
+import { CONSISTENCY, LIMIT_FLAG, parseLimitOption, type CommandModule } from '../command.ts';
+import { printNames, warnIfPattern } from '../output.ts';
+import { listFirstNames } from '../list-pages.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,13 +1,13 @@
-import { LockAcquisition } from '../../src/client/locks/lock-acquisition.js';
-import type { LockClient } from '../../src/client/locks/lock-client.js';
-import { LOCK_TTL_MS, lockedError } from '../../src/contract/lock-retry.js';
-import { type CommandModule, getArgument, getRestArguments, parseDurationOption } from '../command.js';
-import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.js';
-import { MAX_GRACE_MS } from '../lock/process-tree.js';
-import type { Invoker } from '../../src/contract/invoker.js';
-import type { GlobalOptions } from '../cli-session.js';
-import type { EndpointPool } from '../../src/client/cluster/endpoint-pool.js';
-import { printDiagnostic } from '../output.js';
+import { LockAcquisition } from '../../src/client/locks/lock-acquisition.ts';
+import type { LockClient } from '../../src/client/locks/lock-client.ts';
+import { LOCK_TTL_MS, lockedError } from '../../src/contract/lock-retry.ts';
+import { type CommandModule, getArgument, getRestArguments, parseDurationOption } from '../command.ts';
+import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.ts';
+import { MAX_GRACE_MS } from '../lock/process-tree.ts';
+import type { Invoker } from '../../src/contract/invoker.ts';
+import type { GlobalOptions } from '../cli-session.ts';
+import type { EndpointPool } from '../../src/client/cluster/endpoint-pool.ts';
+import { printDiagnostic } from '../output.ts';
 
 /** The grace period between SIGTERM and SIGKILL is at most a fifth of the lock's TTL. */
 const GRACE_TTL_DIVISOR = 5;

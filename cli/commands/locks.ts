@@ -1,6 +1,6 @@
-import type { CommandModule } from '../command.js';
-import { printResult } from '../output.js';
-import { formatTable } from '../format/table.js';
+import type { CommandModule } from '../command.ts';
+import { printResult } from '../output.ts';
+import { formatTable } from '../format/table.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,7 +1,7 @@
-import { encodeRaw } from '../../src/contract/key-value-validation.js';
-import { getArgument, type CommandModule } from '../command.js';
-import { print } from '../output.js';
-import { toJsonText } from '../value-text.js';
+import { encodeRaw } from '../../src/contract/key-value-validation.ts';
+import { getArgument, type CommandModule } from '../command.ts';
+import { print } from '../output.ts';
+import { toJsonText } from '../value-text.ts';
 
 export const command: CommandModule = {
   usage: {

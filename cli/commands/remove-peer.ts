@@ -1,6 +1,6 @@
-import { getArgument, type CommandModule } from '../command.js';
-import { formatName, printDiagnostic, printResult } from '../output.js';
-import type { Config } from '../../src/config/config.js';
+import { getArgument, type CommandModule } from '../command.ts';
+import { formatName, printDiagnostic, printResult } from '../output.ts';
+import type { Config } from '../../src/config/config.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,13 +1,13 @@
 import { relative } from 'node:path';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { pluralize } from '../../src/reporting/format.js';
-import { toDiskError } from '../../src/storage/disk-errors.js';
-import type { CommandModule } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { formatName, printResult } from '../output.js';
-import { PROGRAM_NAME } from '../program-name.js';
-import { DirectoryReset } from '../reset/directory-reset.js';
-import { findTargets, type KeptPath } from '../reset/find-targets.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { pluralize } from '../../src/reporting/format.ts';
+import { toDiskError } from '../../src/storage/disk-errors.ts';
+import type { CommandModule } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { formatName, printResult } from '../output.ts';
+import { PROGRAM_NAME } from '../program-name.ts';
+import { DirectoryReset } from '../reset/directory-reset.ts';
+import { findTargets, type KeptPath } from '../reset/find-targets.ts';
 
 /** A data directory can be a home directory. `--json` lists all paths. */
 const MAX_LISTED_PATHS = 20;

@@ -1,17 +1,17 @@
-import { INCONSISTENT_WARNING, listMissing, listOmitted } from '../../src/backup/format/header.js';
-import { readHeader } from '../../src/backup/format/read-backup.js';
-import { openSource } from '../../src/backup/targets/locations.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { toUserName } from '../../src/model/placement/stored-names.js';
-import { type CommandContext, type CommandModule, getArgument, getTextOption } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { formatSeconds } from '../import-export/progress.js';
-import { formatName, printResult, printDiagnostic, warnIfPattern } from '../output.js';
-import { checkBuckets, checkRange, findTarget, waitUntilCaughtUp } from '../restore/check-cluster.js';
-import { getMode, MODES } from '../restore/mode.js';
-import { RestoreJob } from '../restore/restore-job.js';
-import type { RestorePlan } from '../restore/restore-plan.js';
-import { countOutcome, formatReports, summarize } from '../restore/summary.js';
+import { INCONSISTENT_WARNING, listMissing, listOmitted } from '../../src/backup/format/header.ts';
+import { readHeader } from '../../src/backup/format/read-backup.ts';
+import { openSource } from '../../src/backup/targets/locations.ts';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import { toUserName } from '../../src/model/placement/stored-names.ts';
+import { type CommandContext, type CommandModule, getArgument, getTextOption } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { formatSeconds } from '../import-export/progress.ts';
+import { formatName, printResult, printDiagnostic, warnIfPattern } from '../output.ts';
+import { checkBuckets, checkRange, findTarget, waitUntilCaughtUp } from '../restore/check-cluster.ts';
+import { getMode, MODES } from '../restore/mode.ts';
+import { RestoreJob } from '../restore/restore-job.ts';
+import type { RestorePlan } from '../restore/restore-plan.ts';
+import { countOutcome, formatReports, summarize } from '../restore/summary.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,7 +1,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
-import { checkKey, encodeRaw } from '../../src/contract/key-value-validation.js';
-import { RumeurError } from '../../src/model/base/errors.js';
+import { checkKey, encodeRaw } from '../../src/contract/key-value-validation.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
 import {
   type CommandContext,
   type CommandModule,
@@ -14,9 +14,9 @@ import {
   parseContextOption,
   parseTtlOption,
   TTL_FLAG,
-} from '../command.js';
-import { printDiagnostic, printResult } from '../output.js';
-import { toJsonText, stripFinalNewline, type ValueMode } from '../value-text.js';
+} from '../command.ts';
+import { printDiagnostic, printResult } from '../output.ts';
+import { toJsonText, stripFinalNewline, type ValueMode } from '../value-text.ts';
 
 /** Matches text in braces or brackets. */
 const LOOKS_LIKE_JSON = /^\s*[{[].*[}\]]\s*$/s;

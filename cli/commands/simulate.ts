@@ -1,9 +1,9 @@
-import type { CommandModule } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { printResult } from '../output.js';
-import { parseExperimentOptions } from '../simulate/options.js';
-import { formatReport } from '../simulate/report.js';
-import { SimulationProgress } from '../simulate/progress.js';
+import type { CommandModule } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { printResult } from '../output.ts';
+import { parseExperimentOptions } from '../simulate/options.ts';
+import { formatReport } from '../simulate/report.ts';
+import { SimulationProgress } from '../simulate/progress.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -43,7 +43,7 @@ export const command: CommandModule = {
   },
 
   async run({ options, cliSession }) {
-    const { runExperiment } = await import('../../simulator/experiment/experiment.js');
+    const { runExperiment } = await import('../../simulator/experiment/experiment.ts');
     const clock = new SimulationProgress();
     const result = runExperiment(parseExperimentOptions(options), (progress) => clock.update(progress));
     clock.end();

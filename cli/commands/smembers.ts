@@ -1,6 +1,6 @@
-import { CONSISTENCY, getArgument, LIMIT_FLAG, parseLimitOption, type CommandModule } from '../command.js';
-import { printNames } from '../output.js';
-import { listFirstNames } from '../list-pages.js';
+import { CONSISTENCY, getArgument, LIMIT_FLAG, parseLimitOption, type CommandModule } from '../command.ts';
+import { printNames } from '../output.ts';
+import { listFirstNames } from '../list-pages.ts';
 
 export const command: CommandModule = {
   usage: {

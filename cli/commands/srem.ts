@@ -1,5 +1,5 @@
-import type { CommandModule } from '../command.js';
-import { changeSetMembers } from '../command-helpers/change-set-members.js';
+import type { CommandModule } from '../command.ts';
+import { changeSetMembers } from '../command-helpers/change-set-members.ts';
 
 export const command: CommandModule = {
   usage: {

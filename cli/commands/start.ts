@@ -1,17 +1,17 @@
-import { type CommandModule, getTextOption } from '../command.js';
-import { formatFix } from '../format/link-failure.js';
-import { allowHandover, waitForShutdown } from '../shutdown.js';
-import { formatName, printDiagnostic, printResult } from '../output.js';
-import { isSecure } from '../../src/config/security-mode.js';
-import type { CommandLine } from '../../src/node/report-console-login.js';
-import type { CliSession } from '../cli-session.js';
-import { PROGRAM_NAME } from '../program-name.js';
-import type { CopyAnswer } from '../../src/model/copy-answers.js';
-import type { Config } from '../../src/config/config.js';
-import { STOP_DEMO_HINT } from '../../src/model/base/demo-cluster.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { findOtherPeer } from '../find-other-peer.js';
-import { buildLocalUrl } from '../target-peer.js';
+import { type CommandModule, getTextOption } from '../command.ts';
+import { formatFix } from '../format/link-failure.ts';
+import { allowHandover, waitForShutdown } from '../shutdown.ts';
+import { formatName, printDiagnostic, printResult } from '../output.ts';
+import { isSecure } from '../../src/config/security-mode.ts';
+import type { CommandLine } from '../../src/node/report-console-login.ts';
+import type { CliSession } from '../cli-session.ts';
+import { PROGRAM_NAME } from '../program-name.ts';
+import type { CopyAnswer } from '../../src/model/copy-answers.ts';
+import type { Config } from '../../src/config/config.ts';
+import { STOP_DEMO_HINT } from '../../src/model/base/demo-cluster.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { findOtherPeer } from '../find-other-peer.ts';
+import { buildLocalUrl } from '../target-peer.ts';
 
 /** Another kind of program may have the port, and never answer. */
 const PORT_PROBE_MS = 2_000;
@@ -55,13 +55,13 @@ export const command: CommandModule = {
     // Listen for signals first, because Ctrl-C may arrive while the peer is still opening.
     const stopped = waitForShutdown();
     // Import lazily: the help needs none of these modules, and config errors are reported sooner.
-    const { EnvironmentOverrides } = await import('../config-on-demand.js');
+    const { EnvironmentOverrides } = await import('../config-on-demand.ts');
     for (const warning of new EnvironmentOverrides(process.env, { isOnlySource: false }).warnings) {
       printDiagnostic(`warning: ${warning}`);
     }
     const config = await cliSession.config();
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
-    const { leaveRoomForBuffers, Peer, setFixFormat } = await import('../start/on-demand.js');
+    const { leaveRoomForBuffers, Peer, setFixFormat } = await import('../start/on-demand.ts');
     setFixFormat((fix) => formatFix(fix, cliSession.self));
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
@@ -77,7 +77,7 @@ export const command: CommandModule = {
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;
     if (isSecure(config)) {
-      const { logStartupBanner } = await import('../start/secure-on-demand.js');
+      const { logStartupBanner } = await import('../start/secure-on-demand.ts');
       await logStartupBanner(config, peer.port, cliSession.self);
     } else if (!config.log.writes) {
       await suggestWriteLog(config);
@@ -93,7 +93,7 @@ export const command: CommandModule = {
 /** Replaces the hint of a failed start if another peer has the port. */
 async function blameOtherPeer(error: unknown, { name, host, port }: Config): Promise<unknown> {
   if (!(error instanceof RumeurError) || error.code !== 'IN_USE' || port === 0) return error;
-  const { openConnection } = await import('../connection.js');
+  const { openConnection } = await import('../connection.ts');
   const connection = await openConnection(buildLocalUrl(host, port), PORT_PROBE_MS).catch(() => undefined);
   if (!connection) return error;
   const other = await findOtherPeer(connection, name);
@@ -105,12 +105,12 @@ async function blameOtherPeer(error: unknown, { name, host, port }: Config): Pro
 }
 
 async function describeCommandLine({ configArgument }: CliSession, config: Config): Promise<CommandLine> {
-  const { findLoginCommand } = await import('../start/secure-on-demand.js');
+  const { findLoginCommand } = await import('../start/secure-on-demand.ts');
   return { program: PROGRAM_NAME, loginCommand: await findLoginCommand(configArgument, config) };
 }
 
 async function suggestWriteLog({ name, log }: Config): Promise<void> {
-  const { createLogger } = await import('../start/on-demand.js');
+  const { createLogger } = await import('../start/on-demand.ts');
   const logger = await createLogger(name, log);
   logger.info('to see each write here, add "log": { "writes": true } to the config');
 }

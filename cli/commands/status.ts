@@ -1,24 +1,24 @@
-import { pc } from '../format/colors.js';
-import { listConnectorProblems } from '../../src/reporting/health/connector-checks.js';
-import { getSeverity } from '../../src/reporting/health/health-finding.js';
-import { formatLabels } from '../../src/model/placement/selectors.js';
-import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
-import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.js';
-import { type CommandModule, usageError } from '../command.js';
-import { formatDuration, formatKeyCount, formatSize } from '../format/units.js';
-import { formatGossipStats } from '../format/gossip-stats.js';
-import { formatFix } from '../format/link-failure.js';
-import { formatLeader } from '../format/leader-status.js';
-import { formatLatencyTable } from '../format/latency.js';
-import { formatFailure, formatPlacementLines, formatWarning } from '../format/placement.js';
-import { printResult, formatName } from '../output.js';
-import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.js';
-import { formatTable } from '../format/table.js';
-import { formatSecurityStatus } from '../format/security.js';
-import { formatNumber, pluralize } from '../../src/reporting/format.js';
-import { chooseShownUrl } from '../../src/model/base/address-checks.js';
-import { describeAbsentPeer } from '../../src/model/base/absent-peer-hints.js';
+import { pc } from '../format/colors.ts';
+import { listConnectorProblems } from '../../src/reporting/health/connector-checks.ts';
+import { getSeverity } from '../../src/reporting/health/health-finding.ts';
+import { formatLabels } from '../../src/model/placement/selectors.ts';
+import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/status.ts';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.ts';
+import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.ts';
+import { type CommandModule, usageError } from '../command.ts';
+import { formatDuration, formatKeyCount, formatSize } from '../format/units.ts';
+import { formatGossipStats } from '../format/gossip-stats.ts';
+import { formatFix } from '../format/link-failure.ts';
+import { formatLeader } from '../format/leader-status.ts';
+import { formatLatencyTable } from '../format/latency.ts';
+import { formatFailure, formatPlacementLines, formatWarning } from '../format/placement.ts';
+import { printResult, formatName } from '../output.ts';
+import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.ts';
+import { formatTable } from '../format/table.ts';
+import { formatSecurityStatus } from '../format/security.ts';
+import { formatNumber, pluralize } from '../../src/reporting/format.ts';
+import { chooseShownUrl } from '../../src/model/base/address-checks.ts';
+import { describeAbsentPeer } from '../../src/model/base/absent-peer-hints.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -46,7 +46,7 @@ export const command: CommandModule = {
     }
     const client = await cliSession.connect();
     if (isCluster) {
-      const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.js');
+      const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.ts');
       const cluster = await fetchClusterStatus(client);
       await printResult(cliSession, cluster, () =>
         formatFix(formatClusterStatus(cluster), cliSession.command),

@@ -1,7 +1,7 @@
-import { getArgument, type CommandModule } from '../command.js';
-import { printStream } from '../print-stream.js';
-import { printDiagnostic, formatName } from '../output.js';
-import { isBinaryText, sizeOfBytes } from '../../src/model/base/stored-value.js';
+import { getArgument, type CommandModule } from '../command.ts';
+import { printStream } from '../print-stream.ts';
+import { printDiagnostic, formatName } from '../output.ts';
+import { isBinaryText, sizeOfBytes } from '../../src/model/base/stored-value.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,19 +1,19 @@
 import { open, rm } from 'node:fs/promises';
-import type { NewToken, TokenInfo } from '../../src/contract/schemas/lock-and-admin-replies.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/model/security/grant.js';
-import { getErrorCode } from '../../src/storage/disk-errors.js';
+import type { NewToken, TokenInfo } from '../../src/contract/schemas/lock-and-admin-replies.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/model/security/grant.ts';
+import { getErrorCode } from '../../src/storage/disk-errors.ts';
 import {
   type CommandContext,
   type CommandModule,
   getTextOption,
   parseTtlOption,
   usageError,
-} from '../command.js';
-import { printDiagnostic, printResult } from '../output.js';
-import { formatTable } from '../format/table.js';
-import { formatExpiry, formatValidity } from '../format/security.js';
-import { ignoreUndeletable } from '../../src/storage/optional-file-features.js';
+} from '../command.ts';
+import { printDiagnostic, printResult } from '../output.ts';
+import { formatTable } from '../format/table.ts';
+import { formatExpiry, formatValidity } from '../format/security.ts';
+import { ignoreUndeletable } from '../../src/storage/optional-file-features.ts';
 
 const OWNER_ONLY_MODE = 0o600;
 

@@ -1,6 +1,6 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import { type CommandModule, getArgument, parseTtlOption, TTL_FLAG } from '../command.js';
-import { print } from '../output.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { type CommandModule, getArgument, parseTtlOption, TTL_FLAG } from '../command.ts';
+import { print } from '../output.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -1,10 +1,10 @@
-import { isKnownTarget } from '../../src/reporting/health/bucket-checks.js';
-import { getNamesById } from '../../src/reporting/health/peer-conditions.js';
-import type { ClusterStatus, Trace } from '../../src/contract/schemas/diagnostics.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { type CommandModule, getArgument } from '../command.js';
-import { printResult } from '../output.js';
-import { formatTable } from '../format/table.js';
+import { isKnownTarget } from '../../src/reporting/health/bucket-checks.ts';
+import { getNamesById } from '../../src/reporting/health/peer-conditions.ts';
+import type { ClusterStatus, Trace } from '../../src/contract/schemas/diagnostics.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { type CommandModule, getArgument } from '../command.ts';
+import { printResult } from '../output.ts';
+import { formatTable } from '../format/table.ts';
 
 export const command: CommandModule = {
   usage: {

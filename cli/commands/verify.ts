@@ -1,9 +1,9 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { CommandModule } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { printResult } from '../output.js';
-import type { CliSession } from '../cli-session.js';
-import { comparePeers, formatComparisons } from '../verify/compare-peers.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { CommandModule } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { printResult } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
+import { comparePeers, formatComparisons } from '../verify/compare-peers.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -30,7 +30,7 @@ async function verifyStore(cliSession: CliSession, peer: string | undefined): Pr
     const hint = 'use only one of them';
     throw new RumeurError('ARGUMENT_INVALID', `cannot use both --store and a peer (${peer})`, { hint });
   }
-  const { checkStore, formatStoreReport } = await import('../verify/check-store.js');
+  const { checkStore, formatStoreReport } = await import('../verify/check-store.ts');
   const report = await checkStore(cliSession);
   const isSound = report.problems.length === 0;
   await printResult(cliSession, { sound: isSound, ...report }, () => formatStoreReport(report));

@@ -1,8 +1,8 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import { type CommandModule, getRestArguments } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { formatRecoveryPlan, formatRecoveryResult, formatVoters } from '../format/leader-status.js';
-import { printResult } from '../output.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { type CommandModule, getRestArguments } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { formatRecoveryPlan, formatRecoveryResult, formatVoters } from '../format/leader-status.ts';
+import { printResult } from '../output.ts';
 
 export const command: CommandModule = {
   usage: {

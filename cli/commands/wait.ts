@@ -1,14 +1,14 @@
-import type { NotReady, Status } from '../../src/contract/schemas/status.js';
-import type { RumeurError } from '../../src/model/base/errors.js';
-import { pollUntil } from '../../src/contract/poll-until.js';
-import { createWaitError, explainSyncFailure } from '../../src/contract/wait-errors.js';
-import type { Connection } from '../../src/client/connection.js';
-import type { CommandModule } from '../command.js';
-import { printDiagnostic, printResult } from '../output.js';
-import type { CliSession } from '../cli-session.js';
-import { retry } from '../../src/contract/retry.js';
-import { usageError } from '../command.js';
-import { REPLY_MS } from '../reply-time.js';
+import type { NotReady, Status } from '../../src/contract/schemas/status.ts';
+import type { RumeurError } from '../../src/model/base/errors.ts';
+import { pollUntil } from '../../src/contract/poll-until.ts';
+import { createWaitError, explainSyncFailure } from '../../src/contract/wait-errors.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import type { CommandModule } from '../command.ts';
+import { printDiagnostic, printResult } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
+import { retry } from '../../src/contract/retry.ts';
+import { usageError } from '../command.ts';
+import { REPLY_MS } from '../reply-time.ts';
 
 /** Delay between two attempts to connect, or two checks of the readiness. */
 const PAUSE_MS = 200;

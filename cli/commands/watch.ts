@@ -1,9 +1,9 @@
-import { printStream } from '../print-stream.js';
-import { getTextOption, type CommandModule } from '../command.js';
-import { printDiagnostic, warnIfPattern, formatName, writeOutput } from '../output.js';
-import { JsonText, renderJson } from '../../src/contract/value-codec.js';
-import type { ItemOf } from '../../src/contract/operations/operation-map.js';
-import { isBinaryText, sizeOfBytes } from '../../src/model/base/stored-value.js';
+import { printStream } from '../print-stream.ts';
+import { getTextOption, type CommandModule } from '../command.ts';
+import { printDiagnostic, warnIfPattern, formatName, writeOutput } from '../output.ts';
+import { JsonText, renderJson } from '../../src/contract/value-codec.ts';
+import type { ItemOf } from '../../src/contract/operations/operation-map.ts';
+import { isBinaryText, sizeOfBytes } from '../../src/model/base/stored-value.ts';
 
 export const command: CommandModule = {
   usage: {

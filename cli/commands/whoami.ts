@@ -1,6 +1,6 @@
-import type { CommandModule } from '../command.js';
-import { printResult, formatName } from '../output.js';
-import { formatValidity } from '../format/security.js';
+import type { CommandModule } from '../command.ts';
+import { printResult, formatName } from '../output.ts';
+import { formatValidity } from '../format/security.ts';
 
 export const command: CommandModule = {
   usage: {

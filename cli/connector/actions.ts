@@ -1,19 +1,19 @@
 /** The actions of the `connector` command. They use `rumeur/connectors` through the library's client. */
 import { hostname } from 'node:os';
-import { pluralize } from '../../src/reporting/format.js';
-import { CONNECTOR_COLUMNS } from '../../src/reporting/health/connector-checks.js';
-import { loadConnectors } from '../../src/config/load-config.js';
-import * as connectors from '../../src/connectors/index.js';
-import type { Database } from '../../src/contract/database.js';
-import { formatWriteError } from '../../src/contract/types/health.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { usageError } from '../command.js';
-import { EXIT } from '../exit-codes.js';
-import { formatTable } from '../format/table.js';
-import { TerminalLine } from '../import-export/progress.js';
-import { escapeControlCharacters, formatName, print, printResult, printDiagnostic } from '../output.js';
-import type { CliSession } from '../cli-session.js';
-import { waitForShutdown } from '../shutdown.js';
+import { pluralize } from '../../src/reporting/format.ts';
+import { CONNECTOR_COLUMNS } from '../../src/reporting/health/connector-checks.ts';
+import { loadConnectors } from '../../src/config/load-config.ts';
+import * as connectors from '../../src/connectors/index.ts';
+import type { Database } from '../../src/contract/database.ts';
+import { formatWriteError } from '../../src/contract/types/health.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { usageError } from '../command.ts';
+import { EXIT } from '../exit-codes.ts';
+import { formatTable } from '../format/table.ts';
+import { TerminalLine } from '../import-export/progress.ts';
+import { escapeControlCharacters, formatName, print, printResult, printDiagnostic } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
+import { waitForShutdown } from '../shutdown.ts';
 
 /** Without `--json`, `status` prints at most this many dead letters of each connector. */
 const MAX_PRINTED_DEAD_LETTERS = 20;

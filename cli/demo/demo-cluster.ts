@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { printDiagnostic } from '../output.js';
-import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
-import { pollUntil } from '../../src/contract/poll-until.js';
-import { DemoProcess, type ProcessOptions } from './demo-process.js';
-import { isUndeletable } from '../../src/storage/optional-file-features.js';
+import { printDiagnostic } from '../output.ts';
+import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.ts';
+import { pollUntil } from '../../src/contract/poll-until.ts';
+import { DemoProcess, type ProcessOptions } from './demo-process.ts';
+import { isUndeletable } from '../../src/storage/optional-file-features.ts';
 
 const POLL_MS = 50;
 

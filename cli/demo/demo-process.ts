@@ -1,15 +1,15 @@
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { pc } from '../format/colors.js';
-import { PACKAGE_ROOT } from '../target-peer.js';
+import { pc } from '../format/colors.ts';
+import { PACKAGE_ROOT } from '../target-peer.ts';
 import {
   parseReadyLine,
   PeerProcess,
   type PeerProcessOptions,
   type ProcessExit,
   type ReadyPeer,
-} from './peer-process.js';
+} from './peer-process.ts';
 
 /** How long `stop` waits before it sends SIGKILL. A peer exits by itself within 9 seconds. */
 const STOP_TIMEOUT_MS = 10_000;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { DemoCluster } from './demo-cluster.js';
-import { formatLogLine } from './demo-process.js';
+import type { DemoCluster } from './demo-cluster.ts';
+import { formatLogLine } from './demo-process.ts';
 
 const LEADER_CHANGE = /"(elected|stepped-down|leader-discovered)"/;
 const ERROR_OR_FATAL = /"level":(50|60)/;

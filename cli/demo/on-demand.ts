@@ -1,5 +1,5 @@
 /** The demos. They share one chunk, which `demo` loads when it runs one of them. */
-export { runInteractiveLeaderDemo } from './interactive-leader-demo.js';
-export { runPlayground } from './playground/run-playground.js';
-export { runRecoveryScenario } from './recovery/scenario.js';
-export { runPeersFromConfigs } from './run-peers-from-configs.js';
+export { runInteractiveLeaderDemo } from './interactive-leader-demo.ts';
+export { runPlayground } from './playground/run-playground.ts';
+export { runRecoveryScenario } from './recovery/scenario.ts';
+export { runPeersFromConfigs } from './run-peers-from-configs.ts';

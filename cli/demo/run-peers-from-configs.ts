@@ -1,11 +1,11 @@
-import { toRumeurError } from '../../src/model/base/errors.js';
-import { openConnection } from '../connection.js';
-import { pc } from '../format/colors.js';
-import { formatError, printDiagnostic } from '../output.js';
-import { PROGRAM_NAME } from '../program-name.js';
-import { findConfig } from '../target-peer.js';
-import type { DemoCluster } from './demo-cluster.js';
-import { formatLogLine } from './demo-process.js';
+import { toRumeurError } from '../../src/model/base/errors.ts';
+import { openConnection } from '../connection.ts';
+import { pc } from '../format/colors.ts';
+import { formatError, printDiagnostic } from '../output.ts';
+import { PROGRAM_NAME } from '../program-name.ts';
+import { findConfig } from '../target-peer.ts';
+import type { DemoCluster } from './demo-cluster.ts';
+import { formatLogLine } from './demo-process.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const FOLDER_OR_EXTENSION = /^.*[/\\]|\.json$/gi;

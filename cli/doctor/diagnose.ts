@@ -1,35 +1,35 @@
 /** The checks of `doctor`. Each is a pure function from facts to findings. */
-import { formatList } from '../../src/reporting/format.js';
-import { listBucketWarnings } from '../../src/reporting/health/bucket-checks.js';
-import { listConnectorProblems } from '../../src/reporting/health/connector-checks.js';
-import { runHealthCheck } from '../../src/reporting/health/health-checks.js';
-import { listNearLimits } from '../../src/reporting/health/limit-checks.js';
-import { listNames, listRespondingPeers } from '../../src/reporting/health/peer-conditions.js';
-import { allowsUnauthenticated, isSecure } from '../../src/config/security-mode.js';
-import type { BucketWarning } from '../../src/contract/schemas/buckets.js';
-import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
-import { isBackupOverdue } from '../../src/contract/types/health.js';
-import { isLoopbackHost, isLoopbackUrl } from '../../src/model/base/address-checks.js';
+import { formatList } from '../../src/reporting/format.ts';
+import { listBucketWarnings } from '../../src/reporting/health/bucket-checks.ts';
+import { listConnectorProblems } from '../../src/reporting/health/connector-checks.ts';
+import { runHealthCheck } from '../../src/reporting/health/health-checks.ts';
+import { listNearLimits } from '../../src/reporting/health/limit-checks.ts';
+import { listNames, listRespondingPeers } from '../../src/reporting/health/peer-conditions.ts';
+import { allowsUnauthenticated, isSecure } from '../../src/config/security-mode.ts';
+import type { BucketWarning } from '../../src/contract/schemas/buckets.ts';
+import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
+import type { PeerInfo, Status } from '../../src/contract/schemas/status.ts';
+import { isBackupOverdue } from '../../src/contract/types/health.ts';
+import { isLoopbackHost, isLoopbackUrl } from '../../src/model/base/address-checks.ts';
 import {
   DNS_FIX,
   explainLinkFailure,
   isRefusal,
   type LinkFailure,
-} from '../../src/model/links/link-failure.js';
-import type { DiskCheckup } from '../../src/services/diagnostics/measure-disk.js';
-import { formatFix } from '../format/link-failure.js';
-import { EXPIRY_WARNING_MS } from '../format/security.js';
-import { formatDuration, formatSize } from '../format/units.js';
-import { buildLocalUrl } from '../target-peer.js';
-import { CHECKS, type CheckName, type Finding, type ProblemCode, report, skip } from './findings.js';
-import type { DnsEntry, Facts, RunningFacts } from './gather-facts.js';
-import { HEALTH_FIXES } from '../../src/reporting/health/health-fixes.js';
+} from '../../src/model/links/link-failure.ts';
+import type { DiskCheckup } from '../../src/services/diagnostics/measure-disk.ts';
+import { formatFix } from '../format/link-failure.ts';
+import { EXPIRY_WARNING_MS } from '../format/security.ts';
+import { formatDuration, formatSize } from '../format/units.ts';
+import { buildLocalUrl } from '../target-peer.ts';
+import { CHECKS, type CheckName, type Finding, type ProblemCode, report, skip } from './findings.ts';
+import type { DnsEntry, Facts, RunningFacts } from './gather-facts.ts';
+import { HEALTH_FIXES } from '../../src/reporting/health/health-fixes.ts';
 import {
   checkFlushTime,
   listSpeedProblems,
   type SpeedProblem,
-} from '../../src/reporting/health/speed-checks.js';
+} from '../../src/reporting/health/speed-checks.ts';
 
 /** The minimum free space. A store that is larger than this needs as much free space as it uses. */
 const MIN_FREE_BYTES = 128 * 2 ** 20;

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { isLoopbackHost, isLoopbackUrl } from '../../src/model/base/address-checks.js';
-import type { LinkFailure } from '../../src/model/links/link-failure.js';
-import { isSecure } from '../../src/config/security-mode.js';
-import type { CliSession } from '../cli-session.js';
-import { PROGRAM_NAME } from '../program-name.js';
-import { PACKAGE_ROOT } from '../target-peer.js';
+import { isLoopbackHost, isLoopbackUrl } from '../../src/model/base/address-checks.ts';
+import type { LinkFailure } from '../../src/model/links/link-failure.ts';
+import { isSecure } from '../../src/config/security-mode.ts';
+import type { CliSession } from '../cli-session.ts';
+import { PROGRAM_NAME } from '../program-name.ts';
+import { PACKAGE_ROOT } from '../target-peer.ts';
 
 const JOIN = `${PROGRAM_NAME} join`;
 const START = `${PROGRAM_NAME} start`;

@@ -1,4 +1,4 @@
-import { formatNumber, pluralize } from '../../src/reporting/format.js';
+import { formatNumber, pluralize } from '../../src/reporting/format.ts';
 
 function formatBytes(bytes: number): string {
   if (bytes < 1024) return `${bytes} B`;

@@ -1,9 +1,9 @@
-import { formatNumber } from '../../src/reporting/format.js';
-import type { LatencyStats, Percentiles } from '../../src/contract/schemas/status.js';
-import { pc } from './colors.js';
-import { formatDuration } from './units.js';
-import { type TableCell, formatTable } from './table.js';
-import { MINUTE_MS } from '../../src/model/base/time-units.js';
+import { formatNumber } from '../../src/reporting/format.ts';
+import type { LatencyStats, Percentiles } from '../../src/contract/schemas/status.ts';
+import { pc } from './colors.ts';
+import { formatDuration } from './units.ts';
+import { type TableCell, formatTable } from './table.ts';
+import { MINUTE_MS } from '../../src/model/base/time-units.ts';
 
 /** A basis point is a hundredth of a percent. */
 const BASIS_POINTS = 10_000;

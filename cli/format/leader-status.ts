@@ -3,11 +3,11 @@ import type {
   PendingTransactionSummary,
   QuorumRecoveryResult,
   VoterInfo,
-} from '../../src/model/consensus/leadership.js';
-import { pc } from './colors.js';
-import { formatName } from '../output.js';
-import { formatTable } from './table.js';
-import { formatDuration } from './units.js';
+} from '../../src/model/consensus/leadership.ts';
+import { pc } from './colors.ts';
+import { formatName } from '../output.ts';
+import { formatTable } from './table.ts';
+import { formatDuration } from './units.ts';
 
 const formatNames = (names: readonly string[]): string => names.map(formatName).join(', ');
 

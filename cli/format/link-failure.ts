@@ -1,6 +1,6 @@
-import type { LinkFailure } from '../../src/model/links/link-failure.js';
-import { formatName } from '../output.js';
-import { PROGRAM_NAME } from '../program-name.js';
+import type { LinkFailure } from '../../src/model/links/link-failure.ts';
+import { formatName } from '../output.ts';
+import { PROGRAM_NAME } from '../program-name.ts';
 
 /**
  * Rewrites the commands in a fix as the user would type them.

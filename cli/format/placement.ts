@@ -1,19 +1,19 @@
-import { formatList } from '../../src/reporting/format.js';
+import { formatList } from '../../src/reporting/format.ts';
 import {
   describePlacement,
   describeProgress,
   listHolderRows,
-} from '../../src/reporting/describe-placement.js';
-import type { BucketDetails, BucketWarning } from '../../src/contract/schemas/buckets.js';
-import type { WriteError } from '../../src/contract/schemas/shared-reply-fields.js';
-import type { Status } from '../../src/contract/schemas/status.js';
-import { formatWriteError, toWriteError } from '../../src/contract/types/health.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { createConflictError } from '../../src/model/placement/conflict-error.js';
-import { toQualifiedName } from '../../src/model/placement/stored-names.js';
-import { formatName } from '../output.js';
-import { pc } from './colors.js';
-import { formatTable } from './table.js';
+} from '../../src/reporting/describe-placement.ts';
+import type { BucketDetails, BucketWarning } from '../../src/contract/schemas/buckets.ts';
+import type { WriteError } from '../../src/contract/schemas/shared-reply-fields.ts';
+import type { Status } from '../../src/contract/schemas/status.ts';
+import { formatWriteError, toWriteError } from '../../src/contract/types/health.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { createConflictError } from '../../src/model/placement/conflict-error.ts';
+import { toQualifiedName } from '../../src/model/placement/stored-names.ts';
+import { formatName } from '../output.ts';
+import { pc } from './colors.ts';
+import { formatTable } from './table.ts';
 
 /** Formats a write error of a bucket. A conflict or a missing copy also makes reads fail. */
 export function formatFailure(error: WriteError): string {

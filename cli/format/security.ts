@@ -1,9 +1,9 @@
-import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
-import { isRefusal } from '../../src/model/links/link-failure.js';
-import { pc } from './colors.js';
-import { formatDuration } from './units.js';
-import { formatName } from '../output.js';
-import { DAY_MS } from '../../src/model/base/time-units.js';
+import type { PeerInfo, Status } from '../../src/contract/schemas/status.ts';
+import { isRefusal } from '../../src/model/links/link-failure.ts';
+import { pc } from './colors.ts';
+import { formatDuration } from './units.ts';
+import { formatName } from '../output.ts';
+import { DAY_MS } from '../../src/model/base/time-units.ts';
 
 /** Warn when the certificate expires within two weeks. Automatic renewal normally replaces it before then. */
 export const EXPIRY_WARNING_MS = 14 * DAY_MS;

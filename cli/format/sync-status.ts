@@ -1,9 +1,9 @@
-import type { BucketLag, PeerSync, Status } from '../../src/contract/schemas/status.js';
-import { CATALOG_BUCKET, TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.js';
-import { pc } from './colors.js';
-import { formatDuration } from './units.js';
-import { type TableCell, formatPeerState, formatTable } from './table.js';
-import { formatNumber, pluralize } from '../../src/reporting/format.js';
+import type { BucketLag, PeerSync, Status } from '../../src/contract/schemas/status.ts';
+import { CATALOG_BUCKET, TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.ts';
+import { pc } from './colors.ts';
+import { formatDuration } from './units.ts';
+import { type TableCell, formatPeerState, formatTable } from './table.ts';
+import { formatNumber, pluralize } from '../../src/reporting/format.ts';
 
 /** Formats whether the peers are in sync, and how many are connected. */
 export function formatSyncSummary(status: Status): string {

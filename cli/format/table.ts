@@ -1,7 +1,7 @@
 import Table from 'cli-table3';
-import { pc } from './colors.js';
-import type { PeerState } from '../../src/contract/schemas/status.js';
-import { formatName } from '../output.js';
+import { pc } from './colors.ts';
+import type { PeerState } from '../../src/contract/schemas/status.ts';
+import { formatName } from '../output.ts';
 
 const BORDERLESS = Object.fromEntries(
   'top,top-mid,top-left,top-right,bottom,bottom-mid,bottom-left,bottom-right,left,left-mid,mid,mid-mid,right,right-mid'

@@ -1,7 +1,7 @@
-import type { BucketInfo } from '../../src/contract/schemas/status.js';
-import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../src/model/base/time-units.js';
-import { countsMembers } from '../../src/model/policies/policy.js';
-import { pluralize, formatNumber } from '../../src/reporting/format.js';
+import type { BucketInfo } from '../../src/contract/schemas/status.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../src/model/base/time-units.ts';
+import { countsMembers } from '../../src/model/policies/policy.ts';
+import { pluralize, formatNumber } from '../../src/reporting/format.ts';
 
 const DURATION_UNITS: Readonly<Record<string, number>> = {
   ms: 1,

@@ -1,9 +1,9 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import { printDiagnostic } from '../output.js';
-import type { BucketSummaries } from './list-buckets.js';
-import type { CompletenessCheck } from './completeness-check.js';
-import type { ImportRecord } from './record-format.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.ts';
+import { printDiagnostic } from '../output.ts';
+import type { BucketSummaries } from './list-buckets.ts';
+import type { CompletenessCheck } from './completeness-check.ts';
+import type { ImportRecord } from './record-format.ts';
 
 /** The `--from-bucket` and `--bucket` options of an import. */
 interface BucketMapping {

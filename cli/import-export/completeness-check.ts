@@ -1,6 +1,6 @@
-import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import { createIncompleteError, isManifest, type ExportManifest, type BucketPolicies } from './manifest.js';
-import { isInvalidRecord, type ParsedRecord } from './record-format.js';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.ts';
+import { createIncompleteError, isManifest, type ExportManifest, type BucketPolicies } from './manifest.ts';
+import { isInvalidRecord, type ParsedRecord } from './record-format.ts';
 
 /**
  * Detects truncated exports by comparing the number of records with the count in each trailer. Also records

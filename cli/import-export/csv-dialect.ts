@@ -1,8 +1,8 @@
 /** Detects how a CSV or TSV file separates and quotes its fields, and splits its text into rows. */
 import Papa from 'papaparse';
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { FileFormat } from './files.js';
-import { shorten } from './key-field.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { FileFormat } from './files.ts';
+import { shorten } from './key-field.ts';
 
 /** With `csv`, quotes enclose a field, as in RFC 4180. With `none`, a quote is an ordinary character. */
 export const QUOTINGS = ['csv', 'none'] as const;

@@ -1,7 +1,7 @@
 import { StringDecoder } from 'node:string_decoder';
-import type { ValueLimits } from '../../src/contract/key-value-validation.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { pluralize } from '../../src/reporting/format.js';
+import type { ValueLimits } from '../../src/contract/key-value-validation.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { pluralize } from '../../src/reporting/format.ts';
 import {
   BYTE_ORDER_MARK,
   type DialectOptions,
@@ -13,10 +13,10 @@ import {
   type Quoting,
   type Row,
   splitRows,
-} from './csv-dialect.js';
-import { NOT_UTF_8, Utf8Validator } from './encodings.js';
-import type { KeyField } from './key-field.js';
-import { type ParsedRecord, validateRecord } from './record-format.js';
+} from './csv-dialect.ts';
+import { NOT_UTF_8, Utf8Validator } from './encodings.ts';
+import type { KeyField } from './key-field.ts';
+import { type ParsedRecord, validateRecord } from './record-format.ts';
 
 /** Limits the work for an unclosed quote, because each chunk parses the unfinished row again. */
 const MAX_ROW_LENGTH = 16 * 2 ** 20;

@@ -1,4 +1,4 @@
-import { KeySorter } from '../bulk-load/key-sorter.js';
+import { KeySorter } from '../bulk-load/key-sorter.ts';
 
 /** Line numbers have this many digits, so that their texts sort in numeric order. */
 const LINE_DIGITS = 12;

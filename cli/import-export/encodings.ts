@@ -1,7 +1,7 @@
 /** Converts input to UTF-8, which the readers of all formats expect. */
 import { isAscii } from 'node:buffer';
 import { TextDecoder } from 'node:util';
-import { RumeurError } from '../../src/model/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
 
 export const UTF_8 = 'utf-8';
 export const NOT_UTF_8 = 'not UTF-8: name the encoding, for example with --encoding windows-1252';

@@ -1,10 +1,10 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import type { Connection } from '../../src/client/connection.js';
-import { formatHeader, formatTrailer, type BucketPolicies } from './manifest.js';
-import { formatRecord, removeLineBreaks } from './record-format.js';
-import type { EntriesRow, OptionsOf } from '../../src/contract/operations/operation-map.js';
-import { listPages } from '../list-pages.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import { formatHeader, formatTrailer, type BucketPolicies } from './manifest.ts';
+import { formatRecord, removeLineBreaks } from './record-format.ts';
+import type { EntriesRow, OptionsOf } from '../../src/contract/operations/operation-map.ts';
+import { listPages } from '../list-pages.ts';
 
 /** Selects the buckets and keys of an export. */
 export interface ExportSelection {

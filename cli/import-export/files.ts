@@ -3,9 +3,9 @@ import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { fileError } from '../../src/backup/targets/atomic-file.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { ignoreUndeletable } from '../../src/storage/optional-file-features.js';
+import { fileError } from '../../src/backup/targets/atomic-file.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { ignoreUndeletable } from '../../src/storage/optional-file-features.ts';
 
 export const FORMATS = ['ndjson', 'json', 'csv', 'tsv'] as const;
 export type FileFormat = (typeof FORMATS)[number];

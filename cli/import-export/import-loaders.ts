@@ -1,13 +1,13 @@
-import type { Connection } from '../../src/client/connection.js';
-import type { RestoreReport } from '../../src/contract/types/restore.js';
-import { getOrCreate } from '../../src/model/base/collections.js';
-import type { RumeurError } from '../../src/model/base/errors.js';
-import { BulkLoader } from '../bulk-load/bulk-loader.js';
-import type { CallPipeline } from '../bulk-load/call-pipeline.js';
-import { countOutcome } from '../restore/summary.js';
-import { createImportPipeline, ImportWriter } from './import-writer.js';
-import { MissingKeyWriter, type WholeKey } from './missing-key-writer.js';
-import type { ImportRecord } from './record-format.js';
+import type { Connection } from '../../src/client/connection.ts';
+import type { RestoreReport } from '../../src/contract/types/restore.ts';
+import { getOrCreate } from '../../src/model/base/collections.ts';
+import type { RumeurError } from '../../src/model/base/errors.ts';
+import { BulkLoader } from '../bulk-load/bulk-loader.ts';
+import type { CallPipeline } from '../bulk-load/call-pipeline.ts';
+import { countOutcome } from '../restore/summary.ts';
+import { createImportPipeline, ImportWriter } from './import-writer.ts';
+import { MissingKeyWriter, type WholeKey } from './missing-key-writer.ts';
+import type { ImportRecord } from './record-format.ts';
 
 /** A valid record, and its target bucket. */
 export interface Routed {

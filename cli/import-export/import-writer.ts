@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate } from '../../src/model/base/collections.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { findShard } from '../../src/model/base/find-shard.js';
-import { contextToText } from '../../src/model/policies/client-causal-context.js';
-import { STAMP_ZERO } from '../../src/model/timestamp.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
-import type { Connection } from '../../src/client/connection.js';
-import type { ImportRecord } from './record-format.js';
-import type { BulkWriter } from '../bulk-load/bulk-loader.js';
-import { CallPipeline } from '../bulk-load/call-pipeline.js';
+import { getOrCreate } from '../../src/model/base/collections.ts';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import { findShard } from '../../src/model/base/find-shard.ts';
+import { contextToText } from '../../src/model/policies/client-causal-context.ts';
+import { STAMP_ZERO } from '../../src/model/timestamp.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import type { ImportRecord } from './record-format.ts';
+import type { BulkWriter } from '../bulk-load/bulk-loader.ts';
+import { CallPipeline } from '../bulk-load/call-pipeline.ts';
 
 /** How much of an invalid value an error message quotes. */
 const MAX_QUOTED_CHARACTERS = 60;

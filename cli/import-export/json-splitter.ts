@@ -1,6 +1,6 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { NOT_UTF_8 } from './encodings.js';
-import { type InputLine, MAX_LINE_BYTES } from './line-splitter.js';
+import { NOT_UTF_8 } from './encodings.ts';
+import { type InputLine, MAX_LINE_BYTES } from './line-splitter.ts';
 
 const toByte = (character: string): number => character.charCodeAt(0);
 const QUOTE = toByte('"');

@@ -1,10 +1,10 @@
 /** Files of plain records, such as CSV rows. A whole record is a value, and one of its fields gives the key. */
-import { compactJson, getPropertyText } from '../../src/contract/json-text.js';
-import type { ValueLimits } from '../../src/contract/key-value-validation.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { type CommandContext, getTextOption } from '../command.js';
-import { type FileFormat, isTabular } from './files.js';
-import { type ParsedRecord, validateRecord } from './record-format.js';
+import { compactJson, getPropertyText } from '../../src/contract/json-text.ts';
+import type { ValueLimits } from '../../src/contract/key-value-validation.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { type CommandContext, getTextOption } from '../command.ts';
+import { type FileFormat, isTabular } from './files.ts';
+import { type ParsedRecord, validateRecord } from './record-format.ts';
 
 /** The options `--key` and `--prefix`. The key of a record is the prefix, followed by the field's value. */
 export interface KeyField {

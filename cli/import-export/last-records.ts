@@ -1,4 +1,4 @@
-import { DuplicateKeys } from './duplicate-keys.js';
+import { DuplicateKeys } from './duplicate-keys.ts';
 
 /**
  * Selects the last record of each key, for an import that writes each key once. Call `add` in a first pass

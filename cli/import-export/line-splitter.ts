@@ -1,5 +1,5 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { NOT_UTF_8 } from './encodings.js';
+import { NOT_UTF_8 } from './encodings.ts';
 
 /**
  * An input line, numbered from 1. If it cannot be read, `text` is undefined and `problem` gives the reason.

@@ -1,6 +1,6 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import { createConflictError } from '../../src/model/placement/conflict-error.js';
-import { toUserName } from '../../src/model/placement/stored-names.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { createConflictError } from '../../src/model/placement/conflict-error.ts';
+import { toUserName } from '../../src/model/placement/stored-names.ts';
 import {
   ALL_KEYS,
   CLUSTER,
@@ -8,9 +8,9 @@ import {
   EVERYWHERE,
   parseGrant,
   SOME_KEY,
-} from '../../src/model/security/grant.js';
-import type { Connection } from '../../src/client/connection.js';
-import type { BucketListing } from '../../src/contract/operations/operation-map.js';
+} from '../../src/model/security/grant.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import type { BucketListing } from '../../src/contract/operations/operation-map.ts';
 
 export type BucketSummaries = ReadonlyMap<string, BucketListing>;
 

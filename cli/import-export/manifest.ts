@@ -3,8 +3,8 @@
  * the number of records. `import` uses the header to check the target buckets, and the trailer to detect a
  * truncated file. A file without a header is imported without these checks.
  */
-import { RumeurError } from '../../src/model/base/errors.js';
-import { isJson, isRecord } from '../../src/model/base/is-json.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { isJson, isRecord } from '../../src/model/base/is-json.ts';
 
 const FORMAT_VERSION = 1;
 const HEADER_START = '{"rumeurExport":';

@@ -1,17 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Connection } from '../../src/client/connection.js';
+import type { Connection } from '../../src/client/connection.ts';
 import {
   addOutcome,
   addOutcomes,
   type RestoreEntry,
   type RestoreOutcome,
   type RestoreReport,
-} from '../../src/contract/types/restore.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { bytesToJson } from '../../src/model/base/stored-value.js';
-import type { BulkWriter } from '../bulk-load/bulk-loader.js';
-import { EMPTY_CONTEXT, parseCounter } from './import-writer.js';
-import type { ImportRecord } from './record-format.js';
+} from '../../src/contract/types/restore.ts';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import { bytesToJson } from '../../src/model/base/stored-value.ts';
+import type { BulkWriter } from '../bulk-load/bulk-loader.ts';
+import { EMPTY_CONTEXT, parseCounter } from './import-writer.ts';
+import type { ImportRecord } from './record-format.ts';
 
 /** A record with the concurrent values that follow it in the file. */
 export interface WholeKey extends ImportRecord {

@@ -1,12 +1,12 @@
 /** Formats the values of a bucket as the plain records that `import --key` reads. */
 import Papa from 'papaparse';
-import { listProperties } from '../../src/contract/json-text.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { formatTsvField, type Header, looksMerged, parseHeader, quoteAllFields } from './csv-dialect.js';
-import type { ValueFormatter } from './export-pages.js';
-import { type FileFormat, isTabular } from './files.js';
-import { type KeyField, readKey } from './key-field.js';
-import { removeLineBreaks } from './record-format.js';
+import { listProperties } from '../../src/contract/json-text.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { formatTsvField, type Header, looksMerged, parseHeader, quoteAllFields } from './csv-dialect.ts';
+import type { ValueFormatter } from './export-pages.ts';
+import { type FileFormat, isTabular } from './files.ts';
+import { type KeyField, readKey } from './key-field.ts';
+import { removeLineBreaks } from './record-format.ts';
 
 interface RecordFile {
   readonly format: FileFormat;

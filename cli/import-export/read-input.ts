@@ -1,12 +1,12 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import { type CsvOptions, CsvReader } from './csv-reader.js';
-import { Transcoder, UTF_8 } from './encodings.js';
-import { isTabular, readChunks } from './files.js';
-import { JsonSplitter } from './json-splitter.js';
-import { type KeyField, parsePlainRecord } from './key-field.js';
-import { LineSplitter, type InputLine } from './line-splitter.js';
-import { type ExportManifest, parseManifestLine } from './manifest.js';
-import { parseLine, parseMember, type ParsedRecord } from './record-format.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { type CsvOptions, CsvReader } from './csv-reader.ts';
+import { Transcoder, UTF_8 } from './encodings.ts';
+import { isTabular, readChunks } from './files.ts';
+import { JsonSplitter } from './json-splitter.ts';
+import { type KeyField, parsePlainRecord } from './key-field.ts';
+import { LineSplitter, type InputLine } from './line-splitter.ts';
+import { type ExportManifest, parseManifestLine } from './manifest.ts';
+import { parseLine, parseMember, type ParsedRecord } from './record-format.ts';
 
 type Entries = Iterable<ParsedRecord | ExportManifest>;
 

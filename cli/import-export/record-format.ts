@@ -1,14 +1,14 @@
-import { isJson, isRecord } from '../../src/model/base/is-json.js';
-import type { OptionalFields } from '../../src/contract/shared-arguments.js';
-import { checkKey, encodeRaw, type ValueLimits } from '../../src/contract/key-value-validation.js';
-import { toRumeurError } from '../../src/model/base/errors.js';
+import { isJson, isRecord } from '../../src/model/base/is-json.ts';
+import type { OptionalFields } from '../../src/contract/shared-arguments.ts';
+import { checkKey, encodeRaw, type ValueLimits } from '../../src/contract/key-value-validation.ts';
+import { toRumeurError } from '../../src/model/base/errors.ts';
 import {
   compactJson,
   findDuplicateName,
   listProperties,
   stringifiesTo,
-} from '../../src/contract/json-text.js';
-import { mayExceedValueLimits } from '../bulk-load/size-bounds.js';
+} from '../../src/contract/json-text.ts';
+import { mayExceedValueLimits } from '../bulk-load/size-bounds.ts';
 
 /** One key to write. `number` is its line number in the input, and `value` is JSON text or bytes. */
 export interface ImportRecord {

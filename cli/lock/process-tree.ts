@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { environmentContains, listProcesses, type ProcessInfo } from './process-table.js';
+import { environmentContains, listProcesses, type ProcessInfo } from './process-table.ts';
 
 /** Longest time between SIGTERM and SIGKILL, in milliseconds. */
 export const MAX_GRACE_MS = 2_000;

@@ -3,11 +3,11 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { isatty } from 'node:tty';
-import type { Lock } from '../../src/contract/types/locks.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { ProcessTree, sendSignal } from './process-tree.js';
-import { startWatchdog } from './watchdog.js';
-import { printDiagnostic } from '../output.js';
+import type { Lock } from '../../src/contract/types/locks.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { ProcessTree, sendSignal } from './process-tree.ts';
+import { startWatchdog } from './watchdog.ts';
+import { printDiagnostic } from '../output.ts';
 
 export const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] as const;
 

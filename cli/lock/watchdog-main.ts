@@ -1,5 +1,5 @@
 // Entry point of the watchdog process that `startWatchdog` spawns.
-import { runWatchdog } from './watchdog.js';
+import { runWatchdog } from './watchdog.ts';
 
 const USAGE_EXIT_CODE = 2;
 

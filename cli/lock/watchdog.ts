@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { ProcessTree } from './process-tree.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { ProcessTree } from './process-tree.ts';
 
 /**
  * A message from the `lock` command to the watchdog. Messages are written to the watchdog's stdin, one JSON

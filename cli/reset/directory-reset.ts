@@ -1,11 +1,11 @@
 import { lstatSync, readdirSync, rmdirSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Config } from '../../src/config/config.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { isDefaultDirectory } from '../../src/node/former-directory.js';
-import { type DirectoryLock, lockDirectory } from '../../src/storage/lock/directory-lock.js';
-import { describeKeptPath, type KeptPath, type Target } from './find-targets.js';
-import { type Entry, findOwnFiles, isRealFolder, listEntries, readHead, SUBFOLDERS } from './own-files.js';
+import type { Config } from '../../src/config/config.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { isDefaultDirectory } from '../../src/node/former-directory.ts';
+import { type DirectoryLock, lockDirectory } from '../../src/storage/lock/directory-lock.ts';
+import { describeKeptPath, type KeptPath, type Target } from './find-targets.ts';
+import { type Entry, findOwnFiles, isRealFolder, listEntries, readHead, SUBFOLDERS } from './own-files.ts';
 
 const LOCK_NAME = /^(shared\/)?(lock|in-use(\..*)?)$/;
 

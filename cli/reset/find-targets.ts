@@ -1,12 +1,12 @@
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import type { Config } from '../../src/config/config.js';
-import { addPortDefault, loadConfig } from '../../src/config/load-config.js';
-import { NAME_FROM_PORT } from '../../src/node/former-directory.js';
-import { INODE_MARKER_PREFIX } from '../../src/storage/log/file-system.js';
-import type { CliSession } from '../cli-session.js';
-import { hasDefaultPeer } from '../find-default-config.js';
-import { isRealFolder } from './own-files.js';
+import type { Config } from '../../src/config/config.ts';
+import { addPortDefault, loadConfig } from '../../src/config/load-config.ts';
+import { NAME_FROM_PORT } from '../../src/node/former-directory.ts';
+import { INODE_MARKER_PREFIX } from '../../src/storage/log/file-system.ts';
+import type { CliSession } from '../cli-session.ts';
+import { hasDefaultPeer } from '../find-default-config.ts';
+import { isRealFolder } from './own-files.ts';
 
 /** Where a config in the working directory, and a sample config, keep their data by default. */
 const DATA_FOLDERS = ['.rumeur', join('configs', '.rumeur')];

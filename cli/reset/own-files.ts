@@ -7,13 +7,13 @@ import { Buffer } from 'node:buffer';
 import { X509Certificate } from 'node:crypto';
 import { closeSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { isDefaultDirectory } from '../../src/node/former-directory.js';
-import { getKeyFilePaths } from '../../src/security/key-files.js';
+import { isDefaultDirectory } from '../../src/node/former-directory.ts';
+import { getKeyFilePaths } from '../../src/security/key-files.ts';
 import {
   closeMarkerFileName,
   parseSegmentNumber,
   segmentFileName,
-} from '../../src/storage/log/segment-frame-source.js';
+} from '../../src/storage/log/segment-frame-source.ts';
 
 /** Enough for a whole certificate. */
 const HEAD_BYTES = 4096;

@@ -1,14 +1,14 @@
 /* The checks of a restore that need the peer. They write nothing. */
-import { type BackupHeader, getDisplayName, listMissing } from '../../src/backup/format/header.js';
-import type { Connection } from '../../src/client/connection.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import type { BucketName } from '../../src/model/base/ids.js';
-import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.js';
-import { isControlBucket } from '../../src/services/restore/control-state.js';
-import { printDiagnostic } from '../output.js';
-import type { RestorePlan } from './restore-plan.js';
-import type { RestoreCheck } from '../../src/contract/types/restore.js';
-import { REPLY_MS } from '../reply-time.js';
+import { type BackupHeader, getDisplayName, listMissing } from '../../src/backup/format/header.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import type { BucketName } from '../../src/model/base/ids.ts';
+import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.ts';
+import { isControlBucket } from '../../src/services/restore/control-state.ts';
+import { printDiagnostic } from '../output.ts';
+import type { RestorePlan } from './restore-plan.ts';
+import type { RestoreCheck } from '../../src/contract/types/restore.ts';
+import { REPLY_MS } from '../reply-time.ts';
 
 /** The keys that the user has selected. Without a bucket, these are all buckets of the backup. */
 interface Selection {

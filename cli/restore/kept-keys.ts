@@ -1,8 +1,8 @@
-import { findShard } from '../../src/model/base/find-shard.js';
-import type { Policy } from '../../src/model/policies/policy.js';
-import { splitSetMemberKey } from '../../src/model/policies/set.js';
-import { KeySorter } from '../bulk-load/key-sorter.js';
-import type { RestorePlan } from './restore-plan.js';
+import { findShard } from '../../src/model/base/find-shard.ts';
+import type { Policy } from '../../src/model/policies/policy.ts';
+import { splitSetMemberKey } from '../../src/model/policies/set.ts';
+import { KeySorter } from '../bulk-load/key-sorter.ts';
+import type { RestorePlan } from './restore-plan.ts';
 
 interface Shard {
   readonly bucket: string;

@@ -1,4 +1,4 @@
-import { type CommandContext, getTextOption, usageError } from '../command.js';
+import { type CommandContext, getTextOption, usageError } from '../command.ts';
 
 /** What `restore` and `import` do with a key that has another value. */
 export const MODES = ['missing', 'replace'] as const;

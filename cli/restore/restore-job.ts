@@ -5,20 +5,20 @@
  * peer compares with its store. A backup is not in key order, so `replace` deletes in a last phase: it sends
  * the sorted keys of the backup, and the peer deletes the keys between them.
  */
-import { readBackup } from '../../src/backup/format/read-backup.js';
-import type { BackupBucket } from '../../src/backup/format/header.js';
-import { compareUtf8 } from '../../src/model/base/compare-utf8.js';
-import { getOrCreate } from '../../src/model/base/collections.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { MAX_KEY_BYTES } from '../../src/model/base/ids.js';
-import { type Cell, getCellKey } from '../../src/model/cell.js';
-import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.js';
-import type { Policy } from '../../src/model/policies/policy.js';
-import { getPolicy } from '../../src/model/policies/get-policy.js';
-import { withoutShadowed } from '../../src/model/renewals-and-invalidations.js';
-import { filterVisible, hasValue } from '../../src/model/ttl.js';
-import { MAX_VALUE_BYTES } from '../../src/protocol/limits.js';
-import { maxMessageBytes } from '../../src/server/socketio/limits.js';
+import { readBackup } from '../../src/backup/format/read-backup.ts';
+import type { BackupBucket } from '../../src/backup/format/header.ts';
+import { compareUtf8 } from '../../src/model/base/compare-utf8.ts';
+import { getOrCreate } from '../../src/model/base/collections.ts';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import { MAX_KEY_BYTES } from '../../src/model/base/ids.ts';
+import { type Cell, getCellKey } from '../../src/model/cell.ts';
+import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.ts';
+import type { Policy } from '../../src/model/policies/policy.ts';
+import { getPolicy } from '../../src/model/policies/get-policy.ts';
+import { withoutShadowed } from '../../src/model/renewals-and-invalidations.ts';
+import { filterVisible, hasValue } from '../../src/model/ttl.ts';
+import { MAX_VALUE_BYTES } from '../../src/protocol/limits.ts';
+import { maxMessageBytes } from '../../src/server/socketio/limits.ts';
 import {
   addOutcome,
   addOutcomes,
@@ -26,14 +26,14 @@ import {
   type RestoreLimits,
   type RestoreOutcome,
   type RestoreReport,
-} from '../../src/contract/types/restore.js';
-import { parseKeyEntries, toRestoreEntries } from '../../src/services/restore/restore-entries.js';
-import { TransferProgress } from '../import-export/progress.js';
-import { BulkLoader, type BulkWriter } from '../bulk-load/bulk-loader.js';
-import { CallPipeline } from '../bulk-load/call-pipeline.js';
-import { mayExceedBytes, mayExceedValueLimits } from '../bulk-load/size-bounds.js';
-import { KeptKeys, type KeptRange } from './kept-keys.js';
-import type { RestorePlan } from './restore-plan.js';
+} from '../../src/contract/types/restore.ts';
+import { parseKeyEntries, toRestoreEntries } from '../../src/services/restore/restore-entries.ts';
+import { TransferProgress } from '../import-export/progress.ts';
+import { BulkLoader, type BulkWriter } from '../bulk-load/bulk-loader.ts';
+import { CallPipeline } from '../bulk-load/call-pipeline.ts';
+import { mayExceedBytes, mayExceedValueLimits } from '../bulk-load/size-bounds.ts';
+import { KeptKeys, type KeptRange } from './kept-keys.ts';
+import type { RestorePlan } from './restore-plan.ts';
 
 /** One call is one commit, which delays the peer's other clients. It should take about a millisecond. */
 const MAX_CALL_ENTRIES = 200;

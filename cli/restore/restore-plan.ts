@@ -1,7 +1,7 @@
-import type { BackupHeader } from '../../src/backup/format/header.js';
-import type { Source } from '../../src/backup/targets/locations.js';
-import type { Connection } from '../../src/client/connection.js';
-import type { RestoreCheck } from '../../src/contract/types/restore.js';
+import type { BackupHeader } from '../../src/backup/format/header.ts';
+import type { Source } from '../../src/backup/targets/locations.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import type { RestoreCheck } from '../../src/contract/types/restore.ts';
 
 /** The options of a restore, and the results of its checks. */
 export interface RestorePlan {

@@ -1,10 +1,10 @@
-import { formatNumber } from '../../src/reporting/format.js';
+import { formatNumber } from '../../src/reporting/format.ts';
 import {
   RESTORE_OUTCOMES,
   type RestoreOutcome,
   type RestoreReport,
-} from '../../src/contract/types/restore.js';
-import { formatName } from '../output.js';
+} from '../../src/contract/types/restore.ts';
+import { formatName } from '../output.ts';
 
 type Reports = ReadonlyMap<string, RestoreReport>;
 

@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { Config } from '../../src/config/config.js';
-import { getKeyFilePaths } from '../../src/security/key-files.js';
-import { getErrorCode } from '../../src/storage/disk-errors.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { Config } from '../../src/config/config.ts';
+import { getKeyFilePaths } from '../../src/security/key-files.ts';
+import { getErrorCode } from '../../src/storage/disk-errors.ts';
 
 /**
  * Reads the admin token from the peer's data directory.

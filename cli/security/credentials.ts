@@ -1,4 +1,4 @@
-import type { TargetPeer } from '../target-peer.js';
+import type { TargetPeer } from '../target-peer.ts';
 
 /** Options that authenticate the client to a peer, and the peer to the client. */
 export interface CredentialOptions {

@@ -1,12 +1,12 @@
 import { basename } from 'node:path';
-import type { Config } from '../../src/config/config.js';
-import { loadConfig } from '../../src/config/load-config.js';
-import { isSecure } from '../../src/config/security-mode.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { quoteArgument } from '../../src/model/base/quote-argument.js';
-import { findDefaultConfig } from '../find-default-config.js';
-import { PROGRAM_NAME } from '../program-name.js';
-import { findConfig } from '../target-peer.js';
+import type { Config } from '../../src/config/config.ts';
+import { loadConfig } from '../../src/config/load-config.ts';
+import { isSecure } from '../../src/config/security-mode.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { quoteArgument } from '../../src/model/base/quote-argument.ts';
+import { findDefaultConfig } from '../find-default-config.ts';
+import { PROGRAM_NAME } from '../program-name.ts';
+import { findConfig } from '../target-peer.ts';
 
 /**
  * Returns the command line that prints a login link for a secure peer, such as `node cli.js host1 console`.

@@ -1,10 +1,10 @@
-import { RumeurError } from '../../src/model/base/errors.js';
-import { createFingerprintVerifier } from '../../src/security/server-verification/fingerprint-verifier.js';
-import { type ServerVerifier, PinningAgent } from '../../src/security/server-verification/pinning-agent.js';
-import type { TargetPeer } from '../target-peer.js';
-import { createCaVerifier, createOwnCertificateVerifier } from './server-verifiers.js';
-import { readAdminToken, readCaFile, readTokenFile } from './credential-files.js';
-import type { CredentialOptions } from './credentials.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { createFingerprintVerifier } from '../../src/security/server-verification/fingerprint-verifier.ts';
+import { type ServerVerifier, PinningAgent } from '../../src/security/server-verification/pinning-agent.ts';
+import type { TargetPeer } from '../target-peer.ts';
+import { createCaVerifier, createOwnCertificateVerifier } from './server-verifiers.ts';
+import { readAdminToken, readCaFile, readTokenFile } from './credential-files.ts';
+import type { CredentialOptions } from './credentials.ts';
 
 /**
  * Pairs an access token with the HTTPS agent that verifies the server, so that the token is sent only to a

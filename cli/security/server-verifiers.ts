@@ -1,14 +1,14 @@
-import { isLoopbackHost } from '../../src/model/base/address-checks.js';
-import type { Config } from '../../src/config/config.js';
+import { isLoopbackHost } from '../../src/model/base/address-checks.ts';
+import type { Config } from '../../src/config/config.ts';
 import {
   getFingerprint,
   hasFingerprint,
-} from '../../src/security/server-verification/fingerprint-verifier.js';
+} from '../../src/security/server-verification/fingerprint-verifier.ts';
 import {
   type ServerVerifier,
   verificationError,
-} from '../../src/security/server-verification/pinning-agent.js';
-import { readOwnCertificate } from './credential-files.js';
+} from '../../src/security/server-verification/pinning-agent.ts';
+import { readOwnCertificate } from './credential-files.ts';
 
 /**
  * Creates a verifier for the local peer that a config describes. The certificate is read from disk for every

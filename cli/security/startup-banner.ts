@@ -1,8 +1,8 @@
-import { isWildcardHost } from '../../src/model/base/address-checks.js';
-import type { Config } from '../../src/config/config.js';
-import { createLogger, writeLogEvent } from '../../src/runtime/logger.js';
-import { findOwnAddress } from '../../src/security/find-own-address.js';
-import { buildLocalUrl } from '../target-peer.js';
+import { isWildcardHost } from '../../src/model/base/address-checks.ts';
+import type { Config } from '../../src/config/config.ts';
+import { createLogger, writeLogEvent } from '../../src/runtime/logger.ts';
+import { findOwnAddress } from '../../src/security/find-own-address.ts';
+import { buildLocalUrl } from '../target-peer.ts';
 
 async function findReachableHost(host: string): Promise<string> {
   if (!isWildcardHost(host)) return host;

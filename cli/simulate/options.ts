@@ -1,8 +1,8 @@
-import type { ExperimentOptions } from '../../simulator/experiment/options.js';
-import type { RumeurError } from '../../src/model/base/errors.js';
-import { usageError, parseInteger } from '../command.js';
-import { parseDuration } from '../format/units.js';
-import { MINUTE_MS } from '../../src/model/base/time-units.js';
+import type { ExperimentOptions } from '../../simulator/experiment/options.ts';
+import type { RumeurError } from '../../src/model/base/errors.ts';
+import { usageError, parseInteger } from '../command.ts';
+import { parseDuration } from '../format/units.ts';
+import { MINUTE_MS } from '../../src/model/base/time-units.ts';
 
 /** Options as commander returns them: strings, or `undefined`. */
 type RawOptions = Readonly<Record<string, unknown>>;

@@ -1,5 +1,5 @@
-import type { ExperimentProgress } from '../../simulator/experiment/options.js';
-import { formatSeconds, TerminalLine } from '../import-export/progress.js';
+import type { ExperimentProgress } from '../../simulator/experiment/options.ts';
+import { formatSeconds, TerminalLine } from '../import-export/progress.ts';
 
 /** Progress is shown only after the simulation has run for this long. */
 const SHOW_AFTER_MS = 1000;

@@ -1,8 +1,8 @@
-import type { ExperimentResult } from '../../simulator/experiment/options.js';
-import { TREE_WARM_UP_WRITES } from '../../simulator/experiment/measurement-window.js';
-import { pc } from '../format/colors.js';
-import { formatTable } from '../format/table.js';
-import { MINUTE_MS } from '../../src/model/base/time-units.js';
+import type { ExperimentResult } from '../../simulator/experiment/options.ts';
+import { TREE_WARM_UP_WRITES } from '../../simulator/experiment/measurement-window.ts';
+import { pc } from '../format/colors.ts';
+import { formatTable } from '../format/table.ts';
+import { MINUTE_MS } from '../../src/model/base/time-units.ts';
 
 /** The width of a full bar, in columns. */
 const WIDTH = 40;

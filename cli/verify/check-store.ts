@@ -1,12 +1,12 @@
-import { formatNumber } from '../../src/reporting/format.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { type BucketName, isSystemBucket } from '../../src/model/base/ids.js';
-import { parseStoredName, toQualifiedName } from '../../src/model/placement/stored-names.js';
-import { type StoreReport, verifyStore } from '../../src/storage/offline-maintenance.js';
-import { pc } from '../format/colors.js';
-import type { CliSession } from '../cli-session.js';
-import { formatTable } from '../format/table.js';
-import { TransferProgress } from '../import-export/progress.js';
+import { formatNumber } from '../../src/reporting/format.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { type BucketName, isSystemBucket } from '../../src/model/base/ids.ts';
+import { parseStoredName, toQualifiedName } from '../../src/model/placement/stored-names.ts';
+import { type StoreReport, verifyStore } from '../../src/storage/offline-maintenance.ts';
+import { pc } from '../format/colors.ts';
+import type { CliSession } from '../cli-session.ts';
+import { formatTable } from '../format/table.ts';
+import { TransferProgress } from '../import-export/progress.ts';
 
 /** Returns the config's data directory. @throws RumeurError `CONFIG_INVALID` for an in-memory peer */
 export async function requireDataDir(cliSession: CliSession, hint: string): Promise<string> {

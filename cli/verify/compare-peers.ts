@@ -1,12 +1,12 @@
-import { formatNumber } from '../../src/reporting/format.js';
-import type { BucketComparison, DifferentWrite } from '../../src/contract/schemas/status.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import type { Connection } from '../../src/client/connection.js';
-import { pc } from '../format/colors.js';
-import { formatName, printDiagnostic } from '../output.js';
-import type { CliSession } from '../cli-session.js';
-import { type TableCell, formatTable } from '../format/table.js';
-import { TransferProgress } from '../import-export/progress.js';
+import { formatNumber } from '../../src/reporting/format.ts';
+import type { BucketComparison, DifferentWrite } from '../../src/contract/schemas/status.ts';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import type { Connection } from '../../src/client/connection.ts';
+import { pc } from '../format/colors.ts';
+import { formatName, printDiagnostic } from '../output.ts';
+import type { CliSession } from '../cli-session.ts';
+import { type TableCell, formatTable } from '../format/table.ts';
+import { TransferProgress } from '../import-export/progress.ts';
 
 /**
  * The maximum time that a peer can take for one comparison, including any wait before the comparison starts.

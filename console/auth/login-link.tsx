@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { useWindowEvent } from '../base/hooks.js';
-import { logInWithLink, takeLinkSecret } from '../base/login.js';
-import { useAction } from '../base/use-action.js';
-import { LoginPage } from './login-page.js';
+import { useWindowEvent } from '../base/hooks.ts';
+import { logInWithLink, takeLinkSecret } from '../base/login.ts';
+import { useAction } from '../base/use-action.tsx';
+import { LoginPage } from './login-page.tsx';
 
 /** Shows its child, unless the user has opened a login link. A successful login reloads the page. */
 export function LoginLink({ children }: { readonly children: VNode }): VNode | null {

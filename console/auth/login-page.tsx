@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { ErrorMessage, useAction } from '../base/use-action.js';
-import type { RumeurError } from '../../src/model/base/errors.js';
-import { findLoginCommand } from '../base/hint.js';
-import { logIn, logOut, getLoginProof } from '../base/login.js';
+import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import type { RumeurError } from '../../src/model/base/errors.ts';
+import { findLoginCommand } from '../base/hint.tsx';
+import { logIn, logOut, getLoginProof } from '../base/login.ts';
 
 interface LoginPageProps {
   readonly refusal: RumeurError | undefined;

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { ConsoleClient } from '../base/client.js';
-import { usePoll } from '../base/hooks.js';
+import type { ConsoleClient } from '../base/client.ts';
+import { usePoll } from '../base/hooks.ts';
 
 /** A slow poll is enough, because the security mode and the fingerprints change only on restart. */
 const POLL_INTERVAL_MS = 10_000;

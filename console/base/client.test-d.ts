@@ -1,5 +1,5 @@
 /** The type check runs this test: it fails if a marked line compiles. Nothing calls the function. */
-import type { ConsoleClient } from './client.js';
+import type { ConsoleClient } from './client.ts';
 
 declare function use(value: unknown): void;
 

@@ -1,11 +1,11 @@
 import { io, WebSocket as Transport } from 'socket.io-client';
-import type { ClusterInvoker } from '../../src/client/cluster/cluster-invoker.js';
-import { createRemoteClient, type RemoteClient } from '../../src/client/cluster/remote-client.js';
-import { Connection } from '../../src/client/connection.js';
-import type { Reply } from '../../src/contract/operation.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { getOrCreate } from '../../src/model/base/collections.js';
-import { clearLoginProof, getLoginProof } from './login.js';
+import type { ClusterInvoker } from '../../src/client/cluster/cluster-invoker.ts';
+import { createRemoteClient, type RemoteClient } from '../../src/client/cluster/remote-client.ts';
+import { Connection } from '../../src/client/connection.ts';
+import type { Reply } from '../../src/contract/operation.ts';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
+import { getOrCreate } from '../../src/model/base/collections.ts';
+import { clearLoginProof, getLoginProof } from './login.ts';
 import type {
   ArgsOf,
   LookupName,
@@ -14,7 +14,7 @@ import type {
   ReplyOf,
   SiblingsReplyOf,
   ValueOf,
-} from '../../src/contract/operations/operation-map.js';
+} from '../../src/contract/operations/operation-map.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 const CALL_TIMEOUT_MS = 15_000;

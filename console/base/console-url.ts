@@ -1,4 +1,4 @@
-import { isCanonicalUrl, isLoopbackUrl } from '../../src/model/base/address-checks.js';
+import { isCanonicalUrl, isLoopbackUrl } from '../../src/model/base/address-checks.ts';
 
 /** Returns the address of another peer's console, or `undefined` if the browser cannot use it. */
 export function findConsoleUrl(peerUrl: string | null, pageOrigin: string): string | undefined {

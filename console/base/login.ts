@@ -1,4 +1,4 @@
-import { LOGIN_FRAGMENT } from '../../src/contract/login-fragment.js';
+import { LOGIN_FRAGMENT } from '../../src/contract/login-fragment.ts';
 
 /**
  * The `localStorage` key of the session proof, a value that the peer issues at login. To count as logged in,

@@ -1,7 +1,7 @@
 import { useMemo, useState } from 'preact/hooks';
-import { useWindowEvent } from './hooks.js';
-import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import type { ConsoleClient } from './client.js';
+import { useWindowEvent } from './hooks.ts';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
+import type { ConsoleClient } from './client.ts';
 
 /** The parsed URL hash, such as `#/data/carts/cart:219?at=peer2`. */
 export interface ConsoleRoute {

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { HealthState } from '../../src/reporting/health/health-state.js';
+import type { HealthState } from '../../src/reporting/health/health-state.ts';
 
 /** Returns the SVG path of a circle around the centre of the icon, as two arcs. */
 const circle = (r: number): string => `M10 ${10 - r}a${r} ${r} 0 1 1 0 ${2 * r}a${r} ${r} 0 1 1 0 ${-2 * r}`;

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { Hint } from './hint.js';
-import { href } from './route.js';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { Hint } from './hint.tsx';
+import { href } from './route.ts';
 
 export interface AsyncAction {
   readonly isBusy: boolean;

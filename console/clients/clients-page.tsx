@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { DEFAULT_LISTED_CLIENTS } from '../../src/contract/limits.js';
-import type { ClientList } from '../../src/contract/schemas/clients.js';
+import { DEFAULT_LISTED_CLIENTS } from '../../src/contract/limits.ts';
+import type { ClientList } from '../../src/contract/schemas/clients.ts';
 import {
   CLEAR_COLUMNS,
   CLIENT_COLUMNS,
@@ -9,12 +9,12 @@ import {
   type Columns,
   describeSilentPeers,
   putCallerLast,
-} from '../../src/reporting/client-columns.js';
-import { escapeKey, pluralize } from '../../src/reporting/format.js';
-import { formatTime } from '../base/format-time.js';
-import { usePoll } from '../base/hooks.js';
-import type { PageProps } from '../base/route.js';
-import { ErrorMessage } from '../base/use-action.js';
+} from '../../src/reporting/client-columns.ts';
+import { escapeKey, pluralize } from '../../src/reporting/format.ts';
+import { formatTime } from '../base/format-time.ts';
+import { usePoll } from '../base/hooks.ts';
+import type { PageProps } from '../base/route.ts';
+import { ErrorMessage } from '../base/use-action.tsx';
 
 const MAX_SHOWN_CLIENTS = 500;
 

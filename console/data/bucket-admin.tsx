@@ -1,21 +1,21 @@
 /* The controls that create, show, update and delete a bucket. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { BucketDetails, BucketHolder } from '../../src/contract/schemas/buckets.js';
-import { POLICIES } from '../../src/model/policies/policy.js';
-import { toQualifiedName } from '../../src/model/placement/stored-names.js';
-import type { ConsoleClient } from '../base/client.js';
-import { Dialog } from '../base/dialog.js';
-import { formatNumber, formatSize } from '../../src/reporting/format.js';
-import { usePoll } from '../base/hooks.js';
-import { describePlacement, listHolderRows } from '../../src/reporting/describe-placement.js';
-import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.js';
-import { href, type PageProps } from '../base/route.js';
-import { Hint } from '../base/hint.js';
-import { ErrorMessage, useAction } from '../base/use-action.js';
-import { Form, VERBATIM } from './form.js';
-import { REFRESH_INTERVAL_MS } from './route-state.js';
-import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
+import type { BucketDetails, BucketHolder } from '../../src/contract/schemas/buckets.ts';
+import { POLICIES } from '../../src/model/policies/policy.ts';
+import { toQualifiedName } from '../../src/model/placement/stored-names.ts';
+import type { ConsoleClient } from '../base/client.ts';
+import { Dialog } from '../base/dialog.tsx';
+import { formatNumber, formatSize } from '../../src/reporting/format.ts';
+import { usePoll } from '../base/hooks.ts';
+import { describePlacement, listHolderRows } from '../../src/reporting/describe-placement.ts';
+import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.ts';
+import { href, type PageProps } from '../base/route.ts';
+import { Hint } from '../base/hint.tsx';
+import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { Form, VERBATIM } from './form.tsx';
+import { REFRESH_INTERVAL_MS } from './route-state.ts';
+import type { BucketPolicy } from '../../src/contract/types/bucket-policy.ts';
 
 type Fields = Partial<Record<string, string>>;
 

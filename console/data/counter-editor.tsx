@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
-import { ErrorMessage } from '../base/use-action.js';
-import { usePoll } from '../base/hooks.js';
-import { formatNumber } from '../../src/reporting/format.js';
-import { Form } from './form.js';
-import { REFRESH_INTERVAL_MS } from './route-state.js';
-import { type KeyProps, formatWriter } from './key-state.js';
+import { ErrorMessage } from '../base/use-action.tsx';
+import { usePoll } from '../base/hooks.ts';
+import { formatNumber } from '../../src/reporting/format.ts';
+import { Form } from './form.tsx';
+import { REFRESH_INTERVAL_MS } from './route-state.ts';
+import { type KeyProps, formatWriter } from './key-state.ts';
 
 export function CounterEditor({ client, bucket, name, keyState, isBusy, write }: KeyProps): VNode {
   // Fetch the counter's total instead of adding up the per-writer subtotals. One writer's subtotal may

@@ -1,17 +1,17 @@
 import type { VNode } from 'preact';
-import type { BucketSummary } from '../../src/contract/schemas/diagnostics.js';
-import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
-import { href, type PageProps } from '../base/route.js';
-import { StatusIcon } from '../base/status-icon.js';
-import { formatNumber, pluralize } from '../../src/reporting/format.js';
-import { listOwnBuckets } from '../../src/reporting/health/bucket-checks.js';
-import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.js';
-import { BucketPlacement, CreateBucket } from './bucket-admin.js';
-import { KeyList } from './key-list.js';
-import { KeyDetails } from './key-details.js';
-import type { DataRouteState } from './route-state.js';
-import { Search } from './search.js';
-import { SpaceUsage } from './space-usage.js';
+import type { BucketSummary } from '../../src/contract/schemas/diagnostics.ts';
+import { isConnectorsBucket } from '../../src/model/placement/stored-names.ts';
+import { href, type PageProps } from '../base/route.ts';
+import { StatusIcon } from '../base/status-icon.tsx';
+import { formatNumber, pluralize } from '../../src/reporting/format.ts';
+import { listOwnBuckets } from '../../src/reporting/health/bucket-checks.ts';
+import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.ts';
+import { BucketPlacement, CreateBucket } from './bucket-admin.tsx';
+import { KeyList } from './key-list.tsx';
+import { KeyDetails } from './key-details.tsx';
+import type { DataRouteState } from './route-state.ts';
+import { Search } from './search.tsx';
+import { SpaceUsage } from './space-usage.tsx';
 
 export function DataPage(props: PageProps): VNode {
   const { client, clusterStatus, route } = props;

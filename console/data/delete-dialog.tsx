@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { Dialog } from '../base/dialog.js';
-import { buildWriteCondition, formatPreview, type KeyProps, type KeyState } from './key-state.js';
+import { Dialog } from '../base/dialog.tsx';
+import { buildWriteCondition, formatPreview, type KeyProps, type KeyState } from './key-state.ts';
 
 const UNCONDITIONAL_DELETE_NOTES: Partial<Record<string, string>> = {
   counter: 'This deletes all increments that this peer has received so far.',

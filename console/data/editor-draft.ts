@@ -1,9 +1,9 @@
-import { isJson } from '../../src/model/base/is-json.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { compactJson } from '../../src/contract/json-text.js';
-import { indentJson, mergeJsonLists, toPlainText } from './json-format.js';
-import type { DataRouteState } from './route-state.js';
-import { buildWriteCondition, type KeyState, fetchFullValue, fetchTags, type KeyWrite } from './key-state.js';
+import { isJson } from '../../src/model/base/is-json.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { compactJson } from '../../src/contract/json-text.ts';
+import { indentJson, mergeJsonLists, toPlainText } from './json-format.ts';
+import type { DataRouteState } from './route-state.ts';
+import { buildWriteCondition, type KeyState, fetchFullValue, fetchTags, type KeyWrite } from './key-state.ts';
 
 /** The value to write. */
 export interface DraftContent {

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { formatElapsed, pluralize } from '../../src/reporting/format.js';
-import { usePoll } from '../base/hooks.js';
-import { SiblingPicker } from './sibling-picker.js';
+import { formatElapsed, pluralize } from '../../src/reporting/format.ts';
+import { usePoll } from '../base/hooks.ts';
+import { SiblingPicker } from './sibling-picker.tsx';
 import {
   type EditorDraft,
   createDraft,
@@ -10,8 +10,8 @@ import {
   describeKind,
   save,
   getTtlMs,
-} from './editor-draft.js';
-import { Form, VERBATIM } from './form.js';
+} from './editor-draft.ts';
+import { Form, VERBATIM } from './form.tsx';
 import {
   fetchTags,
   formatPreview,
@@ -19,8 +19,8 @@ import {
   type KeyState,
   getStateVersion,
   formatWriter,
-} from './key-state.js';
-import { LazyValue } from './lazy-value.js';
+} from './key-state.ts';
+import { LazyValue } from './lazy-value.tsx';
 
 const MAX_ROWS = 14;
 /** Longer text probably wraps, so its line breaks do not show how many rows it needs. */

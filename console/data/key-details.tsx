@@ -1,17 +1,17 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { ErrorMessage, useAction } from '../base/use-action.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { usePoll, useWindowEvent } from '../base/hooks.js';
-import { CounterEditor } from './counter-editor.js';
-import { DeleteDialog } from './delete-dialog.js';
-import { Editor } from './editor.js';
-import { Form, VERBATIM } from './form.js';
-import { SetMembers } from './set-members.js';
-import { buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.js';
-import { fetchKeyState } from './key-state.js';
-import { KeyHistory } from './key-history.js';
-import { findConsoleUrl } from '../base/console-url.js';
+import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { usePoll, useWindowEvent } from '../base/hooks.ts';
+import { CounterEditor } from './counter-editor.tsx';
+import { DeleteDialog } from './delete-dialog.tsx';
+import { Editor } from './editor.tsx';
+import { Form, VERBATIM } from './form.tsx';
+import { SetMembers } from './set-members.tsx';
+import { buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.ts';
+import { fetchKeyState } from './key-state.ts';
+import { KeyHistory } from './key-history.tsx';
+import { findConsoleUrl } from '../base/console-url.ts';
 
 const SPECIAL_EDITORS: Partial<Record<string, typeof Editor>> = { counter: CounterEditor, set: SetMembers };
 

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
-import type { ReplacedWrite } from '../../src/contract/schemas/kv-replies.js';
-import { formatWriteId } from '../network/use-selected-write.js';
-import { formatExactTime } from '../base/format-time.js';
-import { href } from '../base/route.js';
-import { formatDuration } from '../../src/reporting/format.js';
-import { formatPreview, type KeyState, type KeyWrite, formatWriter } from './key-state.js';
+import type { ReplacedWrite } from '../../src/contract/schemas/kv-replies.ts';
+import { formatWriteId } from '../network/use-selected-write.ts';
+import { formatExactTime } from '../base/format-time.ts';
+import { href } from '../base/route.ts';
+import { formatDuration } from '../../src/reporting/format.ts';
+import { formatPreview, type KeyState, type KeyWrite, formatWriter } from './key-state.ts';
 
 const MAX_HISTORY_ROWS = 12;
 /** The length of the preview that a peer returns for a superseded value. */

@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
-import { ErrorMessage } from '../base/use-action.js';
-import { usePoll } from '../base/hooks.js';
-import { formatElapsed, escapeKey } from '../../src/reporting/format.js';
-import { fetchNonEmptyPage } from './pagination.js';
-import { FIRST_PAGE, buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.js';
-import { formatPreview } from './key-state.js';
-import type { EntriesRow } from '../../src/contract/operations/operation-map.js';
+import { ErrorMessage } from '../base/use-action.tsx';
+import { usePoll } from '../base/hooks.ts';
+import { formatElapsed, escapeKey } from '../../src/reporting/format.ts';
+import { fetchNonEmptyPage } from './pagination.ts';
+import { FIRST_PAGE, buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.ts';
+import { formatPreview } from './key-state.ts';
+import type { EntriesRow } from '../../src/contract/operations/operation-map.ts';
 
 const ROWS = 25;
 /** For a value larger than this, the list shows only its size. */

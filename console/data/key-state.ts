@@ -1,13 +1,13 @@
-import type { ExplainedWrite } from '../../src/contract/schemas/kv-replies.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import { formatSize } from '../../src/reporting/format.js';
-import type { DataRouteState } from './route-state.js';
+import type { ExplainedWrite } from '../../src/contract/schemas/kv-replies.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import { formatSize } from '../../src/reporting/format.ts';
+import type { DataRouteState } from './route-state.ts';
 import type {
   ExplainedValue,
   ListedValue,
   OptionsOf,
   ValueOf,
-} from '../../src/contract/operations/operation-map.js';
+} from '../../src/contract/operations/operation-map.ts';
 
 /** Values larger than this are left out of polls, and are fetched only when the user asks for them. */
 const MAX_POLLED_BYTES = 8_000;

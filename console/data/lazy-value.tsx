@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { ErrorMessage, useAction } from '../base/use-action.js';
-import { formatSize } from '../../src/reporting/format.js';
-import { EMPTY_DRAFT, type DraftContent, toEditable } from './editor-draft.js';
-import type { DataRouteState } from './route-state.js';
-import { type KeyState, fetchFullValue, type KeyWrite } from './key-state.js';
-import { bytesFromJson, isBinaryText } from '../../src/model/base/stored-value.js';
+import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { formatSize } from '../../src/reporting/format.ts';
+import { EMPTY_DRAFT, type DraftContent, toEditable } from './editor-draft.ts';
+import type { DataRouteState } from './route-state.ts';
+import { type KeyState, fetchFullValue, type KeyWrite } from './key-state.ts';
+import { bytesFromJson, isBinaryText } from '../../src/model/base/stored-value.ts';
 
 /** Larger values cannot be edited, because the text area would lag on every keystroke. */
 const MAX_EDITABLE_BYTES = 100_000;

@@ -1,5 +1,5 @@
-import type { ConsoleClient } from '../base/client.js';
-import type { Reply } from '../../src/contract/operation.js';
+import type { ConsoleClient } from '../base/client.ts';
+import type { Reply } from '../../src/contract/operation.ts';
 
 /** The maximum number of empty pages that one fetch skips. A page is empty if all its keys were deleted. */
 const MAX_EMPTY_PAGES = 8;

@@ -1,5 +1,5 @@
-import type { BucketSummary } from '../../src/contract/schemas/diagnostics.js';
-import { type ConsoleRoute, href, type PageProps } from '../base/route.js';
+import type { BucketSummary } from '../../src/contract/schemas/diagnostics.ts';
+import { type ConsoleRoute, href, type PageProps } from '../base/route.ts';
 
 /**
  * The polling interval of the data page. The page polls instead of watching for changes, so that a high write

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { ErrorMessage } from '../base/use-action.js';
-import { usePoll } from '../base/hooks.js';
-import { VERBATIM } from './form.js';
-import { listPrefixes } from './pagination.js';
-import { FIRST_PAGE, buildKeyLink, type DataRouteState } from './route-state.js';
+import { ErrorMessage } from '../base/use-action.tsx';
+import { usePoll } from '../base/hooks.ts';
+import { VERBATIM } from './form.tsx';
+import { listPrefixes } from './pagination.ts';
+import { FIRST_PAGE, buildKeyLink, type DataRouteState } from './route-state.ts';
 
 const PREFIXES_MS = 5_000;
 

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import { ErrorMessage } from '../base/use-action.js';
-import { usePoll } from '../base/hooks.js';
-import { Form, VERBATIM } from './form.js';
-import { fetchNonEmptyPage } from './pagination.js';
-import { buildKeyLink, REFRESH_INTERVAL_MS } from './route-state.js';
-import type { KeyProps } from './key-state.js';
+import { ErrorMessage } from '../base/use-action.tsx';
+import { usePoll } from '../base/hooks.ts';
+import { Form, VERBATIM } from './form.tsx';
+import { fetchNonEmptyPage } from './pagination.ts';
+import { buildKeyLink, REFRESH_INTERVAL_MS } from './route-state.ts';
+import type { KeyProps } from './key-state.ts';
 
 const PAGE_SIZE = 40;
 

@@ -1,14 +1,14 @@
 import type { VNode } from 'preact';
-import { formatExactTime } from '../base/format-time.js';
-import { StatusIcon } from '../base/status-icon.js';
+import { formatExactTime } from '../base/format-time.ts';
+import { StatusIcon } from '../base/status-icon.tsx';
 import {
   type DraftContent,
   toDraftContent,
   type DraftProps,
   toEditable,
   mergeSiblings,
-} from './editor-draft.js';
-import { formatPreview, type ValueContent, formatWriter } from './key-state.js';
+} from './editor-draft.ts';
+import { formatPreview, type ValueContent, formatWriter } from './key-state.ts';
 
 /**
  * Lets the user choose which sibling (concurrent value of the key) to use as the initial content of the

@@ -1,12 +1,12 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { escapeKey, formatNumber, formatShare, formatSize, pluralize } from '../../src/reporting/format.js';
-import type * as Space from '../../src/reporting/space/measure-space.js';
-import type { Usage } from '../../src/reporting/space/prefix-sums.js';
-import type { ConsoleClient } from '../base/client.js';
-import { usePoll } from '../base/hooks.js';
-import { href } from '../base/route.js';
-import { ErrorMessage } from '../base/use-action.js';
+import { escapeKey, formatNumber, formatShare, formatSize, pluralize } from '../../src/reporting/format.ts';
+import type * as Space from '../../src/reporting/space/measure-space.ts';
+import type { Usage } from '../../src/reporting/space/prefix-sums.ts';
+import type { ConsoleClient } from '../base/client.ts';
+import { usePoll } from '../base/hooks.ts';
+import { href } from '../base/route.ts';
+import { ErrorMessage } from '../base/use-action.tsx';
 
 interface SpaceProps {
   readonly client: ConsoleClient;

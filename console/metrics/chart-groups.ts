@@ -1,6 +1,6 @@
-import type { MetricsSample } from '../../src/contract/schemas/diagnostics.js';
-import { formatDuration, formatNumber, formatSize } from '../../src/reporting/format.js';
-import type { ChartSpec } from './chart.js';
+import type { MetricsSample } from '../../src/contract/schemas/diagnostics.ts';
+import { formatDuration, formatNumber, formatSize } from '../../src/reporting/format.ts';
+import type { ChartSpec } from './chart.tsx';
 
 const getHitPercent = ({ valueCacheHitRate }: MetricsSample): number | null =>
   valueCacheHitRate === null ? null : 100 * valueCacheHitRate;

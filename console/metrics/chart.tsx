@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { MetricsSample } from '../../src/contract/schemas/diagnostics.js';
+import type { MetricsSample } from '../../src/contract/schemas/diagnostics.ts';
 
 /* Sizes are in pixels. */
 const HEIGHT = 84;

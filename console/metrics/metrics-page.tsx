@@ -1,16 +1,16 @@
 import type { VNode } from 'preact';
-import type { MetricsSample, RecentMetrics } from '../../src/contract/schemas/diagnostics.js';
+import type { MetricsSample, RecentMetrics } from '../../src/contract/schemas/diagnostics.ts';
 import { useState } from 'preact/hooks';
-import { ErrorMessage } from '../base/use-action.js';
-import { usePoll, useWidth } from '../base/hooks.js';
-import { type PageProps, updateQuery } from '../base/route.js';
-import { formatDuration, formatNumber, formatList, pluralize } from '../../src/reporting/format.js';
-import { type ChartFrame, LineChart, type ChartSpec, LagLanes } from './chart.js';
-import { MINUTE_MS } from '../../src/model/base/time-units.js';
-import { CHART_GROUPS } from './chart-groups.js';
-import { formatTime } from '../base/format-time.js';
-import { listSpeedProblems } from '../../src/reporting/health/speed-checks.js';
-import { StatusIcon } from '../base/status-icon.js';
+import { ErrorMessage } from '../base/use-action.tsx';
+import { usePoll, useWidth } from '../base/hooks.ts';
+import { type PageProps, updateQuery } from '../base/route.ts';
+import { formatDuration, formatNumber, formatList, pluralize } from '../../src/reporting/format.ts';
+import { type ChartFrame, LineChart, type ChartSpec, LagLanes } from './chart.tsx';
+import { MINUTE_MS } from '../../src/model/base/time-units.ts';
+import { CHART_GROUPS } from './chart-groups.ts';
+import { formatTime } from '../base/format-time.ts';
+import { listSpeedProblems } from '../../src/reporting/health/speed-checks.ts';
+import { StatusIcon } from '../base/status-icon.tsx';
 
 /** The possible time spans of a chart, in samples. They correspond to one, two, five and ten minutes. */
 const WINDOWS = [30, 60, 150, 300];

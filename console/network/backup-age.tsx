@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import { formatDuration, formatElapsed } from '../../src/reporting/format.js';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
+import { formatDuration, formatElapsed } from '../../src/reporting/format.ts';
 
 /** Shows the latest backup that any peer knows of. Renders nothing if no peer schedules backups. */
 export function BackupAge({ clusterStatus }: { readonly clusterStatus: ClusterStatus }): VNode | null {

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { ConnectorStatus } from '../../src/contract/schemas/connectors.js';
-import { CONNECTOR_COLUMNS } from '../../src/reporting/health/connector-checks.js';
+import type { ConnectorStatus } from '../../src/contract/schemas/connectors.ts';
+import { CONNECTOR_COLUMNS } from '../../src/reporting/health/connector-checks.ts';
 
 export function ConnectorList({ connectors }: { readonly connectors: readonly ConnectorStatus[] }): VNode {
   const columns = Object.entries(CONNECTOR_COLUMNS);

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { DemoTopology, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import type { DemoTopology, ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
 
 interface Props {
   readonly clusterStatus: ClusterStatus;

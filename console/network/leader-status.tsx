@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
-import type { Leadership } from '../../src/model/consensus/leadership.js';
-import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
-import { formatNumber, formatList, pluralize } from '../../src/reporting/format.js';
-import type { LeaderBucketView } from '../../src/reporting/health/peer-conditions.js';
-import { Hint } from '../base/hint.js';
+import type { Leadership } from '../../src/model/consensus/leadership.ts';
+import { isConnectorsBucket } from '../../src/model/placement/stored-names.ts';
+import { formatNumber, formatList, pluralize } from '../../src/reporting/format.ts';
+import type { LeaderBucketView } from '../../src/reporting/health/peer-conditions.ts';
+import { Hint } from '../base/hint.tsx';
 
 /** Shows each voter's own view of a leader bucket, so that a stale leader is visible too. */
 export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBucketView }): VNode {

@@ -1,7 +1,7 @@
-import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import { formatDuration, formatNumber } from '../../src/reporting/format.js';
-import type { MapLink } from '../visualization/types.js';
-import { listRespondingPeers, getNamesById } from '../../src/reporting/health/peer-conditions.js';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
+import { formatDuration, formatNumber } from '../../src/reporting/format.ts';
+import type { MapLink } from '../visualization/types.ts';
+import { listRespondingPeers, getNamesById } from '../../src/reporting/health/peer-conditions.ts';
 
 export interface NamedLink extends MapLink {
   readonly names: readonly [string, string];

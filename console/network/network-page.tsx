@@ -1,18 +1,18 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Fault } from '../../src/contract/demo-fault.js';
-import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
-import { ErrorMessage, useAction } from '../base/use-action.js';
-import { ConsoleClient } from '../base/client.js';
-import { Hint } from '../base/hint.js';
-import { useKeys } from '../base/hooks.js';
-import { href, type PageProps, updateQuery } from '../base/route.js';
-import { StatusIcon } from '../base/status-icon.js';
-import { PeerMap } from '../visualization/peer-map.js';
-import type { MapLink } from '../visualization/types.js';
-import { usePlayhead } from '../visualization/playhead.js';
-import { Timeline } from '../visualization/timeline.js';
+import type { Fault } from '../../src/contract/demo-fault.ts';
+import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
+import { isConnectorsBucket } from '../../src/model/placement/stored-names.ts';
+import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { ConsoleClient } from '../base/client.ts';
+import { Hint } from '../base/hint.tsx';
+import { useKeys } from '../base/hooks.ts';
+import { href, type PageProps, updateQuery } from '../base/route.ts';
+import { StatusIcon } from '../base/status-icon.tsx';
+import { PeerMap } from '../visualization/peer-map.tsx';
+import type { MapLink } from '../visualization/types.ts';
+import { usePlayhead } from '../visualization/playhead.ts';
+import { Timeline } from '../visualization/timeline.tsx';
 import {
   getPeerCondition,
   findPartitions,
@@ -20,18 +20,18 @@ import {
   type LeaderBucketView,
   listLeaderBuckets,
   sortByZone,
-} from '../../src/reporting/health/peer-conditions.js';
-import { BackupAge } from './backup-age.js';
-import { isKnownTarget } from '../../src/reporting/health/bucket-checks.js';
-import { ConnectorList } from './connector-list.js';
-import { DemoChecklist } from './demo-checklist.js';
-import { runHealthChecks } from '../../src/reporting/health/health-checks.js';
-import type { HealthFinding, Remedy } from '../../src/reporting/health/health-finding.js';
-import { LeaderStatus } from './leader-status.js';
-import { listLinks } from './links.js';
-import { PeerList } from './peer-list.js';
-import { useSelectedWrite } from './use-selected-write.js';
-import { RecentWrites } from './recent-writes.js';
+} from '../../src/reporting/health/peer-conditions.ts';
+import { BackupAge } from './backup-age.tsx';
+import { isKnownTarget } from '../../src/reporting/health/bucket-checks.ts';
+import { ConnectorList } from './connector-list.tsx';
+import { DemoChecklist } from './demo-checklist.tsx';
+import { runHealthChecks } from '../../src/reporting/health/health-checks.ts';
+import type { HealthFinding, Remedy } from '../../src/reporting/health/health-finding.ts';
+import { LeaderStatus } from './leader-status.tsx';
+import { listLinks } from './links.ts';
+import { PeerList } from './peer-list.tsx';
+import { useSelectedWrite } from './use-selected-write.ts';
+import { RecentWrites } from './recent-writes.tsx';
 
 const PLAYBACK_MS = 2_600;
 

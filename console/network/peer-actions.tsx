@@ -1,13 +1,13 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { BucketComparison } from '../../src/contract/schemas/status.js';
-import type { Fault } from '../../src/contract/demo-fault.js';
-import type { ClusterPeer, DemoPeer } from '../../src/contract/schemas/diagnostics.js';
-import { ErrorMessage, useAction } from '../base/use-action.js';
-import { ConsoleClient } from '../base/client.js';
-import { Dialog } from '../base/dialog.js';
-import type { PageProps } from '../base/route.js';
-import { formatList, pluralize } from '../../src/reporting/format.js';
+import type { BucketComparison } from '../../src/contract/schemas/status.ts';
+import type { Fault } from '../../src/contract/demo-fault.ts';
+import type { ClusterPeer, DemoPeer } from '../../src/contract/schemas/diagnostics.ts';
+import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { ConsoleClient } from '../base/client.ts';
+import { Dialog } from '../base/dialog.tsx';
+import type { PageProps } from '../base/route.ts';
+import { formatList, pluralize } from '../../src/reporting/format.ts';
 
 const LABELS = { start: 'Start', stop: 'Stop', kill: 'kill -9' };
 

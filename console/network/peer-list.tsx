@@ -1,20 +1,20 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Fault } from '../../src/contract/demo-fault.js';
-import type { ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
-import { useFingerprint } from '../auth/security-status.js';
-import { href, type PageProps, updateQuery } from '../base/route.js';
-import { StatusIcon } from '../base/status-icon.js';
-import { formatElapsed, formatList, pluralize } from '../../src/reporting/format.js';
-import { formatLabels } from '../../src/model/placement/selectors.js';
-import { MAX_NAMED_PEERS } from '../visualization/peer-map.js';
-import type { MapArrival, MapPeer } from '../visualization/types.js';
-import { explainAbsence, describeArrival } from '../visualization/timeline.js';
-import { listRespondingPeers, getNamesById } from '../../src/reporting/health/peer-conditions.js';
-import type { NamedLink } from './links.js';
-import { PeerActions } from './peer-actions.js';
-import { formatWriteId } from './use-selected-write.js';
-import { findConsoleUrl } from '../base/console-url.js';
+import type { Fault } from '../../src/contract/demo-fault.ts';
+import type { ClusterPeer } from '../../src/contract/schemas/diagnostics.ts';
+import { useFingerprint } from '../auth/security-status.tsx';
+import { href, type PageProps, updateQuery } from '../base/route.ts';
+import { StatusIcon } from '../base/status-icon.tsx';
+import { formatElapsed, formatList, pluralize } from '../../src/reporting/format.ts';
+import { formatLabels } from '../../src/model/placement/selectors.ts';
+import { MAX_NAMED_PEERS } from '../visualization/peer-map.tsx';
+import type { MapArrival, MapPeer } from '../visualization/types.ts';
+import { explainAbsence, describeArrival } from '../visualization/timeline.tsx';
+import { listRespondingPeers, getNamesById } from '../../src/reporting/health/peer-conditions.ts';
+import type { NamedLink } from './links.ts';
+import { PeerActions } from './peer-actions.tsx';
+import { formatWriteId } from './use-selected-write.ts';
+import { findConsoleUrl } from '../base/console-url.ts';
 
 interface Props extends PageProps {
   readonly peers: readonly (ClusterPeer & MapPeer)[];

@@ -1,14 +1,14 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ClusterStatus, Propagation, WriteId } from '../../src/contract/schemas/diagnostics.js';
-import { isJson } from '../../src/model/base/is-json.js';
-import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
-import { ErrorMessage, useAction } from '../base/use-action.js';
-import { ConsoleClient } from '../base/client.js';
-import { type PageProps, updateQuery } from '../base/route.js';
-import { formatDuration, formatNumber, escapeKey } from '../../src/reporting/format.js';
-import { countHolders, listOwnBuckets } from '../../src/reporting/health/bucket-checks.js';
-import { formatWriteId } from './use-selected-write.js';
+import type { ClusterStatus, Propagation, WriteId } from '../../src/contract/schemas/diagnostics.ts';
+import { isJson } from '../../src/model/base/is-json.ts';
+import { isConnectorsBucket } from '../../src/model/placement/stored-names.ts';
+import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { ConsoleClient } from '../base/client.ts';
+import { type PageProps, updateQuery } from '../base/route.ts';
+import { formatDuration, formatNumber, escapeKey } from '../../src/reporting/format.ts';
+import { countHolders, listOwnBuckets } from '../../src/reporting/health/bucket-checks.ts';
+import { formatWriteId } from './use-selected-write.ts';
 
 const MAX_LISTED_WRITES = 4;
 const VERBATIM = { spellcheck: false, autocapitalize: 'off' } as const;

@@ -1,10 +1,10 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/contract/schemas/diagnostics.js';
-import { getNamesById } from '../../src/reporting/health/peer-conditions.js';
-import { useLatest, usePoll } from '../base/hooks.js';
-import { type PageProps, updateQuery } from '../base/route.js';
-import type { MapArrival } from '../visualization/types.js';
-import { type Playhead, useAutoplay } from '../visualization/playhead.js';
+import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/contract/schemas/diagnostics.ts';
+import { getNamesById } from '../../src/reporting/health/peer-conditions.ts';
+import { useLatest, usePoll } from '../base/hooks.ts';
+import { type PageProps, updateQuery } from '../base/route.ts';
+import type { MapArrival } from '../visualization/types.ts';
+import { type Playhead, useAutoplay } from '../visualization/playhead.ts';
 
 /** The minimum time that a write stays on screen before a newer one replaces it. */
 const DWELL_MS = 4_000;

@@ -4,8 +4,8 @@ import {
   type BroadcastScenario,
   parseScenario,
   DEFAULT_SCENARIO,
-} from '../../simulator/flood-vs-tree/scenario.js';
-import { updateQuery, href } from '../base/route.js';
+} from '../../simulator/flood-vs-tree/scenario.ts';
+import { updateQuery, href } from '../base/route.ts';
 
 const FIELDS = [
   ['peers', 'Peers'],

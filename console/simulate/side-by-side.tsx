@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
-import { updateQuery } from '../base/route.js';
-import { formatDuration } from '../../src/reporting/format.js';
-import { PeerMap } from '../visualization/peer-map.js';
-import { type Playhead, usePlayheadPosition, useAutoplay, usePlayhead } from '../visualization/playhead.js';
-import { Timeline } from '../visualization/timeline.js';
-import { formatCopies, type StrategyView, buildViewModel } from './view-model.js';
+import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.ts';
+import { updateQuery } from '../base/route.ts';
+import { formatDuration } from '../../src/reporting/format.ts';
+import { PeerMap } from '../visualization/peer-map.tsx';
+import { type Playhead, usePlayheadPosition, useAutoplay, usePlayhead } from '../visualization/playhead.ts';
+import { Timeline } from '../visualization/timeline.tsx';
+import { formatCopies, type StrategyView, buildViewModel } from './view-model.ts';
 
 const PLAYBACK_MS = 5_000;
 

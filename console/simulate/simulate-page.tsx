@@ -1,16 +1,16 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
-import type { WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.js';
-import { parseScenario } from '../../simulator/flood-vs-tree/scenario.js';
-import { ErrorMessage } from '../base/use-action.js';
-import type { PageProps } from '../base/route.js';
-import { StatusIcon } from '../base/status-icon.js';
-import { formatDuration, pluralize } from '../../src/reporting/format.js';
-import { ScenarioForm } from './scenario-form.js';
-import { useSimulation } from './use-simulation.js';
-import { SideBySide } from './side-by-side.js';
-import { formatCopies } from './view-model.js';
+import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.ts';
+import type { WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.ts';
+import { parseScenario } from '../../simulator/flood-vs-tree/scenario.ts';
+import { ErrorMessage } from '../base/use-action.tsx';
+import type { PageProps } from '../base/route.ts';
+import { StatusIcon } from '../base/status-icon.tsx';
+import { formatDuration, pluralize } from '../../src/reporting/format.ts';
+import { ScenarioForm } from './scenario-form.tsx';
+import { useSimulation } from './use-simulation.ts';
+import { SideBySide } from './side-by-side.tsx';
+import { formatCopies } from './view-model.ts';
 
 export function SimulatePage({ route: { query } }: PageProps): VNode {
   const scenario = useMemo(() => parseScenario(query), [query]);

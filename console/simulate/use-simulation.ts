@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
-import type { BroadcastScenario } from '../../simulator/flood-vs-tree/scenario.js';
-import type { WorkerMessage } from './worker/main.js';
+import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.ts';
+import type { BroadcastScenario } from '../../simulator/flood-vs-tree/scenario.ts';
+import type { WorkerMessage } from './worker/main.ts';
 
 interface Run {
   /** The latest result. It stays available while the next simulation runs. */

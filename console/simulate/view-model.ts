@@ -1,8 +1,8 @@
-import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
-import type { WriteCopy, WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.js';
-import { MAX_NAMED_PEERS } from '../visualization/peer-map.js';
-import type { MapArrival, MapLink, MapPeer } from '../visualization/types.js';
-import { layOutByHops, layOutHalves, type GraphLayout } from '../visualization/graph-layout.js';
+import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.ts';
+import type { WriteCopy, WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.ts';
+import { MAX_NAMED_PEERS } from '../visualization/peer-map.tsx';
+import type { MapArrival, MapLink, MapPeer } from '../visualization/types.ts';
+import { layOutByHops, layOutHalves, type GraphLayout } from '../visualization/graph-layout.ts';
 
 export interface StrategyView {
   readonly arrivals: readonly MapArrival[];

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
-import type { HopSegment } from './time-scale.js';
-import type { Point } from './types.js';
-import { type Playhead, usePlayheadPosition } from './playhead.js';
+import type { HopSegment } from './time-scale.ts';
+import type { Point } from './types.ts';
+import { type Playhead, usePlayheadPosition } from './playhead.ts';
 
 /** A dot grows by one pixel for this many pixels of a peer's radius. */
 const RADIUS_PER_DOT_PIXEL = 3;

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../src/model/base/collections.js';
-import type { MapArrival, Point } from './types.js';
+import { getOrCreate } from '../../src/model/base/collections.ts';
+import type { MapArrival, Point } from './types.ts';
 
 /**
  * The positions of the peers within the unit circle. When peers are arranged by hop count, `rings` contains

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { useWidth } from '../base/hooks.js';
-import { type HopSegment, buildHopSegments } from './time-scale.js';
-import type { MapArrival, MapLink, MapPeer, Point } from './types.js';
-import { DuplicateMarkers } from './duplicate-markers.js';
-import { layOutByHops, segmentsIntersect, layOutRing, type GraphLayout } from './graph-layout.js';
-import { type Playhead, usePlayheadPosition } from './playhead.js';
+import { useWidth } from '../base/hooks.ts';
+import { type HopSegment, buildHopSegments } from './time-scale.ts';
+import type { MapArrival, MapLink, MapPeer, Point } from './types.ts';
+import { DuplicateMarkers } from './duplicate-markers.tsx';
+import { layOutByHops, segmentsIntersect, layOutRing, type GraphLayout } from './graph-layout.ts';
+import { type Playhead, usePlayheadPosition } from './playhead.ts';
 
 /** Above this many peers, the map hides names and arranges the peers by hop count. */
 export const MAX_NAMED_PEERS = 16;

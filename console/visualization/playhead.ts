@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import { TimeScale } from './time-scale.js';
+import { TimeScale } from './time-scale.ts';
 
 /**
  * The playback position, shared by the maps and timelines. On each animation frame, only the components that

@@ -1,4 +1,4 @@
-import type { MapArrival } from './types.js';
+import type { MapArrival } from './types.ts';
 
 /**
  * The timeline compresses a gap between two arrivals only if the gap is longer than this. The gap must also

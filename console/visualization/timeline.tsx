@@ -1,10 +1,10 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { useKeys, useWidth } from '../base/hooks.js';
-import { formatDuration, formatNumber, pluralize } from '../../src/reporting/format.js';
-import { buildHopSegments, type HopSegment, type TimeScale } from './time-scale.js';
-import { MAX_NAMED_PEERS, MAX_NUMBERED_PEERS, MAX_LARGE_PEERS } from './peer-map.js';
-import type { MapArrival, MapPeer } from './types.js';
-import { type Playhead, usePlayheadPosition } from './playhead.js';
+import { useKeys, useWidth } from '../base/hooks.ts';
+import { formatDuration, formatNumber, pluralize } from '../../src/reporting/format.ts';
+import { buildHopSegments, type HopSegment, type TimeScale } from './time-scale.ts';
+import { MAX_NAMED_PEERS, MAX_NUMBERED_PEERS, MAX_LARGE_PEERS } from './peer-map.tsx';
+import type { MapArrival, MapPeer } from './types.ts';
+import { type Playhead, usePlayheadPosition } from './playhead.ts';
 
 /** The minimum distance between two axis labels, in pixels. */
 const LABEL_WIDTH = 72;

@@ -1,4 +1,4 @@
-import type { HealthState } from '../../src/reporting/health/health-state.js';
+import type { HealthState } from '../../src/reporting/health/health-state.ts';
 
 /* The input of the map and the timeline, for both measured and simulated data. */
 

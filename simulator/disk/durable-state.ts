@@ -1,7 +1,7 @@
-import { RecordReader } from '../../src/storage/log/record-codec.js';
-import { segmentFileName, parseSegmentNumber } from '../../src/storage/log/segment-frame-source.js';
-import { StoreMetadata } from '../../src/storage/metadata/store-metadata.js';
-import type { SimDisk } from './sim-disk.js';
+import { RecordReader } from '../../src/storage/log/record-codec.ts';
+import { segmentFileName, parseSegmentNumber } from '../../src/storage/log/segment-frame-source.ts';
+import { StoreMetadata } from '../../src/storage/metadata/store-metadata.ts';
+import type { SimDisk } from './sim-disk.ts';
 
 /** Tracks the store metadata that would survive a power loss, by reading the flushed log incrementally. */
 export class DurableState {

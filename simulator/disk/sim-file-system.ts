@@ -1,6 +1,6 @@
 import type { Buffer } from 'node:buffer';
-import type { IoCallback, FileSystem, FileIdentity } from '../../src/storage/log/file-system.js';
-import type { SimDisk, SimFile } from './sim-disk.js';
+import type { IoCallback, FileSystem, FileIdentity } from '../../src/storage/log/file-system.ts';
+import type { SimDisk, SimFile } from './sim-disk.ts';
 
 /** Schedules disk operations in virtual time. */
 export interface DiskScheduler {

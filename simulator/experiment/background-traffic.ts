@@ -1,7 +1,7 @@
-import { MINUTE_MS } from '../../src/model/base/time-units.js';
-import { buildPeerUrl, World } from '../world.js';
-import { type BroadcastMode, buildDurablePeer, buildMeasuredSettings } from './cluster-setup.js';
-import { startTrafficMeter } from './traffic.js';
+import { MINUTE_MS } from '../../src/model/base/time-units.ts';
+import { buildPeerUrl, World } from '../world.ts';
+import { type BroadcastMode, buildDurablePeer, buildMeasuredSettings } from './cluster-setup.ts';
+import { startTrafficMeter } from './traffic.ts';
 
 export interface BackgroundOptions {
   readonly seed: number;

@@ -1,11 +1,11 @@
-import type { Random } from '../../src/model/base/random.js';
-import type { PeerMessage } from '../../src/protocol/messages.js';
-import { Plumtree } from '../../src/replica/broadcast/plumtree.js';
-import type { ReplicaSettings } from '../../src/replica/replica.js';
-import { DEFAULT_LOG_LIMITS } from '../../src/storage/log/log.js';
-import type { SimPeerOptions } from '../sim-peer-options.js';
-import { buildPeerUrl, type World } from '../world.js';
-import { FloodingStrategy } from './flooding.js';
+import type { Random } from '../../src/model/base/random.ts';
+import type { PeerMessage } from '../../src/protocol/messages.ts';
+import { Plumtree } from '../../src/replica/broadcast/plumtree.ts';
+import type { ReplicaSettings } from '../../src/replica/replica.ts';
+import { DEFAULT_LOG_LIMITS } from '../../src/storage/log/log.ts';
+import type { SimPeerOptions } from '../sim-peer-options.ts';
+import { buildPeerUrl, type World } from '../world.ts';
+import { FloodingStrategy } from './flooding.ts';
 
 /** The broadcast algorithm: Plumtree or flooding. */
 export type BroadcastMode = { readonly kind: 'tree' } | { readonly kind: 'flood' };

@@ -1,10 +1,10 @@
-import { type Dot, dotToText } from '../../src/model/vector/dot.js';
-import { decodeMessage } from '../../src/protocol/codec.js';
-import { listFrames } from '../../src/protocol/push-message-codec.js';
-import { collectEntries } from '../../src/protocol/frame/frame-builder.js';
-import type { SimPeer } from '../sim-peer.js';
-import type { SimObserver, World } from '../world.js';
-import { MeasurementWindow, type TrackedWrite } from './measurement-window.js';
+import { type Dot, dotToText } from '../../src/model/vector/dot.ts';
+import { decodeMessage } from '../../src/protocol/codec.ts';
+import { listFrames } from '../../src/protocol/push-message-codec.ts';
+import { collectEntries } from '../../src/protocol/frame/frame-builder.ts';
+import type { SimPeer } from '../sim-peer.ts';
+import type { SimObserver, World } from '../world.ts';
+import { MeasurementWindow, type TrackedWrite } from './measurement-window.ts';
 
 /**
  * The contents of a message. `size` is the total number of writes in it, and `writes` contains those that are

@@ -1,11 +1,11 @@
-import type { SimPeer } from '../sim-peer.js';
-import type { SimPeerOptions } from '../sim-peer-options.js';
-import { World } from '../world.js';
-import { addGraph, addMesh, buildLossRates, buildMeasuredSettings, drawDistinct } from './cluster-setup.js';
-import type { ExperimentOptions, ExperimentProgress, ExperimentResult } from './options.js';
-import type { MeasurementWindow } from './measurement-window.js';
-import { DeliveryTracker } from './delivery-tracker.js';
-import { type Traffic, startTrafficMeter } from './traffic.js';
+import type { SimPeer } from '../sim-peer.ts';
+import type { SimPeerOptions } from '../sim-peer-options.ts';
+import { World } from '../world.ts';
+import { addGraph, addMesh, buildLossRates, buildMeasuredSettings, drawDistinct } from './cluster-setup.ts';
+import type { ExperimentOptions, ExperimentProgress, ExperimentResult } from './options.ts';
+import type { MeasurementWindow } from './measurement-window.ts';
+import { DeliveryTracker } from './delivery-tracker.ts';
+import { type Traffic, startTrafficMeter } from './traffic.ts';
 
 /** Time allowed for the cluster to form before the first write, in milliseconds. */
 const FORM_MS = 10_000;

@@ -1,5 +1,5 @@
-import type { LinkId } from '../../src/model/base/ids.js';
-import type { BroadcastStrategy, TreeId } from '../../src/replica/broadcast/plumtree.js';
+import type { LinkId } from '../../src/model/base/ids.ts';
+import type { BroadcastStrategy, TreeId } from '../../src/replica/broadcast/plumtree.ts';
 
 /**
  * Flooding, the baseline that broadcast trees are compared with. Forwards each frame to every neighbour

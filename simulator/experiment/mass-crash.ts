@@ -1,13 +1,13 @@
-import type { SimPeer } from '../sim-peer.js';
-import { World } from '../world.js';
+import type { SimPeer } from '../sim-peer.ts';
+import { World } from '../world.ts';
 import {
   addPartialViewPeers,
   buildMeasuredSettings,
   drawDistinct,
   type BroadcastMode,
-} from './cluster-setup.js';
-import type { MeasurementWindow } from './measurement-window.js';
-import { DeliveryTracker } from './delivery-tracker.js';
+} from './cluster-setup.ts';
+import type { MeasurementWindow } from './measurement-window.ts';
+import { DeliveryTracker } from './delivery-tracker.ts';
 
 export interface CrashOptions {
   readonly seed: number;

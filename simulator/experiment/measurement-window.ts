@@ -1,5 +1,5 @@
-import type { SimPeer } from '../sim-peer.js';
-import type { World } from '../world.js';
+import type { SimPeer } from '../sim-peer.ts';
+import type { World } from '../world.ts';
 
 /**
  * The arrivals of one write. The arrays are indexed by peer. Typed arrays are used because there may be

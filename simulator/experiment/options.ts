@@ -1,4 +1,4 @@
-import type { HopStats, LastArrivals } from './measurement-window.js';
+import type { HopStats, LastArrivals } from './measurement-window.ts';
 
 /** The options of `rumeur simulate`. */
 export interface ExperimentOptions {

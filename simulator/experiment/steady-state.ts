@@ -1,7 +1,7 @@
-import type { PeerMessage } from '../../src/protocol/messages.js';
-import type { SimPeer } from '../sim-peer.js';
-import type { SimPeerOptions } from '../sim-peer-options.js';
-import { World } from '../world.js';
+import type { PeerMessage } from '../../src/protocol/messages.ts';
+import type { SimPeer } from '../sim-peer.ts';
+import type { SimPeerOptions } from '../sim-peer-options.ts';
+import { World } from '../world.ts';
 import {
   addGraph,
   addMesh,
@@ -9,10 +9,10 @@ import {
   buildMeasuredSettings,
   drawDistinct,
   type BroadcastMode,
-} from './cluster-setup.js';
-import type { MeasurementWindow } from './measurement-window.js';
-import { DeliveryTracker } from './delivery-tracker.js';
-import { type Traffic, startTrafficMeter } from './traffic.js';
+} from './cluster-setup.ts';
+import type { MeasurementWindow } from './measurement-window.ts';
+import { DeliveryTracker } from './delivery-tracker.ts';
+import { type Traffic, startTrafficMeter } from './traffic.ts';
 
 export interface SteadyOptions {
   readonly seed: number;

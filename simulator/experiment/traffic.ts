@@ -1,4 +1,4 @@
-import type { World } from '../world.js';
+import type { World } from '../world.ts';
 
 /** The traffic of a simulation during one period. */
 export interface Traffic {

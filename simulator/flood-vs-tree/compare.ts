@@ -1,12 +1,12 @@
-import { buildLossRates, buildMeasuredSettings, type BroadcastMode } from '../experiment/cluster-setup.js';
-import { TREE_WARM_UP_WRITES } from '../experiment/measurement-window.js';
-import { startTrafficMeter } from '../experiment/traffic.js';
-import { getMessageType } from '../sim-network.js';
-import type { SimPeer } from '../sim-peer.js';
-import { buildPeerUrl, World } from '../world.js';
-import { WriteTracer, type WriteSpread } from './write-tracer.js';
-import { type PeerGraph, buildRandomGraph } from './random-graph.js';
-import type { BroadcastScenario } from './scenario.js';
+import { buildLossRates, buildMeasuredSettings, type BroadcastMode } from '../experiment/cluster-setup.ts';
+import { TREE_WARM_UP_WRITES } from '../experiment/measurement-window.ts';
+import { startTrafficMeter } from '../experiment/traffic.ts';
+import { getMessageType } from '../sim-network.ts';
+import type { SimPeer } from '../sim-peer.ts';
+import { buildPeerUrl, World } from '../world.ts';
+import { WriteTracer, type WriteSpread } from './write-tracer.ts';
+import { type PeerGraph, buildRandomGraph } from './random-graph.ts';
+import type { BroadcastScenario } from './scenario.ts';
 
 /**
  * The length of one simulation step, in milliseconds of virtual time. One step is enough to open links and

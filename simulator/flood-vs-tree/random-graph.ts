@@ -1,5 +1,5 @@
-import { Random } from '../../src/model/base/random.js';
-import type { BroadcastScenario } from './scenario.js';
+import { Random } from '../../src/model/base/random.ts';
+import type { BroadcastScenario } from './scenario.ts';
 
 type Pair = readonly [earlier: number, later: number];
 

@@ -1,6 +1,6 @@
-import { getOrCreate } from '../../src/model/base/collections.js';
-import { decodeMessage } from '../../src/protocol/codec.js';
-import { getMessageType } from '../sim-network.js';
+import { getOrCreate } from '../../src/model/base/collections.ts';
+import { decodeMessage } from '../../src/protocol/codec.ts';
+import { getMessageType } from '../sim-network.ts';
 
 /**
  * One transmission of the write over a link. `from` and `to` are peer indexes. Times are whole milliseconds

@@ -1,8 +1,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { AsyncStream } from '../contract/database.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import { toRumeurError } from '../model/base/errors.js';
-import { getAbortSignal, unlessAborted, whenAborted } from '../contract/abort.js';
+import type { AsyncStream } from '../contract/database.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import { toRumeurError } from '../model/base/errors.ts';
+import { getAbortSignal, unlessAborted, whenAborted } from '../contract/abort.ts';
 
 /**
  * Wraps an iterator as an `AsyncStream`.

@@ -1,7 +1,7 @@
 /** The options that a bucket handle adds to its calls. Peers store nothing about them. */
-import type { OperationTraits } from '../contract/operations/operation-table.js';
-import type { BucketDefaults } from '../contract/types/options.js';
-import { invalidArgument } from '../model/base/errors.js';
+import type { OperationTraits } from '../contract/operations/operation-table.ts';
+import type { BucketDefaults } from '../contract/types/options.ts';
+import { invalidArgument } from '../model/base/errors.ts';
 
 const NAMED_ACKS = /^(visible|majority|all|zones:[1-9]\d?)$/;
 

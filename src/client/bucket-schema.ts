@@ -1,10 +1,10 @@
-import { invalidArgument, RumeurError } from '../model/base/errors.js';
-import { describeType, formatPropertyPath } from '../contract/json-validation.js';
-import { decodeValue } from '../contract/key-value-validation.js';
-import { isLongInteger } from '../contract/long-integer.js';
-import { andThen, type MaybePromise } from '../contract/maybe-promise.js';
-import type { SchemaIssue, StandardSchema } from '../contract/types/standard-schema.js';
-import { MAX_LISTED_ISSUES, MAX_QUOTED_KEY_LENGTH } from './client-limits.js';
+import { invalidArgument, RumeurError } from '../model/base/errors.ts';
+import { describeType, formatPropertyPath } from '../contract/json-validation.ts';
+import { decodeValue } from '../contract/key-value-validation.ts';
+import { isLongInteger } from '../contract/long-integer.ts';
+import { andThen, type MaybePromise } from '../contract/maybe-promise.ts';
+import type { SchemaIssue, StandardSchema } from '../contract/types/standard-schema.ts';
+import { MAX_LISTED_ISSUES, MAX_QUOTED_KEY_LENGTH } from './client-limits.ts';
 
 const ROUND_TRIP_HINT =
   'the schema must keep its own output after a JSON round trip: for a date, use z.coerce.date() or a string';

@@ -3,14 +3,14 @@
  * handles the abort signal, and adds the bucket option. It turns every failure into a rejection with a
  * `RumeurError`.
  */
-import type { AsyncStream } from '../contract/database.js';
-import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { Reply } from '../contract/operation.js';
-import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
-import { getAbortSignal, unlessAborted } from '../contract/abort.js';
-import { createAsyncStream } from './async-stream.js';
-import type { AbortOption, BucketDefaults, StreamOptions, StreamStatus } from '../contract/types/options.js';
+import type { AsyncStream } from '../contract/database.ts';
+import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { Reply } from '../contract/operation.ts';
+import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { getAbortSignal, unlessAborted } from '../contract/abort.ts';
+import { createAsyncStream } from './async-stream.ts';
+import type { AbortOption, BucketDefaults, StreamOptions, StreamStatus } from '../contract/types/options.ts';
 import type {
   ArgsOf,
   ItemOf,
@@ -21,13 +21,13 @@ import type {
   SiblingsReplyOf,
   StreamName,
   ValueOf,
-} from '../contract/operations/operation-map.js';
-import { OPERATION_TABLE } from '../contract/operations/operation-table.js';
-import type { Lifetime } from './lifetime.js';
-import { isRecord } from '../model/base/is-json.js';
-import { selectDefaults } from './bucket-defaults.js';
-import { listCallKeys } from './flow/call-keys.js';
-import { CallOrder, type KeyAccess } from './flow/call-order.js';
+} from '../contract/operations/operation-map.ts';
+import { OPERATION_TABLE } from '../contract/operations/operation-table.ts';
+import type { Lifetime } from './lifetime.ts';
+import { isRecord } from '../model/base/is-json.ts';
+import { selectDefaults } from './bucket-defaults.ts';
+import { listCallKeys } from './flow/call-keys.ts';
+import { CallOrder, type KeyAccess } from './flow/call-order.ts';
 
 /**
  * Wire protocol options that library users must not set, either because they change the shape of a result, or

@@ -6,12 +6,12 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { tracingChannel } from 'node:diagnostics_channel';
-import type { AsyncStream, Database, KeyValueStore } from '../contract/database.js';
-import type { ListingName, OperationName } from '../contract/operations/operation-map.js';
-import { findTraits } from '../contract/operations/operation-table.js';
-import { RumeurError } from '../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../model/base/ids.js';
-import { ensureTraceContext, type PeerListener, type ServingPeer } from './serving-peer.js';
+import type { AsyncStream, Database, KeyValueStore } from '../contract/database.ts';
+import type { ListingName, OperationName } from '../contract/operations/operation-map.ts';
+import { findTraits } from '../contract/operations/operation-table.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../model/base/ids.ts';
+import { ensureTraceContext, type PeerListener, type ServingPeer } from './serving-peer.ts';
 
 /** The message of the tracing channel `rumeur:call`. It never contains a key, a value or a result. */
 export interface TracedCall {

@@ -1,8 +1,8 @@
 /** `rumeur/client` under the export condition `node`: the same client, with tracing. */
-import { traceCalls } from './call-tracing.js';
-import { connect as connectUntraced } from './connect.js';
+import { traceCalls } from './call-tracing.ts';
+import { connect as connectUntraced } from './connect.ts';
 
-export * from './connect.js';
+export * from './connect.ts';
 
 async function connectTraced(...args: Parameters<typeof connectUntraced>): Promise<unknown> {
   const database = await connectUntraced(...args);

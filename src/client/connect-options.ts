@@ -1,11 +1,11 @@
 /** The options that both forms of `connect` take, and their validation. */
-import { parsePeerUrl } from '../contract/client-handshake.js';
-import { checkString } from '../contract/key-value-validation.js';
-import { invalidArgument, type RumeurError } from '../model/base/errors.js';
-import { MAX_TIMER_MS } from '../contract/limits.js';
-import { DEFAULT_TIMEOUT_MS } from './client-limits.js';
-import type { CacheRule } from '../contract/types/cache.js';
-import { parseCacheRules } from './cache/cache-rules.js';
+import { parsePeerUrl } from '../contract/client-handshake.ts';
+import { checkString } from '../contract/key-value-validation.ts';
+import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
+import { MAX_TIMER_MS } from '../contract/limits.ts';
+import { DEFAULT_TIMEOUT_MS } from './client-limits.ts';
+import type { CacheRule } from '../contract/types/cache.ts';
+import { parseCacheRules } from './cache/cache-rules.ts';
 
 const TLS_FIELDS = ['ca', 'cert', 'key', 'agent'];
 /** Matches an unencrypted URL of this machine. */

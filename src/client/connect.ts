@@ -3,24 +3,24 @@
  *
  * @packageDocumentation
  */
-import type { ClusterDatabase, EndpointOptions } from './cluster/options.js';
-import type { ConnectOptions } from './connect-options.js';
-import { type ConnectArguments, openClient } from './open-client.js';
-import { BROWSER_PLATFORM } from './platform/browser-platform.js';
-import type { ClientPlatform } from './platform/client-platform.js';
-import { NODE_PLATFORM } from './platform/node-platform.js';
+import type { ClusterDatabase, EndpointOptions } from './cluster/options.ts';
+import type { ConnectOptions } from './connect-options.ts';
+import { type ConnectArguments, openClient } from './open-client.ts';
+import { BROWSER_PLATFORM } from './platform/browser-platform.ts';
+import type { ClientPlatform } from './platform/client-platform.ts';
+import { NODE_PLATFORM } from './platform/node-platform.ts';
 
-export { type ErrorBody, type ErrorCode, RumeurError } from '../model/base/errors.js';
-export type { BalanceRule, ClusterDatabase, EndpointInfo, EndpointOptions } from './cluster/options.js';
-export type { ConnectOptions, TlsOptions, TokenFunction } from './connect-options.js';
-export type * from '../contract/database.js';
-export type * from '../contract/types/options.js';
-export type * from '../contract/types/locks.js';
-export type * from '../contract/types/cache.js';
-export type * from '../contract/types/view.js';
-export type * from '../contract/types/transaction-builders.js';
-export type * from '../contract/types/transactions.js';
-export type * from '../contract/types/buckets.js';
+export { type ErrorBody, type ErrorCode, RumeurError } from '../model/base/errors.ts';
+export type { BalanceRule, ClusterDatabase, EndpointInfo, EndpointOptions } from './cluster/options.ts';
+export type { ConnectOptions, TlsOptions, TokenFunction } from './connect-options.ts';
+export type * from '../contract/database.ts';
+export type * from '../contract/types/options.ts';
+export type * from '../contract/types/locks.ts';
+export type * from '../contract/types/cache.ts';
+export type * from '../contract/types/view.ts';
+export type * from '../contract/types/transaction-builders.ts';
+export type * from '../contract/types/transactions.ts';
+export type * from '../contract/types/buckets.ts';
 
 /**
  * Connects to a peer, and returns a `Database` with the same methods, results and errors as an embedded

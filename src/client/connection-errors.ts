@@ -2,10 +2,10 @@
  * Converts two kinds of error to `RumeurError`: failures of socket.io-client, and error bodies sent by a
  * peer.
  */
-import { ERROR_CODES, RumeurError } from '../model/base/errors.js';
-import type { ClientPlatform } from './platform/client-platform.js';
-import { type ConnectFailure, toFailedAttempt } from './platform/socket-internals.js';
-import { isRecord } from '../model/base/is-json.js';
+import { ERROR_CODES, RumeurError } from '../model/base/errors.ts';
+import type { ClientPlatform } from './platform/client-platform.ts';
+import { type ConnectFailure, toFailedAttempt } from './platform/socket-internals.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
 /** Overrides for the library's hints. The CLI uses them, because its options have different names. */
 export interface Hints {

@@ -14,8 +14,8 @@ import {
   LIBRARY_HANDSHAKE,
   type LibraryLimits,
   LIMITS_EVENT,
-} from '../contract/client-handshake.js';
-import type { Reply } from '../contract/operation.js';
+} from '../contract/client-handshake.ts';
+import type { Reply } from '../contract/operation.ts';
 import {
   CALLS_EVENT,
   MAX_PACKET_CALLS,
@@ -24,12 +24,12 @@ import {
   REPLIES_EVENT,
   type ReplyPacket,
   splitValues,
-} from '../contract/pipelining.js';
-import { toValueBytes, toValueText } from '../model/base/stored-value.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { type Hints, parseErrorBody, toConnectError, createNoResponseError } from './connection-errors.js';
-import { checkRequestSize } from './request-checks.js';
-import type { ClientPlatform } from './platform/client-platform.js';
+} from '../contract/pipelining.ts';
+import { toValueBytes, toValueText } from '../model/base/stored-value.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { type Hints, parseErrorBody, toConnectError, createNoResponseError } from './connection-errors.ts';
+import { checkRequestSize } from './request-checks.ts';
+import type { ClientPlatform } from './platform/client-platform.ts';
 import type {
   Encoding,
   EventArgs,
@@ -39,17 +39,17 @@ import type {
   ReplyOf,
   SiblingsEventArgs,
   SiblingsReplyOf,
-} from '../contract/operations/operation-map.js';
-import { MAX_TIMER_MS } from '../contract/limits.js';
+} from '../contract/operations/operation-map.ts';
+import { MAX_TIMER_MS } from '../contract/limits.ts';
 import {
   observeProgress,
   retryWebSocket,
   shortenPingTimeout,
   trackPolls,
   writeEvent,
-} from './platform/socket-internals.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import { isRecord } from '../model/base/is-json.js';
+} from './platform/socket-internals.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
 export interface ConnectionOptions {
   /** Time limit for connecting, and default time limit for each reply, in milliseconds. */

@@ -1,29 +1,29 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
-import { BEFORE_CLOSE } from '../contract/before-close.js';
-import type { Admin, Bucket, Database } from '../contract/database.js';
-import { IDENTIFY } from '../contract/identify.js';
-import type { StandardSchema } from '../contract/types/standard-schema.js';
+import { BEFORE_CLOSE } from '../contract/before-close.ts';
+import type { Admin, Bucket, Database } from '../contract/database.ts';
+import { IDENTIFY } from '../contract/identify.ts';
+import type { StandardSchema } from '../contract/types/standard-schema.ts';
 import {
   checkOptionNames,
   checkString,
   decodeValue,
   encodeValue,
   parseList,
-} from '../contract/key-value-validation.js';
-import { toToken } from '../model/base/session-token.js';
-import type { SessionState } from '../model/base/sessions/session-state.js';
-import { parseDefaults } from './bucket-defaults.js';
-import { checkSchema } from './bucket-schema.js';
-import { CallGuard } from './call-guard.js';
-import { Lifetime } from './lifetime.js';
-import { createKeyValueStore } from './key-value-store.js';
-import { runTransaction } from './transactions/run-transaction.js';
-import { createLocks } from './locks/locks.js';
-import { refuseCallbacks } from './refuse-callbacks.js';
-import { SessionInvoker } from './sessions/session-invoker.js';
-import { createAtomicOperation } from './transactions/atomic-operation.js';
-import type { AbortOption, BucketDefaults, StreamOptions, Message } from '../contract/types/options.js';
+} from '../contract/key-value-validation.ts';
+import { toToken } from '../model/base/session-token.ts';
+import type { SessionState } from '../model/base/sessions/session-state.ts';
+import { parseDefaults } from './bucket-defaults.ts';
+import { checkSchema } from './bucket-schema.ts';
+import { CallGuard } from './call-guard.ts';
+import { Lifetime } from './lifetime.ts';
+import { createKeyValueStore } from './key-value-store.ts';
+import { runTransaction } from './transactions/run-transaction.ts';
+import { createLocks } from './locks/locks.ts';
+import { refuseCallbacks } from './refuse-callbacks.ts';
+import { SessionInvoker } from './sessions/session-invoker.ts';
+import { createAtomicOperation } from './transactions/atomic-operation.ts';
+import type { AbortOption, BucketDefaults, StreamOptions, Message } from '../contract/types/options.ts';
 
 const toNothing = (): undefined => undefined;
 

@@ -1,6 +1,6 @@
 /** The option `maxBytes` of the client-side cache and of live views. */
-import type { KeyValue } from '../contract/types/options.js';
-import { invalidArgument } from '../model/base/errors.js';
+import type { KeyValue } from '../contract/types/options.ts';
+import { invalidArgument } from '../model/base/errors.ts';
 
 const DEFAULT_MAX_BYTES = 32 * 2 ** 20;
 /** The memory of the objects, the version and the timestamp of an entry. */

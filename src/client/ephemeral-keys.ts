@@ -5,15 +5,15 @@
  * The client forgets a key when it deletes or overwrites the key, when the peer reports the key as lost, and
  * when the peer refuses to recreate it. It reports the refusal, so that the application can set the key again.
  */
-import type { CallContext, Invoker } from '../contract/invoker.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.js';
-import { listKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
-import { NEW_SESSION_TOKEN } from '../model/base/session-token.js';
-import { EPHEMERAL_SYNC_MS } from './client-limits.js';
-import { getBucketOption } from './flow/call-keys.js';
-import { isRecord } from '../model/base/is-json.js';
+import type { CallContext, Invoker } from '../contract/invoker.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.ts';
+import { listKeys, OPERATION_TABLE } from '../contract/operations/operation-table.ts';
+import { NEW_SESSION_TOKEN } from '../model/base/session-token.ts';
+import { EPHEMERAL_SYNC_MS } from './client-limits.ts';
+import { getBucketOption } from './flow/call-keys.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
 /** Recreating a key must not wait for the client's writes, which may be lost with the former host. */
 const RECREATION: CallContext = { isPinned: true, session: { owner: {}, getToken: () => NEW_SESSION_TOKEN } };

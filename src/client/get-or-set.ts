@@ -4,18 +4,18 @@
  * A load takes a lease, so the peer rejects its result if the key was written or deleted meanwhile. Each method
  * that deletes also calls `discardLoads`, so that a later caller does not wait for a stale load.
  */
-import { unlessAborted } from '../contract/abort.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { GetOrSetOptions, Loader } from '../contract/types/options.js';
-import { invalidArgument, type RumeurError } from '../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../model/base/ids.js';
-import { hashText } from '../model/base/session-token.js';
-import { selectRows } from './sessions/select-rows.js';
-import { CallGuard } from './call-guard.js';
-import { requestLock } from './locks/request-lock.js';
-import { type Load, LOADS } from './running-loads.js';
-import type { KeyValueStore } from '../contract/database.js';
-import type { ReplyOf } from '../contract/operations/operation-map.js';
+import { unlessAborted } from '../contract/abort.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { GetOrSetOptions, Loader } from '../contract/types/options.ts';
+import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../model/base/ids.ts';
+import { hashText } from '../model/base/session-token.ts';
+import { selectRows } from './sessions/select-rows.ts';
+import { CallGuard } from './call-guard.ts';
+import { requestLock } from './locks/request-lock.ts';
+import { type Load, LOADS } from './running-loads.ts';
+import type { KeyValueStore } from '../contract/database.ts';
+import type { ReplyOf } from '../contract/operations/operation-map.ts';
 
 type Encode = (key: string, value: unknown) => MaybePromise<readonly [key: string, text: string]>;
 

@@ -3,9 +3,9 @@
  * calls one operation and decodes the reply. The operation validates keys and options, so embedded and remote
  * databases reject the same input.
  */
-import type { AsyncStream, KeyReader, KeyValueStore } from '../contract/database.js';
-import { type MaybePromise, andThen } from '../contract/maybe-promise.js';
-import type { Reply } from '../contract/operation.js';
+import type { AsyncStream, KeyReader, KeyValueStore } from '../contract/database.ts';
+import { type MaybePromise, andThen } from '../contract/maybe-promise.ts';
+import type { Reply } from '../contract/operation.ts';
 import type {
   BucketOption,
   EntryOptions,
@@ -15,15 +15,15 @@ import type {
   PeerChange,
   ReadOptions,
   ScanOptions,
-} from '../contract/types/options.js';
-import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-value-validation.js';
-import type { BucketSchema } from '../contract/value-codec.js';
-import { createAsyncStream } from './async-stream.js';
-import { applySchema, encodeWithSchema, refuseComputedWrite } from './bucket-schema.js';
-import { type CallGuard, type CallOptions, copyItem } from './call-guard.js';
-import { createGetOrSet } from './get-or-set.js';
-import { discardLoads } from './running-loads.js';
-import { readRows } from './pagination.js';
+} from '../contract/types/options.ts';
+import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-value-validation.ts';
+import type { BucketSchema } from '../contract/value-codec.ts';
+import { createAsyncStream } from './async-stream.ts';
+import { applySchema, encodeWithSchema, refuseComputedWrite } from './bucket-schema.ts';
+import { type CallGuard, type CallOptions, copyItem } from './call-guard.ts';
+import { createGetOrSet } from './get-or-set.ts';
+import { discardLoads } from './running-loads.ts';
+import { readRows } from './pagination.ts';
 import type {
   ArgsOf,
   ItemOf,
@@ -32,11 +32,11 @@ import type {
   ReplyOf,
   SiblingsReplyOf,
   ValueOf,
-} from '../contract/operations/operation-map.js';
-import { isRecord } from '../model/base/is-json.js';
-import type { ViewOptions } from '../contract/types/view.js';
-import { View } from './live-view.js';
-import { createTake } from './take.js';
+} from '../contract/operations/operation-map.ts';
+import { isRecord } from '../model/base/is-json.ts';
+import type { ViewOptions } from '../contract/types/view.ts';
+import { View } from './live-view.ts';
+import { createTake } from './take.ts';
 
 /**
  * A row of a reply or a stream. `value` is the stored text. It is absent if the row describes a delete or a

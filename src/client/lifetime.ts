@@ -1,10 +1,10 @@
-import { waitAtMost } from '../contract/abort.js';
-import type { BeforeClose } from '../contract/before-close.js';
-import { RumeurError } from '../model/base/errors.js';
-import type { SessionState } from '../model/base/sessions/session-state.js';
-import { ConditionVariable } from '../contract/condition-variable.js';
-import { CLOSE_GRACE_MS } from './client-limits.js';
-import type { CallOrder } from './flow/call-order.js';
+import { waitAtMost } from '../contract/abort.ts';
+import type { BeforeClose } from '../contract/before-close.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import type { SessionState } from '../model/base/sessions/session-state.ts';
+import { ConditionVariable } from '../contract/condition-variable.ts';
+import { CLOSE_GRACE_MS } from './client-limits.ts';
+import type { CallOrder } from './flow/call-order.ts';
 
 /** `close` counts its wait in steps, so that a pause of this process counts as one step at most. */
 const CLOSE_STEP_MS = 500;

@@ -2,23 +2,23 @@
  * `db.view`: the entries of a prefix, kept current by a feed. The view stages each change, and shows the staged
  * changes only when the feed has caught up, and is outside an atomic batch and a backlog. See `toFeedItems`.
  */
-import { getAbortSignal, whenAborted } from '../contract/abort.js';
+import { getAbortSignal, whenAborted } from '../contract/abort.ts';
 import {
   type ChangePage,
   type FeedFollower,
   followFeed,
   isTemporaryFailure,
-} from '../contract/follow-feed.js';
-import { checkOptionNames } from '../contract/key-value-validation.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { ItemOf } from '../contract/operations/operation-map.js';
-import type { KeyValue } from '../contract/types/options.js';
-import type { LiveView, ViewOptions, ViewSnapshot, ViewStatus } from '../contract/types/view.js';
-import { compareUtf8 } from '../model/base/compare-utf8.js';
-import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { CallGuard } from './call-guard.js';
-import { measureEntry, parseMaxBytes } from './entry-size.js';
-import { createClosedError } from './lifetime.js';
+} from '../contract/follow-feed.ts';
+import { checkOptionNames } from '../contract/key-value-validation.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { ItemOf } from '../contract/operations/operation-map.ts';
+import type { KeyValue } from '../contract/types/options.ts';
+import type { LiveView, ViewOptions, ViewSnapshot, ViewStatus } from '../contract/types/view.ts';
+import { compareUtf8 } from '../model/base/compare-utf8.ts';
+import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { CallGuard } from './call-guard.ts';
+import { measureEntry, parseMaxBytes } from './entry-size.ts';
+import { createClosedError } from './lifetime.ts';
 
 type Item = ItemOf<'watch', 'stored'>;
 type Decode<T> = (key: string, text: string) => MaybePromise<T>;

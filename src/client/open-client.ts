@@ -1,18 +1,18 @@
 import { io } from 'socket.io-client';
-import { addCache } from './cache/add-cache.js';
-import { parseCacheRules } from './cache/cache-rules.js';
-import { CallGuard } from './call-guard.js';
-import { type ClusterDatabase, type EndpointOptions, parseEndpointOptions } from './cluster/options.js';
-import { createRemoteClient } from './cluster/remote-client.js';
-import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options.js';
-import { Connection } from './connection.js';
-import { createDatabase } from './create-database.js';
-import { EphemeralKeys } from './ephemeral-keys.js';
-import { Lifetime } from './lifetime.js';
-import type { ClientPlatform } from './platform/client-platform.js';
-import { checkNoCallback, refuseCallbacks } from './refuse-callbacks.js';
-import { readSubject, TokenSource } from './token-source.js';
-import { isRecord } from '../model/base/is-json.js';
+import { addCache } from './cache/add-cache.ts';
+import { parseCacheRules } from './cache/cache-rules.ts';
+import { CallGuard } from './call-guard.ts';
+import { type ClusterDatabase, type EndpointOptions, parseEndpointOptions } from './cluster/options.ts';
+import { createRemoteClient } from './cluster/remote-client.ts';
+import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options.ts';
+import { Connection } from './connection.ts';
+import { createDatabase } from './create-database.ts';
+import { EphemeralKeys } from './ephemeral-keys.ts';
+import { Lifetime } from './lifetime.ts';
+import type { ClientPlatform } from './platform/client-platform.ts';
+import { checkNoCallback, refuseCallbacks } from './refuse-callbacks.ts';
+import { readSubject, TokenSource } from './token-source.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
 export type ConnectArguments = [
   target: string | (EndpointOptions & ConnectOptions),

@@ -1,8 +1,8 @@
 /** Reads the listing operations (`keys`, `entries`, `smembers`) page by page. */
-import { describeType } from '../contract/json-validation.js';
-import { DEFAULT_PAGE_ROWS } from '../contract/limits.js';
-import type { Reply } from '../contract/operation.js';
-import { invalidArgument } from '../model/base/errors.js';
+import { describeType } from '../contract/json-validation.ts';
+import { DEFAULT_PAGE_ROWS } from '../contract/limits.ts';
+import type { Reply } from '../contract/operation.ts';
+import { invalidArgument } from '../model/base/errors.ts';
 
 /** Requests pages until the last one, and yields the rows of each. A page may be empty. */
 export async function* readPages<T>(

@@ -2,8 +2,8 @@
  * Refuses the callbacks that users of node-redis pass, and that a method would otherwise ignore. Each error shows
  * the right call.
  */
-import { invalidArgument, type RumeurError } from '../model/base/errors.js';
-import { isRecord } from '../model/base/is-json.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
 type Method = (...args: unknown[]) => unknown;
 

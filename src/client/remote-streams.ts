@@ -2,11 +2,11 @@
  * Passes the events of one connection to its watches and subscriptions. A disconnect fails them all, because the
  * peer discards them at that point. `ResumingStream` buffers the items, and starts a failed stream again.
  */
-import type { StreamItem } from '../contract/invoker.js';
-import type { ReplyOf, StreamName } from '../contract/operations/operation-map.js';
-import type { RumeurError } from '../model/base/errors.js';
-import type { Connection } from './connection.js';
-import { createLostError } from './connection-errors.js';
+import type { StreamItem } from '../contract/invoker.ts';
+import type { ReplyOf, StreamName } from '../contract/operations/operation-map.ts';
+import type { RumeurError } from '../model/base/errors.ts';
+import type { Connection } from './connection.ts';
+import { createLostError } from './connection-errors.ts';
 
 /** A `change` or `message` event, a `changes` event with `items`, or a `failed` event with an `error` field. */
 type StreamEvent = StreamItem & { readonly id: string; readonly items?: readonly StreamItem[] };

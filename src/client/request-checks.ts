@@ -1,11 +1,11 @@
 /** The checks of a call that the client cannot leave to the peer. */
-import type { LibraryLimits } from '../contract/client-handshake.js';
-import { describeType, getTypeTag } from '../contract/json-validation.js';
-import { measureUtf8 } from '../contract/key-value-validation.js';
-import { invalidArgument, RumeurError } from '../model/base/errors.js';
-import { MAX_KEY_BYTES } from '../model/base/ids.js';
-import { PACKET_OVERHEAD } from './client-limits.js';
-import { MAX_INPUT_DEPTH } from '../contract/measure-arguments.js';
+import type { LibraryLimits } from '../contract/client-handshake.ts';
+import { describeType, getTypeTag } from '../contract/json-validation.ts';
+import { measureUtf8 } from '../contract/key-value-validation.ts';
+import { invalidArgument, RumeurError } from '../model/base/errors.ts';
+import { MAX_KEY_BYTES } from '../model/base/ids.ts';
+import { PACKET_OVERHEAD } from './client-limits.ts';
+import { MAX_INPUT_DEPTH } from '../contract/measure-arguments.ts';
 
 /**
  * Checks the size of a request, because the peer disconnects a client that sends an oversized message.

@@ -1,9 +1,9 @@
 /** The loads of `getOrSet` that have not ended. Each method that deletes keys must call `discardLoads`. */
-import type { BucketOption, GetOrSetOptions } from '../contract/types/options.js';
-import type { InvalidateFilter } from '../contract/wildcard-pattern.js';
-import { DEFAULT_BUCKET } from '../model/base/ids.js';
-import type { CallGuard } from './call-guard.js';
-import type { DatabaseSession, Lifetime } from './lifetime.js';
+import type { BucketOption, GetOrSetOptions } from '../contract/types/options.ts';
+import type { InvalidateFilter } from '../contract/wildcard-pattern.ts';
+import { DEFAULT_BUCKET } from '../model/base/ids.ts';
+import type { CallGuard } from './call-guard.ts';
+import type { DatabaseSession, Lifetime } from './lifetime.ts';
 
 export interface Load {
   readonly tags: GetOrSetOptions['tags'];

@@ -1,10 +1,10 @@
-import type { KeyValueStore } from '../contract/database.js';
-import { checkOptionNames } from '../contract/key-value-validation.js';
-import type { BucketOption } from '../contract/types/options.js';
-import { RumeurError } from '../model/base/errors.js';
-import { type CallGuard, TAKE_STEP } from './call-guard.js';
-import { listCallKeys } from './flow/call-keys.js';
-import type { Lifetime } from './lifetime.js';
+import type { KeyValueStore } from '../contract/database.ts';
+import { checkOptionNames } from '../contract/key-value-validation.ts';
+import type { BucketOption } from '../contract/types/options.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { type CallGuard, TAKE_STEP } from './call-guard.ts';
+import { listCallKeys } from './flow/call-keys.ts';
+import type { Lifetime } from './lifetime.ts';
 
 /** A key that other callers keep overwriting must not hold a call forever. */
 const MAX_TAKE_ATTEMPTS = 100;

@@ -1,8 +1,8 @@
 /** Supplies the connections of one client with tokens from the application's function. */
-import { TOKEN_EVENT } from '../contract/client-handshake.js';
-import { RumeurError } from '../model/base/errors.js';
-import type { TokenFunction } from './connect-options.js';
-import type { Connection } from './connection.js';
+import { TOKEN_EVENT } from '../contract/client-handshake.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import type { TokenFunction } from './connect-options.ts';
+import type { Connection } from './connection.ts';
 
 /** Attempts to connect reuse a result for this long, which limits the rate of calls to the function. */
 const REUSE_MS = 1000;

@@ -1,5 +1,5 @@
-import { isUrl } from '../model/base/address-checks.js';
-import { RumeurError } from '../model/base/errors.js';
+import { isUrl } from '../model/base/address-checks.ts';
+import { RumeurError } from '../model/base/errors.ts';
 
 const HOME_PREFIX = /^~([/\\]|$)/;
 /** Matches `C:\`, `C:/`, `\`, `.\` and `..\`. A backslash inside a name is valid, and systemd uses it. */

@@ -1,8 +1,8 @@
 import { closest, distance } from 'fastest-levenshtein';
 import * as z from 'zod';
-import { hideCredentials } from '../model/base/addresses.js';
-import { RumeurError } from '../model/base/errors.js';
-import { COPY_HINT } from '../model/copy-answers.js';
+import { hideCredentials } from '../model/base/addresses.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { COPY_HINT } from '../model/copy-answers.ts';
 
 /** One invalid field: its path, and a message that says what was found and what was expected. */
 export interface ConfigProblem {

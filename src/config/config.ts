@@ -1,22 +1,22 @@
 import type * as z from 'zod';
-import { isSameAddress } from '../model/base/address-checks.js';
-import { parsePeerUrl } from '../model/base/addresses.js';
-import { DEFAULT_BUCKET, SYSTEM_BUCKETS } from '../model/base/ids.js';
-import { parseDnsEntry } from './dns-peers.js';
-import { EnvironmentOverrides } from './environment.js';
-import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.js';
-import { findLimitProblems } from './find-limit-problems.js';
-import { configSchema } from './schema.js';
+import { isSameAddress } from '../model/base/address-checks.ts';
+import { parsePeerUrl } from '../model/base/addresses.ts';
+import { DEFAULT_BUCKET, SYSTEM_BUCKETS } from '../model/base/ids.ts';
+import { parseDnsEntry } from './dns-peers.ts';
+import { EnvironmentOverrides } from './environment.ts';
+import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.ts';
+import { findLimitProblems } from './find-limit-problems.ts';
+import { configSchema } from './schema.ts';
 import {
   type ClusterConfig,
   normalizeCluster,
   resolveSecurityMode,
   findSecurityProblems,
-} from './security-schema.js';
-import { getPolicy } from '../model/policies/get-policy.js';
-import { isRecord } from '../model/base/is-json.js';
+} from './security-schema.ts';
+import { getPolicy } from '../model/policies/get-policy.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
-export type { ConfigInput } from './config-input.js';
+export type { ConfigInput } from './config-input.ts';
 
 /** Like `Readonly`, but also for nested objects and arrays. */
 type ReadonlyDeep<T> = T extends object ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> } : T;

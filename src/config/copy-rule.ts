@@ -1,5 +1,5 @@
-import type { CopyRule } from '../model/copy-answers.js';
-import type { Config } from './config.js';
+import type { CopyRule } from '../model/copy-answers.ts';
+import type { Config } from './config.ts';
 
 export function getCopyRule({ ifCopied, peers, buckets }: Config): CopyRule {
   // The setting is either a count or a list of addresses.

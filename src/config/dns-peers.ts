@@ -1,5 +1,5 @@
-import { parsePeerUrl, MAX_PORT } from '../model/base/addresses.js';
-import { invalidArgument } from '../model/base/errors.js';
+import { parsePeerUrl, MAX_PORT } from '../model/base/addresses.ts';
+import { invalidArgument } from '../model/base/errors.ts';
 
 /** An entry of `peers` that names a set of peers in DNS. */
 export interface DnsPeers {

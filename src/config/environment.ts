@@ -1,7 +1,7 @@
 import { closest, distance } from 'fastest-levenshtein';
 import * as z from 'zod';
-import { type ConfigProblem, findSection } from './config-errors.js';
-import { configSchema } from './schema.js';
+import { type ConfigProblem, findSection } from './config-errors.ts';
+import { configSchema } from './schema.ts';
 
 /** The shape of `process.env`. */
 export type EnvironmentVariables = Readonly<Record<string, string | undefined>>;

@@ -1,12 +1,12 @@
 /** Checks the limits that a config reaches only with many entries. Other peers would refuse its messages. */
 import { Buffer } from 'node:buffer';
-import { MAX_KEY_BYTES } from '../model/base/ids.js';
-import { type ConfigBucket, needsDefinition } from '../model/placement/config-buckets.js';
-import { type Labels, matchesSelectors } from '../model/placement/selectors.js';
-import { countSystemBuckets, MAX_DEFINED_BUCKETS, MAX_HOLDS_PER_BUCKET } from '../protocol/bucket-limits.js';
-import { MAX_ADDRESSES, MAX_BUCKETS } from '../protocol/limits.js';
-import type { ConfigProblem } from './config-errors.js';
-import { isSecure, type SecurityMode } from './security-mode.js';
+import { MAX_KEY_BYTES } from '../model/base/ids.ts';
+import { type ConfigBucket, needsDefinition } from '../model/placement/config-buckets.ts';
+import { type Labels, matchesSelectors } from '../model/placement/selectors.ts';
+import { countSystemBuckets, MAX_DEFINED_BUCKETS, MAX_HOLDS_PER_BUCKET } from '../protocol/bucket-limits.ts';
+import { MAX_ADDRESSES, MAX_BUCKETS } from '../protocol/limits.ts';
+import type { ConfigProblem } from './config-errors.ts';
+import { isSecure, type SecurityMode } from './security-mode.ts';
 
 /** The fields of a parsed config that count towards a limit. */
 interface CountedFields {

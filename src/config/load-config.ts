@@ -1,13 +1,13 @@
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve, sep } from 'node:path';
-import type { ConnectorDefinition } from '../contract/connectors/definition.js';
-import { isUrl } from '../model/base/address-checks.js';
-import { RumeurError } from '../model/base/errors.js';
-import { isRecord } from '../model/base/is-json.js';
-import { parseConfig, type Config, type ConfigInput } from './config.js';
-import { EnvironmentOverrides, type EnvironmentVariables } from './environment.js';
-import { checkPath } from './check-path.js';
-import { toPeerName } from './to-peer-name.js';
+import type { ConnectorDefinition } from '../contract/connectors/definition.ts';
+import { isUrl } from '../model/base/address-checks.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { isRecord } from '../model/base/is-json.ts';
+import { parseConfig, type Config, type ConfigInput } from './config.ts';
+import { EnvironmentOverrides, type EnvironmentVariables } from './environment.ts';
+import { checkPath } from './check-path.ts';
+import { toPeerName } from './to-peer-name.ts';
 
 /** No real config is this large. The limit avoids loading a data file that was passed by mistake. */
 export const MAX_CONFIG_BYTES = 1_048_576;
@@ -136,7 +136,7 @@ async function resolveConnectors(
   connectors: NonNullable<Config['connectors']>,
   base: string,
 ): Promise<NonNullable<Config['connectors']>> {
-  const { parseConnector } = await import('../contract/connectors/definition.js');
+  const { parseConnector } = await import('../contract/connectors/definition.ts');
   return Object.fromEntries(
     Object.entries(connectors).map(([name, definition]) => {
       parseConnector(name, definition as ConnectorDefinition);

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import type { connectorDefinition } from '../contract/connectors/definition.js';
-import { isHost, isWebOrigin, findUrlProblem } from '../model/base/address-checks.js';
+import type { connectorDefinition } from '../contract/connectors/definition.ts';
+import { isHost, isWebOrigin, findUrlProblem } from '../model/base/address-checks.ts';
 import {
   enumField,
   booleanField,
@@ -9,17 +9,17 @@ import {
   section,
   stringField,
   integerField,
-} from './field-builders.js';
-import { isDnsEntry, parseDnsEntry } from './dns-peers.js';
-import { WHOLE_SENTENCE } from './config-errors.js';
-import { LABEL_WORD, MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from '../model/placement/selectors.js';
-import { MAX_REPLICAS } from '../model/placement/statements.js';
-import { MAX_SHARDS } from '../model/placement/stored-names.js';
-import { MAX_LABELS, MAX_VOTERS } from '../protocol/limits.js';
-import { callerLimits, securityFields } from './security-schema.js';
-import { MAX_PORT } from '../model/base/addresses.js';
-import { DAY_MS, HOUR_MS } from '../model/base/time-units.js';
-import { COPY_ANSWERS } from '../model/copy-answers.js';
+} from './field-builders.ts';
+import { isDnsEntry, parseDnsEntry } from './dns-peers.ts';
+import { WHOLE_SENTENCE } from './config-errors.ts';
+import { LABEL_WORD, MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from '../model/placement/selectors.ts';
+import { MAX_REPLICAS } from '../model/placement/statements.ts';
+import { MAX_SHARDS } from '../model/placement/stored-names.ts';
+import { MAX_LABELS, MAX_VOTERS } from '../protocol/limits.ts';
+import { callerLimits, securityFields } from './security-schema.ts';
+import { MAX_PORT } from '../model/base/addresses.ts';
+import { DAY_MS, HOUR_MS } from '../model/base/time-units.ts';
+import { COPY_ANSWERS } from '../model/copy-answers.ts';
 
 const STORAGES = ['disk', 'memory'] as const;
 const DURABILITIES = ['fsync', 'buffered', 'memory'] as const;

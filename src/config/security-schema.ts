@@ -1,12 +1,12 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
-import { isLoopbackHost, isLoopbackUrl } from '../model/base/address-checks.js';
-import { DIGEST } from '../model/security/key-fingerprint.js';
-import { enumField, integerField, pathField, section, stringField } from './field-builders.js';
-import type { ConfigProblem } from './config-errors.js';
-import { SECURITY_MODES, type SecurityMode } from './security-mode.js';
-import { parseGrant } from '../model/security/grant.js';
-import { canCapture, isTerminated } from '../model/security/grant-template.js';
+import { isLoopbackHost, isLoopbackUrl } from '../model/base/address-checks.ts';
+import { DIGEST } from '../model/security/key-fingerprint.ts';
+import { enumField, integerField, pathField, section, stringField } from './field-builders.ts';
+import type { ConfigProblem } from './config-errors.ts';
+import { SECURITY_MODES, type SecurityMode } from './security-mode.ts';
+import { parseGrant } from '../model/security/grant.ts';
+import { canCapture, isTerminated } from '../model/security/grant-template.ts';
 
 const GRANT = 'a read or write grant, such as "read catalog:*"';
 

@@ -1,10 +1,10 @@
 /** The position of a connector in each of its source buckets. Sinks store it as opaque text. */
 import { randomUUID } from 'node:crypto';
 import * as z from 'zod';
-import { RumeurError } from '../model/base/errors.js';
-import type { ParsedConnector } from '../contract/connectors/definition.js';
-import { createBucketFilter } from './records.js';
-import { tryParseJson } from '../model/base/is-json.js';
+import { RumeurError } from '../model/base/errors.ts';
+import type { ParsedConnector } from '../contract/connectors/definition.ts';
+import { createBucketFilter } from './records.ts';
+import { tryParseJson } from '../model/base/is-json.ts';
 
 const position = z.object({
   /** Identifies the latest full copy. The ids of records and markers derive from it. */

@@ -1,14 +1,14 @@
 import { hash, randomUUID } from 'node:crypto';
 import * as z from 'zod';
-import type { Bucket } from '../contract/database.js';
-import { type DeadLetter, deadLetter } from '../contract/schemas/connectors.js';
-import type { KeyChange } from '../contract/types/options.js';
-import { RumeurError } from '../model/base/errors.js';
-import type { ParsedConnector } from '../contract/connectors/definition.js';
-import { isAmbiguous, RetrySchedule } from './record-retries.js';
-import { toKeyText } from './records.js';
-import type { RecordKey } from '../contract/connectors/sink.js';
-import { toCheckpointKey, toDeadLetterPrefix } from './state-bucket.js';
+import type { Bucket } from '../contract/database.ts';
+import { type DeadLetter, deadLetter } from '../contract/schemas/connectors.ts';
+import type { KeyChange } from '../contract/types/options.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import type { ParsedConnector } from '../contract/connectors/definition.ts';
+import { isAmbiguous, RetrySchedule } from './record-retries.ts';
+import { toKeyText } from './records.ts';
+import type { RecordKey } from '../contract/connectors/sink.ts';
+import { toCheckpointKey, toDeadLetterPrefix } from './state-bucket.ts';
 
 const MAX_CHANGES_PER_COMMIT = 200;
 

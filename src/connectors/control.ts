@@ -2,22 +2,22 @@
  * Reads and controls connectors through any peer. A request is stored in the state bucket, so it also reaches
  * a runner that starts later. The reads need no leader, and may be stale.
  */
-import type { Bucket, Database } from '../contract/database.js';
+import type { Bucket, Database } from '../contract/database.ts';
 import {
   type ConnectorStatus,
   connectorStatus,
   type DeadLetter,
   deadLetter,
-} from '../contract/schemas/connectors.js';
-import type { AbortOption } from '../contract/types/options.js';
-import { RumeurError } from '../model/base/errors.js';
+} from '../contract/schemas/connectors.ts';
+import type { AbortOption } from '../contract/types/options.ts';
+import { RumeurError } from '../model/base/errors.ts';
 import {
   findStateBucket,
   toCheckpointKey,
   toDeadLetterPrefix,
   toRequestKey,
   toStatusKey,
-} from './state-bucket.js';
+} from './state-bucket.ts';
 
 /** A runner whose status is older than this is reported as stopped. */
 const MAX_STATUS_AGE_MS = 30_000;

@@ -3,11 +3,11 @@
  * digits than a JavaScript number. The runner therefore reads that text, and the built-in sinks pass it on.
  */
 import { compareNumber, LosslessNumber, parse } from 'lossless-json';
-import { bytesFromJson, isBinaryText } from '../model/base/stored-value.js';
-import type { Bucket, Database } from '../contract/database.js';
-import { encodeValue } from '../contract/key-value-validation.js';
-import { type BucketSchema, STORED_CODEC } from '../contract/value-codec.js';
-import type { ExactJson, ExactNumber, SinkRecord } from '../contract/connectors/sink.js';
+import { bytesFromJson, isBinaryText } from '../model/base/stored-value.ts';
+import type { Bucket, Database } from '../contract/database.ts';
+import { encodeValue } from '../contract/key-value-validation.ts';
+import { type BucketSchema, STORED_CODEC } from '../contract/value-codec.ts';
+import type { ExactJson, ExactNumber, SinkRecord } from '../contract/connectors/sink.ts';
 
 /** The limits on the result of a transform, which do not depend on the config of the peer. */
 const RESULT_LIMITS = { valueBytes: 2 ** 23, valueDepth: 1024 };

@@ -1,5 +1,5 @@
 /** `rumeur/connectors`: replicates buckets into other stores. See docs/guides/connectors.md. */
-export type { ConnectorStatus, DeadLetter } from '../contract/schemas/connectors.js';
+export type { ConnectorStatus, DeadLetter } from '../contract/schemas/connectors.ts';
 export {
   getConnector,
   listConnectors,
@@ -9,18 +9,18 @@ export {
   resumeConnector,
   resyncConnector,
   retryDeadLetters,
-} from './control.js';
+} from './control.ts';
 export type {
   ConnectorDefinition,
   ConnectorTransform,
   SourceRecord,
   TransformedRecord,
-} from '../contract/connectors/definition.js';
-export type * from '../contract/connectors/sink.js';
-export { runConnector, type RunConnectorOptions } from './run-connector.js';
+} from '../contract/connectors/definition.ts';
+export type * from '../contract/connectors/sink.ts';
+export { runConnector, type RunConnectorOptions } from './run-connector.ts';
 export {
   type ConnectorVerification,
   type TargetDifference,
   verifyConnector,
   type VerifyConnectorOptions,
-} from './verify.js';
+} from './verify.ts';

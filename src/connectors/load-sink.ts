@@ -1,31 +1,31 @@
 /** Loads the code that a definition names. Each sink is a separate module, which loads its own driver. */
 import { pathToFileURL } from 'node:url';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { type ConnectorTransform, isSink, type ParsedConnector } from '../contract/connectors/definition.js';
-import type { Sink } from '../contract/connectors/sink.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { type ConnectorTransform, isSink, type ParsedConnector } from '../contract/connectors/definition.ts';
+import type { Sink } from '../contract/connectors/sink.ts';
 
 /** @throws `CONFIG_INVALID` */
 export async function loadSink({ to }: ParsedConnector): Promise<Sink> {
   if (isSink(to)) return to;
   switch (to.type) {
     case 'postgres': {
-      const { PostgresSink } = await import('./sinks/postgres.js');
+      const { PostgresSink } = await import('./sinks/postgres.ts');
       return new PostgresSink(to);
     }
     case 'redis': {
-      const { RedisSink } = await import('./sinks/redis.js');
+      const { RedisSink } = await import('./sinks/redis.ts');
       return new RedisSink(to);
     }
     case 'nats': {
-      const { createNatsSink } = await import('./sinks/nats.js');
+      const { createNatsSink } = await import('./sinks/nats.ts');
       return createNatsSink(to);
     }
     case 'webhook': {
-      const { WebhookSink } = await import('./sinks/webhook.js');
+      const { WebhookSink } = await import('./sinks/webhook.ts');
       return new WebhookSink(to);
     }
     case 'rumeur': {
-      const { RumeurSink } = await import('./sinks/rumeur.js');
+      const { RumeurSink } = await import('./sinks/rumeur.ts');
       return new RumeurSink(to);
     }
     case 'module':

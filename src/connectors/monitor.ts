@@ -1,6 +1,6 @@
-import type { ConnectorStatus } from '../contract/schemas/connectors.js';
-import { isSink, type ParsedConnector } from '../contract/connectors/definition.js';
-import { SecretFilter } from './secret-filter.js';
+import type { ConnectorStatus } from '../contract/schemas/connectors.ts';
+import { isSink, type ParsedConnector } from '../contract/connectors/definition.ts';
+import { SecretFilter } from './secret-filter.ts';
 
 const RATE_WINDOW_MS = 60_000;
 

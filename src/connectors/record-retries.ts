@@ -2,10 +2,10 @@
  * Some failures of a record do not show whether the record or the target is at fault, such as HTTP 400 or 500.
  * This file has the state for them. See "Ambiguous failures" in docs/internals/connectors.md.
  */
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { toKeyText } from './records.js';
-import type { RecordKey, RejectedRecord, SinkRecord } from '../contract/connectors/sink.js';
-import { getBackoffMs } from '../model/base/backoff.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { toKeyText } from './records.ts';
+import type { RecordKey, RejectedRecord, SinkRecord } from '../contract/connectors/sink.ts';
+import { getBackoffMs } from '../model/base/backoff.ts';
 
 const AMBIGUOUS_CODES: readonly unknown[] = ['TARGET_FAILED', 'TARGET_INVALID'];
 /** The backoff for each held record. It limits the load on a failing target to 50 records per second. */

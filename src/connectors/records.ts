@@ -1,19 +1,19 @@
 /** Converts the state of source keys to the records that a sink receives. */
 import { hash, randomUUID } from 'node:crypto';
-import { waitAtMost, whenAborted } from '../contract/abort.js';
-import type { Database } from '../contract/database.js';
-import { createMatcher } from '../contract/wildcard-pattern.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { CONNECTORS_BUCKET } from '../model/base/ids.js';
-import { toUserName } from '../model/placement/stored-names.js';
+import { waitAtMost, whenAborted } from '../contract/abort.ts';
+import type { Database } from '../contract/database.ts';
+import { createMatcher } from '../contract/wildcard-pattern.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { CONNECTORS_BUCKET } from '../model/base/ids.ts';
+import { toUserName } from '../model/placement/stored-names.ts';
 import type {
   ConnectorTransform,
   ParsedConnector,
   SourceRecord,
   TransformedRecord,
-} from '../contract/connectors/definition.js';
-import { decodeExact, encodeExact, openStoredText, toRecordContent } from './exact-values.js';
-import type { RecordKey, SinkRecord } from '../contract/connectors/sink.js';
+} from '../contract/connectors/definition.ts';
+import { decodeExact, encodeExact, openStoredText, toRecordContent } from './exact-values.ts';
+import type { RecordKey, SinkRecord } from '../contract/connectors/sink.ts';
 
 const MAX_CONCURRENT_READS = 64;
 const RESULT_HINT = 'make it return { value } or nothing';

@@ -1,24 +1,24 @@
 /** Runs one connector while it holds the connector's lock. See docs/internals/connectors.md. */
 import { hostname } from 'node:os';
 import * as z from 'zod';
-import { sleep, unlessAborted, waitAtMost } from '../contract/abort.js';
-import type { Bucket, Database } from '../contract/database.js';
-import type { Lock } from '../contract/types/locks.js';
-import type { AbortOption, KeyValue } from '../contract/types/options.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { parseCheckpoint } from './checkpoint.js';
-import { ClaimedState } from './claimed-state.js';
+import { sleep, unlessAborted, waitAtMost } from '../contract/abort.ts';
+import type { Bucket, Database } from '../contract/database.ts';
+import type { Lock } from '../contract/types/locks.ts';
+import type { AbortOption, KeyValue } from '../contract/types/options.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { parseCheckpoint } from './checkpoint.ts';
+import { ClaimedState } from './claimed-state.ts';
 import {
   type ConnectorDefinition,
   parseConnector,
   type ParsedConnector,
-} from '../contract/connectors/definition.js';
-import { SinkDelivery } from './sink-delivery.js';
-import { loadSink, loadTransform } from './load-sink.js';
-import { ConnectorMonitor } from './monitor.js';
-import { FEED_TIME_FACTOR } from './record-retries.js';
-import { RecordBuilder } from './records.js';
-import type { Sink } from '../contract/connectors/sink.js';
+} from '../contract/connectors/definition.ts';
+import { SinkDelivery } from './sink-delivery.ts';
+import { loadSink, loadTransform } from './load-sink.ts';
+import { ConnectorMonitor } from './monitor.ts';
+import { FEED_TIME_FACTOR } from './record-retries.ts';
+import { RecordBuilder } from './records.ts';
+import type { Sink } from '../contract/connectors/sink.ts';
 import {
   type ConnectorRequestKind,
   ensureStateBucket,
@@ -27,10 +27,10 @@ import {
   removeRivalClaims,
   toRequestKey,
   toStatusKey,
-} from './state-bucket.js';
-import { createChildController, TargetSession } from './target-session.js';
-import { addJitter } from '../contract/retry.js';
-import { getBackoffMs } from '../model/base/backoff.js';
+} from './state-bucket.ts';
+import { createChildController, TargetSession } from './target-session.ts';
+import { addJitter } from '../contract/retry.ts';
+import { getBackoffMs } from '../model/base/backoff.ts';
 
 const BACKOFF = { firstMs: 100, maxMs: 10_000 };
 const MAX_RETRY_AFTER_MS = 3_600_000;

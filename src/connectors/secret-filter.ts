@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { unescape as unescapePercent } from 'node:querystring';
-import type { WriteError } from '../contract/schemas/shared-reply-fields.js';
-import { ERROR_CODES, RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { WriteError } from '../contract/schemas/shared-reply-fields.ts';
+import { ERROR_CODES, RumeurError, toRumeurError } from '../model/base/errors.ts';
 
 const MAX_MESSAGE_CHARACTERS = 1000;
 /** A secret file that keeps changing must not grow the list without limit. */

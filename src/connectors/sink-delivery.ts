@@ -1,20 +1,20 @@
-import { waitAtMost } from '../contract/abort.js';
-import { raiseFloor } from '../contract/cursor-floor.js';
-import { formatWriteError } from '../contract/types/health.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { type ConnectorCheckpoint, formatCheckpoint, type SourcePosition } from './checkpoint.js';
-import type { ClaimedState } from './claimed-state.js';
-import { HeldRecords } from './record-retries.js';
+import { waitAtMost } from '../contract/abort.ts';
+import { raiseFloor } from '../contract/cursor-floor.ts';
+import { formatWriteError } from '../contract/types/health.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { type ConnectorCheckpoint, formatCheckpoint, type SourcePosition } from './checkpoint.ts';
+import type { ClaimedState } from './claimed-state.ts';
+import { HeldRecords } from './record-retries.ts';
 import {
   createBucketFilter,
   type DeliveredCursors,
   type PreparedRecord,
   readStates,
   toKeyText,
-} from './records.js';
-import type { RecordKey, RejectedRecord } from '../contract/connectors/sink.js';
-import { retainCursor, type SourceContext, SourceFeeds, type SourcePage } from './source-feeds.js';
-import type { TargetSession } from './target-session.js';
+} from './records.ts';
+import type { RecordKey, RejectedRecord } from '../contract/connectors/sink.ts';
+import { retainCursor, type SourceContext, SourceFeeds, type SourcePage } from './source-feeds.ts';
+import type { TargetSession } from './target-session.ts';
 
 /** The longest interval at which the runner renews the retention of a bucket's deletes, in milliseconds. */
 const MAX_RETAIN_INTERVAL_MS = 10_000;

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { whenAborted } from '../contract/abort.js';
-import type { Database } from '../contract/database.js';
-import { resumeStream } from '../contract/resume-stream.js';
-import type { PeerChange, SetMemberChange } from '../contract/types/options.js';
-import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import { toQualifiedName } from '../model/placement/stored-names.js';
-import { type ConnectorCheckpoint, createCopy, type SourcePosition } from './checkpoint.js';
-import type { ParsedConnector } from '../contract/connectors/definition.js';
-import { openStoredText } from './exact-values.js';
-import type { ConnectorMonitor } from './monitor.js';
+import { whenAborted } from '../contract/abort.ts';
+import type { Database } from '../contract/database.ts';
+import { resumeStream } from '../contract/resume-stream.ts';
+import type { PeerChange, SetMemberChange } from '../contract/types/options.ts';
+import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { toQualifiedName } from '../model/placement/stored-names.ts';
+import { type ConnectorCheckpoint, createCopy, type SourcePosition } from './checkpoint.ts';
+import type { ParsedConnector } from '../contract/connectors/definition.ts';
+import { openStoredText } from './exact-values.ts';
+import type { ConnectorMonitor } from './monitor.ts';
 import {
   type DeliveredCursors,
   listSourceBuckets,
@@ -16,10 +16,10 @@ import {
   readStates,
   type RecordBuilder,
   type SourceState,
-} from './records.js';
-import type { CopyMarker, Sink } from '../contract/connectors/sink.js';
-import { createChildController } from './target-session.js';
-import { ConditionVariable } from '../contract/condition-variable.js';
+} from './records.ts';
+import type { CopyMarker, Sink } from '../contract/connectors/sink.ts';
+import { createChildController } from './target-session.ts';
+import { ConditionVariable } from '../contract/condition-variable.ts';
 
 /** How often the runner looks for new buckets, and retries those that it cannot read. */
 const DISCOVERY_MS = 1000;

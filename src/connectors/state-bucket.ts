@@ -1,10 +1,10 @@
 /** The keys of the state bucket. See "State" in docs/internals/connectors.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Bucket, Database } from '../contract/database.js';
-import type { AbortOption } from '../contract/types/options.js';
-import { toRumeurError } from '../model/base/errors.js';
-import { CONNECTORS_BUCKET } from '../model/base/ids.js';
-import { toQualifiedName } from '../model/placement/stored-names.js';
+import type { Bucket, Database } from '../contract/database.ts';
+import type { AbortOption } from '../contract/types/options.ts';
+import { toRumeurError } from '../model/base/errors.ts';
+import { CONNECTORS_BUCKET } from '../model/base/ids.ts';
+import { toQualifiedName } from '../model/placement/stored-names.ts';
 
 /** Before it creates the state bucket, a runner waits this long per peer with a lower id, up to a maximum. */
 const CREATE_DELAY_MS = 2000;

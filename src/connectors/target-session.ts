@@ -1,15 +1,15 @@
-import { unlessAborted, waitAtMost, whenAborted } from '../contract/abort.js';
-import type { Database } from '../contract/database.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { ParsedConnector } from '../contract/connectors/definition.js';
+import { unlessAborted, waitAtMost, whenAborted } from '../contract/abort.ts';
+import type { Database } from '../contract/database.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { ParsedConnector } from '../contract/connectors/definition.ts';
 import {
   createBucketFilter,
   type DeliveredCursors,
   type PreparedRecord,
   readStates,
   type RecordBuilder,
-} from './records.js';
-import type { Sink, SinkSession } from '../contract/connectors/sink.js';
+} from './records.ts';
+import type { Sink, SinkSession } from '../contract/connectors/sink.ts';
 
 const MAX_CLOSE_MS = 5000;
 /** The part of a call's time limit that the target may use. The rest is for its response. */

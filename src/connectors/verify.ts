@@ -1,22 +1,22 @@
 /** Compares a connector's source with its target. It only reads the target: the runner makes the repairs. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Database } from '../contract/database.js';
-import { pollUntil } from '../contract/poll-until.js';
-import type { AbortOption } from '../contract/types/options.js';
-import { RumeurError } from '../model/base/errors.js';
-import { getConnector, openState } from './control.js';
+import type { Database } from '../contract/database.ts';
+import { pollUntil } from '../contract/poll-until.ts';
+import type { AbortOption } from '../contract/types/options.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { getConnector, openState } from './control.ts';
 import {
   type ConnectorDefinition,
   parseConnector,
   type ParsedConnector,
-} from '../contract/connectors/definition.js';
-import { openStoredText } from './exact-values.js';
-import { loadSink, loadTransform } from './load-sink.js';
-import { listSourceBuckets, RecordBuilder, type SourceState, toKeyText } from './records.js';
-import { SecretFilter } from './secret-filter.js';
-import type { RecordKey, SinkRecord } from '../contract/connectors/sink.js';
-import { toRequestKey } from './state-bucket.js';
-import { TargetSession } from './target-session.js';
+} from '../contract/connectors/definition.ts';
+import { openStoredText } from './exact-values.ts';
+import { loadSink, loadTransform } from './load-sink.ts';
+import { listSourceBuckets, RecordBuilder, type SourceState, toKeyText } from './records.ts';
+import { SecretFilter } from './secret-filter.ts';
+import type { RecordKey, SinkRecord } from '../contract/connectors/sink.ts';
+import { toRequestKey } from './state-bucket.ts';
+import { TargetSession } from './target-session.ts';
 
 const PAGE_RECORDS = 500;
 /** A repair request lists at most this many keys. More differences are repaired by a full copy. */

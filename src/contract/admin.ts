@@ -1,20 +1,20 @@
-import type { Leadership, QuorumRecoveryResult } from '../model/consensus/leadership.js';
-import type { InviteOptions, JoinResult } from './types/invitations.js';
+import type { Leadership, QuorumRecoveryResult } from '../model/consensus/leadership.ts';
+import type { InviteOptions, JoinResult } from './types/invitations.ts';
 import type {
   InvitationInfo,
   InviteResult,
   LastCopyWarning,
   NewToken,
   TokenInfo,
-} from './schemas/lock-and-admin-replies.js';
-import type { BucketComparison, LinkOutcome, PeerInfo, Status, SyncCheck } from './schemas/status.js';
-import type { BucketDetails, BucketIdentity } from './schemas/buckets.js';
-import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from './types/buckets.js';
-import type { VerifyOptions } from './types/verify-options.js';
-import type { ClusterStatus, RecentMetrics, Trace } from './schemas/diagnostics.js';
-import type { LeaderOption } from './types/locks.js';
-import type { AbortOption, BucketOption, RetainOptions, RetainResult } from './types/options.js';
-import type { TokenOptions } from './types/tokens.js';
+} from './schemas/lock-and-admin-replies.ts';
+import type { BucketComparison, LinkOutcome, PeerInfo, Status, SyncCheck } from './schemas/status.ts';
+import type { BucketDetails, BucketIdentity } from './schemas/buckets.ts';
+import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from './types/buckets.ts';
+import type { VerifyOptions } from './types/verify-options.ts';
+import type { ClusterStatus, RecentMetrics, Trace } from './schemas/diagnostics.ts';
+import type { LeaderOption } from './types/locks.ts';
+import type { AbortOption, BucketOption, RetainOptions, RetainResult } from './types/options.ts';
+import type { TokenOptions } from './types/tokens.ts';
 
 /**
  * The methods for buckets, membership, tokens, voters and diagnostics. In their descriptions, "the peer"

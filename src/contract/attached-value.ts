@@ -1,10 +1,10 @@
 /** A value that a library client has sent as bytes. The peer validates it here, without decoding it. */
 import { isUtf8 } from 'node:buffer';
-import { BINARY_MARK, type StoredValue, toValueText } from '../model/base/stored-value.js';
-import { isCompactJson } from './compact-json.js';
-import { encodeClientJson } from './encode-client-json.js';
-import { invalidValue, type ValueLimits } from './json-validation.js';
-import { checkBinarySize } from './key-value-validation.js';
+import { BINARY_MARK, type StoredValue, toValueText } from '../model/base/stored-value.ts';
+import { isCompactJson } from './compact-json.ts';
+import { encodeClientJson } from './encode-client-json.ts';
+import { invalidValue, type ValueLimits } from './json-validation.ts';
+import { checkBinarySize } from './key-value-validation.ts';
 
 /** Distinguishes the stored bytes of a value from binary data that a caller wants to store. */
 export class AttachedValue {

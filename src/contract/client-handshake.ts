@@ -1,8 +1,8 @@
 /** The constants that a client needs to connect to a peer, and the handshake of `rumeur/client`. */
-import { RumeurError } from '../model/base/errors.js';
-import type { ValueLimits } from './json-validation.js';
+import { RumeurError } from '../model/base/errors.ts';
+import type { ValueLimits } from './json-validation.ts';
 
-export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.js';
+export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.ts';
 
 /**
  * A library client sends this object as `auth`, together with its `timeoutMs` and `isBrowser`. The peer refuses

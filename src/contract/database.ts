@@ -1,9 +1,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public interfaces that `Peer` (embedded) and `connect` (remote) both implement. */
-import type { Admin } from './admin.js';
-import type { InvalidateFilter } from './wildcard-pattern.js';
-import type { BucketInfo } from './schemas/status.js';
-import type { Locks } from './types/locks.js';
+import type { Admin } from './admin.ts';
+import type { InvalidateFilter } from './wildcard-pattern.ts';
+import type { BucketInfo } from './schemas/status.ts';
+import type { Locks } from './types/locks.ts';
 import type {
   AbortOption,
   AfterJson,
@@ -36,11 +36,11 @@ import type {
   SiblingValues,
   StreamOptions,
   WriteOptions,
-} from './types/options.js';
-import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.js';
-import type { AtomicOperation, Transaction, TransactionOptions } from './types/transaction-builders.js';
-import type { CacheStats } from './types/cache.js';
-import type { LiveView, ViewOptions } from './types/view.js';
+} from './types/options.ts';
+import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.ts';
+import type { AtomicOperation, Transaction, TransactionOptions } from './types/transaction-builders.ts';
+import type { CacheStats } from './types/cache.ts';
+import type { LiveView, ViewOptions } from './types/view.ts';
 
 export type { Admin };
 

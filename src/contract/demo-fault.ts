@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { MAX_DELAY_MS } from './limits.js';
-import { defineArgument } from './parameter-builders.js';
-import type { Infer } from './schemas/shared-reply-fields.js';
+import { MAX_DELAY_MS } from './limits.ts';
+import { defineArgument } from './parameter-builders.ts';
+import type { Infer } from './schemas/shared-reply-fields.ts';
 
 /**
  * The schemas reject unknown fields. Otherwise a misspelt `links` field would be ignored, and the fault would

@@ -1,6 +1,6 @@
-import { isSpacedJson } from './compact-json.js';
-import type { ValueLimits } from './json-validation.js';
-import { encodeRaw } from './key-value-validation.js';
+import { isSpacedJson } from './compact-json.ts';
+import type { ValueLimits } from './json-validation.ts';
+import { encodeRaw } from './key-value-validation.ts';
 
 /** `JSON.parse` explains an error best, but can need 40 bytes for each character. */
 const MAX_PARSED_LENGTH = 2 ** 18;

@@ -3,10 +3,10 @@
  * an adapter. A feed resumes by itself after a lost connection. This module replaces one that cannot resume, for
  * example because its cursor has expired.
  */
-import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { MaybePromise } from './maybe-promise.js';
-import { isOutage, resumeStream } from './resume-stream.js';
-import type { StreamOptions, StreamStatus } from './types/options.js';
+import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { MaybePromise } from './maybe-promise.ts';
+import { isOutage, resumeStream } from './resume-stream.ts';
+import type { StreamOptions, StreamStatus } from './types/options.ts';
 
 /** The fields of a `FeedItem` that mark a position. */
 interface Position {

@@ -8,7 +8,7 @@
  * This module imports only types from Node.js, so that it builds for any target.
  */
 import type { LookupFunction } from 'node:net';
-import { MAX_RTT_MS } from '../model/base/supported-links.js';
+import { MAX_RTT_MS } from '../model/base/supported-links.ts';
 
 /** The longest supported round trip, with a margin. */
 const ADDRESS_TIMEOUT_MS = 1.5 * MAX_RTT_MS;

@@ -5,11 +5,11 @@
  * Names, arguments, options and replies follow `OperationMap`. Values are passed as stored text
  * (`encodeValue`). A call to an embedded peer needs no other serialisation.
  */
-import type { RumeurError } from '../model/base/errors.js';
-import type { ValueLimits } from './json-validation.js';
-import type { MaybePromise } from './maybe-promise.js';
-import type { ArgsOf, OperationName, ReplyOf, StreamName } from './operations/operation-map.js';
-import type { CacheStats } from './types/cache.js';
+import type { RumeurError } from '../model/base/errors.ts';
+import type { ValueLimits } from './json-validation.ts';
+import type { MaybePromise } from './maybe-promise.ts';
+import type { ArgsOf, OperationName, ReplyOf, StreamName } from './operations/operation-map.ts';
+import type { CacheStats } from './types/cache.ts';
 
 /** What an invoker knows about a call besides its arguments and the caller's options. */
 export interface CallContext {

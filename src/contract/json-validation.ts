@@ -1,5 +1,5 @@
-import { RumeurError } from '../model/base/errors.js';
-import { PATH_HEAD_LENGTH, PATH_TAIL_LENGTH, MAX_PATH_LENGTH } from './limits.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { PATH_HEAD_LENGTH, PATH_TAIL_LENGTH, MAX_PATH_LENGTH } from './limits.ts';
 
 /** The size limits of one write. */
 export interface ValueLimits {

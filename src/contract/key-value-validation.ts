@@ -1,15 +1,15 @@
-import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
-import { MAX_KEY_BYTES } from '../model/base/ids.js';
-import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.js';
-import { MAX_LIST } from './limits.js';
-import { parseExactly, stringifyExactly } from './long-integer.js';
+import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { MAX_KEY_BYTES } from '../model/base/ids.ts';
+import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.ts';
+import { MAX_LIST } from './limits.ts';
+import { parseExactly, stringifyExactly } from './long-integer.ts';
 import {
   isBinaryText,
   bytesFromJson,
   bytesToJson,
   isByteArray,
   getByteCapacity,
-} from '../model/base/stored-value.js';
+} from '../model/base/stored-value.ts';
 import {
   checkJson,
   describeType,
@@ -17,10 +17,10 @@ import {
   valueTooDeep,
   valueTooLarge,
   type ValueLimits,
-} from './json-validation.js';
-import { isRecord } from '../model/base/is-json.js';
+} from './json-validation.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
-export type { ValueLimits } from './json-validation.js';
+export type { ValueLimits } from './json-validation.ts';
 
 const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
 

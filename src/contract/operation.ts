@@ -2,11 +2,11 @@
  * The types that describe an operation: signature, permission, route and reply. Handlers are in `services`.
  */
 import type * as z from 'zod';
-import { invalidArgument, type RumeurError } from '../model/base/errors.js';
-import type { Access } from '../model/security/grant.js';
-import type { Argument, OptionSet } from './parameter-builders.js';
-import type * as schemas from './schemas/index.js';
-import type { BucketPolicy } from './types/bucket-policy.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
+import type { Access } from '../model/security/grant.ts';
+import type { Argument, OptionSet } from './parameter-builders.ts';
+import type * as schemas from './schemas/index.ts';
+import type { BucketPolicy } from './types/bucket-policy.ts';
 
 /**
  * The resource that a call accesses. `services/auth/required-permissions.ts` maps each kind to the required

@@ -3,14 +3,14 @@
  * message and JSON Schema. A schema is built on first use, which keeps start-up fast.
  */
 import * as z from 'zod';
-import { invalidArgument, type RumeurError } from '../model/base/errors.js';
-import { describeType, type ValueLimits } from './json-validation.js';
-import type { RawOption, ValueCodec } from './value-codec.js';
-import { MAX_LIST } from './limits.js';
-import { isLongInteger, stringifyExactly } from './long-integer.js';
-import { didYouMean, quote } from './did-you-mean.js';
-import { getOrCreate } from '../model/base/collections.js';
-import { isRecord } from '../model/base/is-json.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
+import { describeType, type ValueLimits } from './json-validation.ts';
+import type { RawOption, ValueCodec } from './value-codec.ts';
+import { MAX_LIST } from './limits.ts';
+import { isLongInteger, stringifyExactly } from './long-integer.ts';
+import { didYouMean, quote } from './did-you-mean.ts';
+import { getOrCreate } from '../model/base/collections.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
 /** An error message quotes a value only up to this length. */
 const MAX_QUOTED_LENGTH = 50;

@@ -2,7 +2,7 @@
  * Automatic pipelining: the calls of one tick share a Socket.IO packet, and so do their replies. Only a library
  * client may use it. See docs/internals/protocol.md.
  */
-import type { SessionUpdate } from './client-handshake.js';
+import type { SessionUpdate } from './client-handshake.ts';
 
 /**
  * Its first argument is a list of calls, each of the form `[id, event, header, ...arguments]`. The client

@@ -3,11 +3,11 @@
  * peers, adapters, connectors and the command line all use it. The caller keeps the position of its reader, and
  * reports an outage in its own terms. To repeat a single call, use `retry`. This module also runs in browsers.
  */
-import { getBackoffMs } from '../model/base/backoff.js';
-import { type ErrorCode, type RumeurError, toRumeurError } from '../model/base/errors.js';
-import { sleep } from './abort.js';
-import type { MaybePromise } from './maybe-promise.js';
-import { addJitter, isTokenFunctionError } from './retry.js';
+import { getBackoffMs } from '../model/base/backoff.ts';
+import { type ErrorCode, type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { sleep } from './abort.ts';
+import type { MaybePromise } from './maybe-promise.ts';
+import { addJitter, isTokenFunctionError } from './retry.ts';
 
 const BACKOFF = { firstMs: 100, maxMs: 2_000 };
 /** A write must not be repeated after these errors, so they lack `retryable`. A stream can safely reopen. */

@@ -1,8 +1,8 @@
 /** Repeats a call that fails. To wait for a state, use `pollUntil`. This module also runs in browsers. */
-import { type Backoff, getBackoffMs } from '../model/base/backoff.js';
-import { ERROR_TABLE } from '../model/base/error-table.js';
-import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import { sleep } from './abort.js';
+import { type Backoff, getBackoffMs } from '../model/base/backoff.ts';
+import { ERROR_TABLE } from '../model/base/error-table.ts';
+import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { sleep } from './abort.ts';
 
 interface RetryOptions {
   /** Called once after each failure that precedes the deadline. */

@@ -1,18 +1,18 @@
 /* The arguments that several features share, and the checks that a schema cannot express. */
 import * as z from 'zod';
-import { invalidArgument } from '../model/base/errors.js';
-import type { PutOp, WriteContext } from '../model/write-op.js';
-import { contextFromText } from '../model/policies/client-causal-context.js';
-import { MAX_KEY_BYTES } from '../model/base/ids.js';
-import { describeType } from './json-validation.js';
-import { AttachedValue, checkValueBytes } from './attached-value.js';
-import { type StoredValue, toValueText } from '../model/base/stored-value.js';
-import type { RawOption } from './value-codec.js';
-import { MAX_LIST, MAX_TTL_MS } from './limits.js';
-import { type Options, pickOptions } from './shared-options.js';
-import { type Argument, checkOption, defineArgument, type ParseContext } from './parameter-builders.js';
-import { quote } from './did-you-mean.js';
-import { checkKey, checkKeyPart, checkItem, parseList } from './key-value-validation.js';
+import { invalidArgument } from '../model/base/errors.ts';
+import type { PutOp, WriteContext } from '../model/write-op.ts';
+import { contextFromText } from '../model/policies/client-causal-context.ts';
+import { MAX_KEY_BYTES } from '../model/base/ids.ts';
+import { describeType } from './json-validation.ts';
+import { AttachedValue, checkValueBytes } from './attached-value.ts';
+import { type StoredValue, toValueText } from '../model/base/stored-value.ts';
+import type { RawOption } from './value-codec.ts';
+import { MAX_LIST, MAX_TTL_MS } from './limits.ts';
+import { type Options, pickOptions } from './shared-options.ts';
+import { type Argument, checkOption, defineArgument, type ParseContext } from './parameter-builders.ts';
+import { quote } from './did-you-mean.ts';
+import { checkKey, checkKeyPart, checkItem, parseList } from './key-value-validation.ts';
 
 /**
  * A key argument. Keys and values are validated by hand instead of by their schemas,

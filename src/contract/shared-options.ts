@@ -1,7 +1,7 @@
 /* Options that are shared by several features, or that the transports or the authorizer need to read. */
 import * as z from 'zod';
-import { DEFAULT_BUCKET } from '../model/base/ids.js';
-import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_TTL_MS, MAX_TIMER_MS } from './limits.js';
+import { DEFAULT_BUCKET } from '../model/base/ids.ts';
+import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_TTL_MS, MAX_TIMER_MS } from './limits.ts';
 import {
   boundedString,
   defineOption,
@@ -9,7 +9,7 @@ import {
   type InferOptions,
   integerOption,
   textOption,
-} from './parameter-builders.js';
+} from './parameter-builders.ts';
 
 /** The maximum length of a lease, a grant, an idempotency key or a tag. */
 const MAX_TEXT_LENGTH = 255;

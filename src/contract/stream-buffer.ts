@@ -1,6 +1,6 @@
-import { Fifo } from '../model/base/collections.js';
-import { RumeurError } from '../model/base/errors.js';
-import { ConditionVariable } from './condition-variable.js';
+import { Fifo } from '../model/base/collections.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { ConditionVariable } from './condition-variable.ts';
 
 /** Data that a receiver has not read yet. */
 export interface Backlog {

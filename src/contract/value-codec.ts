@@ -1,8 +1,8 @@
-import { isBinaryText, bytesFromJson, sizeOfBytes } from '../model/base/stored-value.js';
-import { encodeClientJson } from './encode-client-json.js';
-import { encodeValue, type ValueLimits } from './key-value-validation.js';
-import type { StandardSchema } from './types/standard-schema.js';
-import type { RowChange } from './types/watch-and-topic-events.js';
+import { isBinaryText, bytesFromJson, sizeOfBytes } from '../model/base/stored-value.ts';
+import { encodeClientJson } from './encode-client-json.ts';
+import { encodeValue, type ValueLimits } from './key-value-validation.ts';
+import type { StandardSchema } from './types/standard-schema.ts';
+import type { RowChange } from './types/watch-and-topic-events.ts';
 
 /** JSON text that is copied into a response unchanged, so that stored numbers keep their precision. */
 export class JsonText {

@@ -1,6 +1,6 @@
 /** Validates the arguments that the integrations share. */
-import type { Bucket, Database } from '../contract/database.js';
-import { invalidArgument } from '../model/base/errors.js';
+import type { Bucket, Database } from '../contract/database.ts';
+import { invalidArgument } from '../model/base/errors.ts';
 
 /**
  * A database, embedded or remote, or one of its buckets, or the promise of either. The calls of an adapter wait

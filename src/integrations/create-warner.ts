@@ -1,4 +1,4 @@
-import type { RumeurError } from '../model/base/errors.js';
+import type { RumeurError } from '../model/base/errors.ts';
 
 const WARNING_INTERVAL_MS = 10_000;
 

@@ -8,14 +8,14 @@
    -- The methods return a promise only without a callback. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type SessionData, Store } from 'express-session';
-import type { BucketSource } from './arguments.js';
-import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
+import type { BucketSource } from './arguments.ts';
+import { encodeId, settle, type StoreCallback } from './stores/conversions.ts';
 import {
   fromRecord,
   joinEntries,
   type SessionStoreOptions,
   WebSessionRecords,
-} from './stores/web-session-records.js';
+} from './stores/web-session-records.ts';
 
 export type { SessionStoreOptions };
 

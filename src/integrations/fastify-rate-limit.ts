@@ -4,20 +4,20 @@
  *
  * @packageDocumentation
  */
-import { createOldVersionError } from '../contract/loading/optional-packages.js';
-import { RumeurError } from '../model/base/errors.js';
-import type { BucketSource } from './arguments.js';
-import { hashId, settle, type StoreCallback, toTtl } from './stores/conversions.js';
-import { hasCode } from './stores/has-code.js';
+import { createOldVersionError } from '../contract/loading/optional-packages.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import type { BucketSource } from './arguments.ts';
+import { hashId, settle, type StoreCallback, toTtl } from './stores/conversions.ts';
+import { hasCode } from './stores/has-code.ts';
 import {
   type CounterSettings,
   getDefaultPrefix,
   LocalCounters,
   parseCounterOptions,
   type RateLimitStoreOptions,
-} from './stores/local-counters.js';
-import { StoreBucket } from './stores/store-bucket.js';
-import type { RateLimitUsage } from './stores/window-counters.js';
+} from './stores/local-counters.ts';
+import { StoreBucket } from './stores/store-bucket.ts';
+import type { RateLimitUsage } from './stores/window-counters.ts';
 
 export type { RateLimitStoreOptions };
 

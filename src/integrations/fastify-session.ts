@@ -10,10 +10,10 @@
  *
  * @packageDocumentation
  */
-import { createOldVersionError } from '../contract/loading/optional-packages.js';
-import type { KeyChange, KeyValue } from '../contract/types/options.js';
-import type { BucketSource } from './arguments.js';
-import { encodeId, settle, type StoreCallback } from './stores/conversions.js';
+import { createOldVersionError } from '../contract/loading/optional-packages.ts';
+import type { KeyChange, KeyValue } from '../contract/types/options.ts';
+import type { BucketSource } from './arguments.ts';
+import { encodeId, settle, type StoreCallback } from './stores/conversions.ts';
 import {
   hasMaxAge,
   joinEntries,
@@ -22,7 +22,7 @@ import {
   toRecord,
   type WebSession,
   WebSessionRecords,
-} from './stores/web-session-records.js';
+} from './stores/web-session-records.ts';
 
 export type { SessionStoreOptions };
 

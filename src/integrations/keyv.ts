@@ -1,10 +1,10 @@
-import { checkOptionNames } from '../contract/key-value-validation.js';
-import { invalidArgument } from '../model/base/errors.js';
-import type { BucketSource, StoreOptions } from './arguments.js';
-import { toOptionalTtl } from './stores/conversions.js';
-import { hasCode } from './stores/has-code.js';
-import { ItemStore, type TaggedItem } from './stores/item-store.js';
-import { StoreBucket } from './stores/store-bucket.js';
+import { checkOptionNames } from '../contract/key-value-validation.ts';
+import { invalidArgument } from '../model/base/errors.ts';
+import type { BucketSource, StoreOptions } from './arguments.ts';
+import { toOptionalTtl } from './stores/conversions.ts';
+import { hasCode } from './stores/has-code.ts';
+import { ItemStore, type TaggedItem } from './stores/item-store.ts';
+import { StoreBucket } from './stores/store-bucket.ts';
 
 /** Ends a namespace, as in `@keyv/redis` and in Keyv 6. */
 const SEPARATOR = '::';

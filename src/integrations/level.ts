@@ -1,12 +1,12 @@
 import { AbstractIterator, AbstractLevel } from 'abstract-level';
 import type { AbstractDatabaseOptions, AbstractIteratorOptions } from 'abstract-level';
-import { checkOptionNames } from '../contract/key-value-validation.js';
-import { createOldVersionError } from '../contract/loading/optional-packages.js';
-import type { KeyChange } from '../contract/types/options.js';
-import { invalidArgument, toRumeurError } from '../model/base/errors.js';
-import type { BucketSource, StoreOptions } from './arguments.js';
-import { createWarner } from './create-warner.js';
-import { StoreBucket } from './stores/store-bucket.js';
+import { checkOptionNames } from '../contract/key-value-validation.ts';
+import { createOldVersionError } from '../contract/loading/optional-packages.ts';
+import type { KeyChange } from '../contract/types/options.ts';
+import { invalidArgument, toRumeurError } from '../model/base/errors.ts';
+import type { BucketSource, StoreOptions } from './arguments.ts';
+import { createWarner } from './create-warner.ts';
+import { StoreBucket } from './stores/store-bucket.ts';
 
 type Bytes = Uint8Array;
 type Rows = AsyncGenerator<[key: Bytes, value: Bytes | undefined], undefined>;

@@ -9,9 +9,9 @@
  *
  * @packageDocumentation
  */
-import { checkOptionNames, checkString } from '../contract/key-value-validation.js';
-import { MAX_TTL_MS } from '../contract/limits.js';
-import { type BucketSource, checkInteger } from './arguments.js';
+import { checkOptionNames, checkString } from '../contract/key-value-validation.ts';
+import { MAX_TTL_MS } from '../contract/limits.ts';
+import { type BucketSource, checkInteger } from './arguments.ts';
 import {
   COUNTER_OPTION_NAMES,
   type CounterSettings,
@@ -19,9 +19,9 @@ import {
   LocalCounters,
   parseCounterOptions,
   type RateLimitStoreOptions,
-} from './stores/local-counters.js';
-import { StoreBucket } from './stores/store-bucket.js';
-import type { RateLimitUsage } from './stores/window-counters.js';
+} from './stores/local-counters.ts';
+import { StoreBucket } from './stores/store-bucket.ts';
+import type { RateLimitUsage } from './stores/window-counters.ts';
 
 export type { RateLimitStoreOptions, RateLimitUsage };
 

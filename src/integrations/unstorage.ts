@@ -1,11 +1,11 @@
 import type { Driver, StorageValue } from 'unstorage';
-import { checkOptionNames, checkString } from '../contract/key-value-validation.js';
-import { invalidArgument } from '../model/base/errors.js';
-import type { BucketSource, StoreOptions } from './arguments.js';
-import { toOptionalTtl } from './stores/conversions.js';
-import { followKeys } from './stores/follow-keys.js';
-import { ItemStore } from './stores/item-store.js';
-import { StoreBucket } from './stores/store-bucket.js';
+import { checkOptionNames, checkString } from '../contract/key-value-validation.ts';
+import { invalidArgument } from '../model/base/errors.ts';
+import type { BucketSource, StoreOptions } from './arguments.ts';
+import { toOptionalTtl } from './stores/conversions.ts';
+import { followKeys } from './stores/follow-keys.ts';
+import { ItemStore } from './stores/item-store.ts';
+import { StoreBucket } from './stores/store-bucket.ts';
 
 /** The options of `rumeurDriver`. `base` and `ttl` replace those of the Redis driver. */
 export interface DriverOptions extends StoreOptions {

@@ -1,5 +1,5 @@
 /** The APIs of browsers that this folder uses. The project compiles without the types of the DOM. */
-import { RumeurError } from '../client/connect-browser.js';
+import { RumeurError } from '../client/connect-browser.ts';
 
 export interface Channel<Message> {
   onmessage: ((event: { readonly data: Message }) => void) | null;

@@ -3,8 +3,8 @@
  * rejected or another writer was first with an equal value, the base only looks like the value at the peers. The
  * author has seen a *claim* of its own device, and not that value.
  */
-import { getField, isEqual, isRecord } from './json.js';
-import { type Change, type Part, WHOLE } from './records.js';
+import { getField, isEqual, isRecord } from './json.ts';
+import { type Change, type Part, WHOLE } from './records.ts';
 
 function getPart(value: unknown, part: Part): unknown {
   if (part === WHOLE) return value;

@@ -1,12 +1,12 @@
 /** Copies the change feed of the prefix into the store. Only the feed settles a pending write. */
-import type { Database, PeerChange } from '../client/connect.js';
-import { RumeurError } from '../client/connect-browser.js';
-import type { Owner } from './owner.js';
-import { getReceiptKey, hasRejections, isUserKey } from './receipt.js';
-import { type Edit, listKeys, type Row, type State, toRowOptions } from './records.js';
-import { settle } from './settle.js';
-import type { Store } from './store.js';
-import type { Resolve } from './types.js';
+import type { Database, PeerChange } from '../client/connect.ts';
+import { RumeurError } from '../client/connect-browser.ts';
+import type { Owner } from './owner.ts';
+import { getReceiptKey, hasRejections, isUserKey } from './receipt.ts';
+import { type Edit, listKeys, type Row, type State, toRowOptions } from './records.ts';
+import { settle } from './settle.ts';
+import type { Store } from './store.ts';
+import type { Resolve } from './types.ts';
 
 export interface DownloadOptions {
   readonly db: Database;

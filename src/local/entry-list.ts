@@ -1,9 +1,9 @@
-import { freezeDeeply, isEqual } from './json.js';
-import { OlderCopies } from './older-copies.js';
-import { isUserKey } from './receipt.js';
-import type { Pages, Write } from './records.js';
-import { Replay } from './replay.js';
-import type { LocalEntry, Resolve } from './types.js';
+import { freezeDeeply, isEqual } from './json.ts';
+import { OlderCopies } from './older-copies.ts';
+import { isUserKey } from './receipt.ts';
+import type { Pages, Write } from './records.ts';
+import { Replay } from './replay.ts';
+import type { LocalEntry, Resolve } from './types.ts';
 
 type Entry = LocalEntry<unknown>;
 

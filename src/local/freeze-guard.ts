@@ -2,7 +2,7 @@
  * A transaction needs its tab's JavaScript between its read and its writes, and blocks all other tabs meanwhile. A
  * tab must therefore have none while the browser has frozen it. See the Page Lifecycle API.
  */
-import { browser } from './browser.js';
+import { browser } from './browser.ts';
 
 interface Transaction {
   abort(): void;

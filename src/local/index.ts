@@ -8,13 +8,13 @@
  *
  * @packageDocumentation
  */
-import type { Json } from '../client/connect.js';
-import { checkBrowser } from './browser.js';
-import { LocalCopy } from './local-copy.js';
-import type { LocalBucket, LocalOptions } from './types.js';
-import { checkOptions } from './validation.js';
+import type { Json } from '../client/connect.ts';
+import { checkBrowser } from './browser.ts';
+import { LocalCopy } from './local-copy.ts';
+import type { LocalBucket, LocalOptions } from './types.ts';
+import { checkOptions } from './validation.ts';
 
-export * from './types.js';
+export * from './types.ts';
 
 /**
  * Opens the copy that this browser profile has stored, and syncs it in the background. It needs no network.

@@ -1,5 +1,5 @@
-import { RumeurError } from '../client/connect-browser.js';
-import { isLongInteger, LongInteger, parseExactly } from '../contract/long-integer.js';
+import { RumeurError } from '../client/connect-browser.ts';
+import { isLongInteger, LongInteger, parseExactly } from '../contract/long-integer.ts';
 
 const isObject = (value: unknown): value is object =>
   Object.prototype.toString.call(value) === '[object Object]';

@@ -1,17 +1,17 @@
-import { RumeurError } from '../client/connect-browser.js';
-import { reportError, requestPersistence } from './browser.js';
-import { EntryList } from './entry-list.js';
-import { freezeDeeply } from './json.js';
-import { acceptIfEqual } from './merge.js';
-import { Owner } from './owner.js';
-import { type Change, type Edit, listPending, type State, type StoredWrite, type Write } from './records.js';
-import { releaseReceipt } from './release-receipt.js';
-import { createClosedError, Store } from './store.js';
-import type { SyncStatus } from './sync.js';
-import { TabElection } from './tab-election.js';
-import type { LocalOptions, LocalSnapshot, LocalStatus, RejectedWrite, Resolve } from './types.js';
-import { checkFields, createArgumentError, type ParsedChange, parseChanges } from './validation.js';
-import { Waiter } from './waiter.js';
+import { RumeurError } from '../client/connect-browser.ts';
+import { reportError, requestPersistence } from './browser.ts';
+import { EntryList } from './entry-list.ts';
+import { freezeDeeply } from './json.ts';
+import { acceptIfEqual } from './merge.ts';
+import { Owner } from './owner.ts';
+import { type Change, type Edit, listPending, type State, type StoredWrite, type Write } from './records.ts';
+import { releaseReceipt } from './release-receipt.ts';
+import { createClosedError, Store } from './store.ts';
+import type { SyncStatus } from './sync.ts';
+import { TabElection } from './tab-election.ts';
+import type { LocalOptions, LocalSnapshot, LocalStatus, RejectedWrite, Resolve } from './types.ts';
+import { checkFields, createArgumentError, type ParsedChange, parseChanges } from './validation.ts';
+import { Waiter } from './waiter.ts';
 
 /** The pending and the rejected writes together. Each tab keeps them in memory. */
 const MAX_STORED_WRITES = 50_000;

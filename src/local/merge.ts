@@ -2,10 +2,10 @@
  * The one rule for conflicts: a write never replaces a value or a top-level field that its author had not seen.
  * This is a three-way merge, as in version control. It does no I/O.
  */
-import { RumeurError } from '../client/connect-browser.js';
-import { copyJson, getField, isEqual, isRecord } from './json.js';
-import { type Change, WHOLE } from './records.js';
-import { CONFLICT, type Conflict, type Resolve } from './types.js';
+import { RumeurError } from '../client/connect-browser.ts';
+import { copyJson, getField, isEqual, isRecord } from './json.ts';
+import { type Change, WHOLE } from './records.ts';
+import { CONFLICT, type Conflict, type Resolve } from './types.ts';
 
 export const acceptIfEqual: Resolve = ({ mine, theirs }) => (isEqual(mine, theirs) ? mine : CONFLICT);
 

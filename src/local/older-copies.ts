@@ -2,7 +2,7 @@
  * Recognises a write that a page has built from an older copy of a value, as a form does that was open while another
  * writer changed the key. A write that names its base needs none of this.
  */
-import { getField, isEqual, isRecord } from './json.js';
+import { getField, isEqual, isRecord } from './json.ts';
 
 type Copy = Record<string, unknown>;
 

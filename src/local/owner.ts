@@ -2,12 +2,12 @@
  * A copy belongs to one user, whose token alone may sync it. The page can get another user's token at any time,
  * because a login in any tab changes the cookies of all.
  */
-import type { Database } from '../client/connect.js';
-import { RumeurError } from '../client/connect-browser.js';
-import { identify } from '../contract/identify.js';
-import { listPending } from './records.js';
-import type { Store } from './store.js';
-import type { LocalOptions } from './types.js';
+import type { Database } from '../client/connect.ts';
+import { RumeurError } from '../client/connect-browser.ts';
+import { identify } from '../contract/identify.ts';
+import { listPending } from './records.ts';
+import type { Store } from './store.ts';
+import type { LocalOptions } from './types.ts';
 
 type OwnerOptions = Pick<LocalOptions, 'name' | 'prefix' | 'subject'>;
 

@@ -3,8 +3,8 @@
  * it in the same batch, on the condition of its version. At most one upload for each receipt therefore commits,
  * whichever tab sends it, and however often.
  */
-import { isRecord } from './json.js';
-import type { RejectionCode, State, StoredWrite } from './records.js';
+import { isRecord } from './json.ts';
+import type { RejectionCode, State, StoredWrite } from './records.ts';
 
 const RECEIPTS = '~receipt/';
 

@@ -2,8 +2,8 @@
  * What a device stores. Tabs of two releases may share it, so these shapes may only gain optional fields. Any other
  * change needs a new `FORMAT_VERSION` in `store.ts`.
  */
-import { isEqual } from './json.js';
-import type { RejectedWrite } from './types.js';
+import { isEqual } from './json.ts';
+import type { RejectedWrite } from './types.ts';
 
 /** What an edit of a value must repeat, because a write replaces it too. */
 export interface RowOptions {

@@ -1,9 +1,9 @@
 /** A receipt counts towards its user's keys, so a copy that is erased must not leave one that no device will use. */
-import { identify } from '../contract/identify.js';
-import { getReceiptKey } from './receipt.js';
-import { getRow, type State } from './records.js';
-import { Store } from './store.js';
-import type { LocalOptions } from './types.js';
+import { identify } from '../contract/identify.ts';
+import { getReceiptKey } from './receipt.ts';
+import { getRow, type State } from './records.ts';
+import { Store } from './store.ts';
+import type { LocalOptions } from './types.ts';
 
 /** How long each step may delay a sign-out. */
 const MAX_WAIT_MS = 2000;

@@ -1,7 +1,7 @@
-import { Claims } from './claims.js';
-import { merge } from './merge.js';
-import { getRow, type Pages, type Write } from './records.js';
-import { CONFLICT, type Resolve } from './types.js';
+import { Claims } from './claims.ts';
+import { merge } from './merge.ts';
+import { getRow, type Pages, type Write } from './records.ts';
+import { CONFLICT, type Resolve } from './types.ts';
 
 /** Applies writes on top of the confirmed rows. The snapshot and the upload are both such a replay. */
 export class Replay {

@@ -1,6 +1,6 @@
 /** Builds the edit with which a download changes the rows and the queue. It does no I/O. */
-import { isEqual } from './json.js';
-import { getReceiptKey, isUserKey, listSettled } from './receipt.js';
+import { isEqual } from './json.ts';
+import { getReceiptKey, isUserKey, listSettled } from './receipt.ts';
 import {
   buildPages,
   type Edit,
@@ -9,9 +9,9 @@ import {
   type Row,
   type State,
   type StoredWrite,
-} from './records.js';
-import { Replay } from './replay.js';
-import type { Resolve } from './types.js';
+} from './records.ts';
+import { Replay } from './replay.ts';
+import type { Resolve } from './types.ts';
 
 export interface Download {
   readonly prefix: string;

@@ -7,9 +7,9 @@
  * everything in that edit, so the tab may drop it at any time, and download it again.
  */
 import { type DBSchema, deleteDB, type IDBPDatabase, type IDBPTransaction, openDB } from 'idb';
-import { RumeurError } from '../client/connect-browser.js';
-import { browser, type Channel } from './browser.js';
-import { FreezeGuard } from './freeze-guard.js';
+import { RumeurError } from '../client/connect-browser.ts';
+import { browser, type Channel } from './browser.ts';
+import { FreezeGuard } from './freeze-guard.ts';
 import {
   combineEdits,
   type Edit,
@@ -18,7 +18,7 @@ import {
   type Pages,
   type State,
   type StoredWrite,
-} from './records.js';
+} from './records.ts';
 
 /** The version of the IndexedDB database. A browser refuses to open a database of a later version. */
 const FORMAT_VERSION = 1;

@@ -1,12 +1,12 @@
 /** Connects, downloads and uploads, and starts again after each failure. One tab runs this at a time. */
-import type { Database } from '../client/connect.js';
-import { RumeurError } from '../client/connect-browser.js';
-import { download } from './download.js';
-import type { Owner } from './owner.js';
-import type { Store } from './store.js';
-import type { LocalOptions, Resolve } from './types.js';
-import { type Condition, findChanged, Uploader } from './uploader.js';
-import { getBackoffMs, type Waiter } from './waiter.js';
+import type { Database } from '../client/connect.ts';
+import { RumeurError } from '../client/connect-browser.ts';
+import { download } from './download.ts';
+import type { Owner } from './owner.ts';
+import type { Store } from './store.ts';
+import type { LocalOptions, Resolve } from './types.ts';
+import { type Condition, findChanged, Uploader } from './uploader.ts';
+import { getBackoffMs, type Waiter } from './waiter.ts';
 
 /** It doubles after each timeout, because the feed may only be slow. */
 const FIRST_FEED_TIMEOUT_MS = 5_000;

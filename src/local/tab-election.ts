@@ -2,10 +2,10 @@
  * Lets one tab sync for all: the one that was shown last, so that a frozen tab in the background blocks nothing.
  * The Web Lock only saves connections. Two tabs that sync at once do no harm.
  */
-import type { ErrorBody } from '../client/connect.js';
-import { RumeurError } from '../client/connect-browser.js';
-import { browser, type Channel } from './browser.js';
-import { Sync, type SyncOptions, type SyncStatus } from './sync.js';
+import type { ErrorBody } from '../client/connect.ts';
+import { RumeurError } from '../client/connect-browser.ts';
+import { browser, type Channel } from './browser.ts';
+import { Sync, type SyncOptions, type SyncStatus } from './sync.ts';
 
 interface StatusMessage {
   readonly isLive: boolean;

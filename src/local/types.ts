@@ -1,4 +1,4 @@
-import type { AfterJson, BeforeJson, Database, ErrorCode, Json, RumeurError } from '../client/connect.js';
+import type { AfterJson, BeforeJson, Database, ErrorCode, Json, RumeurError } from '../client/connect.ts';
 
 /** The result of `resolve` that rejects the write. */
 export const CONFLICT: unique symbol = Symbol.for('rumeur.conflict');

@@ -3,9 +3,9 @@
  * batch commits only on the rows that it was merged with. The uploader never changes the queue: the feed delivers
  * the receipt, so a lost reply needs no care.
  */
-import type { Database, ErrorCode, KeyChange } from '../client/connect.js';
-import { RumeurError } from '../client/connect-browser.js';
-import { getReceiptKey, type Receipt } from './receipt.js';
+import type { Database, ErrorCode, KeyChange } from '../client/connect.ts';
+import { RumeurError } from '../client/connect-browser.ts';
+import { getReceiptKey, type Receipt } from './receipt.ts';
 import {
   getRow,
   listPending,
@@ -15,11 +15,11 @@ import {
   type State,
   toRowOptions,
   type Write,
-} from './records.js';
-import { Replay } from './replay.js';
-import type { Store } from './store.js';
-import type { Resolve } from './types.js';
-import { getBackoffMs, type Waiter } from './waiter.js';
+} from './records.ts';
+import { Replay } from './replay.ts';
+import type { Store } from './store.ts';
+import type { Resolve } from './types.ts';
+import { getBackoffMs, type Waiter } from './waiter.ts';
 
 const MAX_WRITES_PER_UPLOAD = 200;
 /** The errors that one write can cause. Any other error pauses the upload, and rejects nothing. */

@@ -1,6 +1,6 @@
-import { RumeurError } from '../client/connect-browser.js';
-import { copyJson, isRecord } from './json.js';
-import { isUserKey } from './receipt.js';
+import { RumeurError } from '../client/connect-browser.ts';
+import { copyJson, isRecord } from './json.ts';
+import { isUserKey } from './receipt.ts';
 
 const OPTION_TYPES: Readonly<Record<string, readonly string[]>> = {
   name: ['string'],

@@ -4,8 +4,8 @@
  * batch. Senders never split a batch across messages, and receivers never apply an incomplete batch. See
  * "Atomic batches" in docs/internals/replication.md.
  */
-import type { WriterId } from './base/ids.js';
-import { type Intervals, subtract } from './base/intervals.js';
+import type { WriterId } from './base/ids.ts';
+import { type Intervals, subtract } from './base/intervals.ts';
 
 /** The first and last sequence number of an atomic batch, both inclusive. */
 export interface BatchRange {

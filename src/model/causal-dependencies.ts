@@ -4,8 +4,8 @@
  * is the explicit dependency tracking of Lloyd et al., "Don't Settle for Eventual" (COPS), 2011, with the
  * check moved from replication to reads.
  */
-import { isRecent } from './base/session-token.js';
-import type { Cause } from './entry-metadata.js';
+import { isRecent } from './base/session-token.ts';
+import type { Cause } from './entry-metadata.ts';
 
 /** The maximum number of causes of one write. It keeps them below 16 kB. */
 export const MAX_CAUSES = 200;

@@ -1,5 +1,5 @@
-import { isPermanentChecksum } from './entry-checksum.js';
-import type { Entry } from './entry.js';
+import { isPermanentChecksum } from './entry-checksum.ts';
+import type { Entry } from './entry.ts';
 
 /**
  * A cell is the list of current writes of one key, including tombstones, in ascending `compareEntries` order.

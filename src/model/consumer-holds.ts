@@ -3,12 +3,12 @@
  * is a value with a TTL in a system bucket, so it replicates, survives restarts and ends without a write. See
  * "Consumer holds" in docs/internals/replication.md.
  */
-import { isId, type WriterId } from './base/ids.js';
-import { type Intervals, isIntervals } from './base/intervals.js';
-import type { Cell } from './cell.js';
-import { hashText } from './idempotency-record-keys.js';
-import { filterVisible, getExpiry } from './ttl.js';
-import { VersionVector } from './vector/version-vector.js';
+import { isId, type WriterId } from './base/ids.ts';
+import { type Intervals, isIntervals } from './base/intervals.ts';
+import type { Cell } from './cell.ts';
+import { hashText } from './idempotency-record-keys.ts';
+import { filterVisible, getExpiry } from './ttl.ts';
+import { VersionVector } from './vector/version-vector.ts';
 
 export interface ConsumerHold {
   readonly key: string;

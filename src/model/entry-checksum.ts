@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
-import { type EntryMeta, formatMeta } from './entry-metadata.js';
-import { isBinaryText, type StoredValue, toValueBytes } from './base/stored-value.js';
-import type { VersionVector } from './vector/version-vector.js';
+import { type EntryMeta, formatMeta } from './entry-metadata.ts';
+import { isBinaryText, type StoredValue, toValueBytes } from './base/stored-value.ts';
+import type { VersionVector } from './vector/version-vector.ts';
 
 /** The two lowest bits of a checksum encode the kind of entry. See `computeChecksum`. */
 const KIND_BITS = 0b11;

@@ -1,4 +1,4 @@
-import type { WriterId } from './base/ids.js';
+import type { WriterId } from './base/ids.ts';
 
 /** Identifies one write (a value or a delete). `stamp` is its timestamp, as 16 hex digits. */
 export type VersionRef = readonly [stamp: string, writerId: WriterId, seq: number];

@@ -1,9 +1,9 @@
-import type { BatchRange } from './atomic-batch.js';
-import { computeChecksum } from './entry-checksum.js';
-import type { Dot } from './vector/dot.js';
-import type { EntryMeta } from './entry-metadata.js';
-import type { Stamp } from './timestamp.js';
-import type { VersionVector } from './vector/version-vector.js';
+import type { BatchRange } from './atomic-batch.ts';
+import { computeChecksum } from './entry-checksum.ts';
+import type { Dot } from './vector/dot.ts';
+import type { EntryMeta } from './entry-metadata.ts';
+import type { Stamp } from './timestamp.ts';
+import type { VersionVector } from './vector/version-vector.ts';
 
 /**
  * A stored write, which is either a value or a tombstone. `value` is the JSON text exactly as it was written,

@@ -1,11 +1,11 @@
-import { RumeurError } from './base/errors.js';
-import type { PeerId } from './base/ids.js';
-import type { Cell } from './cell.js';
-import { compareWrites, type Entry } from './entry.js';
-import { isExpiringChecksum, isTombstoneChecksum } from './entry-checksum.js';
-import type { Owner } from './entry-metadata.js';
-import { getVersion, type Version } from './renewals-and-invalidations.js';
-import { hasValue } from './ttl.js';
+import { RumeurError } from './base/errors.ts';
+import type { PeerId } from './base/ids.ts';
+import type { Cell } from './cell.ts';
+import { compareWrites, type Entry } from './entry.ts';
+import { isExpiringChecksum, isTombstoneChecksum } from './entry-checksum.ts';
+import type { Owner } from './entry-metadata.ts';
+import { getVersion, type Version } from './renewals-and-invalidations.ts';
+import { hasValue } from './ttl.ts';
 
 /*
  * Ephemeral keys in `lww` buckets. The metadata of an ephemeral value names its *owner*: a client connection

@@ -6,10 +6,10 @@
  * writes cannot overwrite it. Its key starts with a reserved prefix that sorts after all user keys. See
  * docs/guides/idempotency.md.
  */
-import { digest128, utf8 } from './base/bytes.js';
-import { compareUtf8 } from './base/compare-utf8.js';
-import { findCallerGroup, toGroupedCaller } from './base/fair-share.js';
-import { isInternalRecordKey, RECORD_PREFIX } from './base/idempotency-key-prefix.js';
+import { digest128, utf8 } from './base/bytes.ts';
+import { compareUtf8 } from './base/compare-utf8.ts';
+import { findCallerGroup, toGroupedCaller } from './base/fair-share.ts';
+import { isInternalRecordKey, RECORD_PREFIX } from './base/idempotency-key-prefix.ts';
 
 export { isInternalRecordKey, RECORD_PREFIX };
 

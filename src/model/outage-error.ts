@@ -1,4 +1,4 @@
-import { RumeurError } from './base/errors.js';
+import { RumeurError } from './base/errors.ts';
 
 export const isDiskError = ({ code }: RumeurError): boolean => code === 'DISK_FULL' || code === 'DISK_FAILED';
 

@@ -1,9 +1,9 @@
-import { copyString } from './base/bytes.js';
-import type { Entry } from './entry.js';
-import type { Stamp } from './timestamp.js';
-import { getExpiry } from './ttl.js';
-import type { Dot } from './vector/dot.js';
-import type { VersionVector } from './vector/version-vector.js';
+import { copyString } from './base/bytes.ts';
+import type { Entry } from './entry.ts';
+import type { Stamp } from './timestamp.ts';
+import { getExpiry } from './ttl.ts';
+import type { Dot } from './vector/dot.ts';
+import type { VersionVector } from './vector/version-vector.ts';
 
 /** The maximum number of removals that a copy of a bucket remembers. */
 export const MAX_REMOVALS = 10_000;

@@ -1,9 +1,9 @@
-import { type Cell, EMPTY_CELL } from './cell.js';
-import { isTombstoneChecksum } from './entry-checksum.js';
-import type { Dot } from './vector/dot.js';
-import { compareEntries, compareWrites, type Entry } from './entry.js';
-import type { VersionRef } from './entry-metadata.js';
-import { type Stamp, stampFromText, stampToText } from './timestamp.js';
+import { type Cell, EMPTY_CELL } from './cell.ts';
+import { isTombstoneChecksum } from './entry-checksum.ts';
+import type { Dot } from './vector/dot.ts';
+import { compareEntries, compareWrites, type Entry } from './entry.ts';
+import type { VersionRef } from './entry-metadata.ts';
+import { type Stamp, stampFromText, stampToText } from './timestamp.ts';
 
 /*
  * Renewals and invalidations in `lww` buckets, together called amendments. An amendment is an entry that

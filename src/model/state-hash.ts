@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
 import QuickLRU from 'quick-lru';
-import { digestToHex, toHex } from './base/bytes.js';
-import { avalanche, fnv1a, rotateLeft } from './base/hashes.js';
-import type { WriterId } from './base/ids.js';
+import { digestToHex, toHex } from './base/bytes.ts';
+import { avalanche, fnv1a, rotateLeft } from './base/hashes.ts';
+import type { WriterId } from './base/ids.ts';
 
 /*
  * The hash of a bucket is the sum of the hashes of its entries. An entry hash consists of four 32-bit words.

@@ -1,7 +1,7 @@
-import { withoutShadowed } from './renewals-and-invalidations.js';
-import { type Cell, isPermanent } from './cell.js';
-import { isExpiringChecksum } from './entry-checksum.js';
-import type { Entry } from './entry.js';
+import { withoutShadowed } from './renewals-and-invalidations.ts';
+import { type Cell, isPermanent } from './cell.ts';
+import { isExpiringChecksum } from './entry-checksum.ts';
+import type { Entry } from './entry.ts';
 
 /*
  * Values with a TTL. Like a tombstone, such a value is collectable from the moment it is written: the state

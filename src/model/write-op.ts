@@ -1,12 +1,12 @@
-import type { Version } from './renewals-and-invalidations.js';
-import type { Cause, Owner } from './entry-metadata.js';
-import { type StoredValue, toValueText } from './base/stored-value.js';
-import type { Stamp } from './timestamp.js';
-import type { VersionVector } from './vector/version-vector.js';
-import { RumeurError } from './base/errors.js';
-import type { WriterId } from './base/ids.js';
-import type { Cell } from './cell.js';
-import { type Dot, dotToText } from './vector/dot.js';
+import type { Version } from './renewals-and-invalidations.ts';
+import type { Cause, Owner } from './entry-metadata.ts';
+import { type StoredValue, toValueText } from './base/stored-value.ts';
+import type { Stamp } from './timestamp.ts';
+import type { VersionVector } from './vector/version-vector.ts';
+import { RumeurError } from './base/errors.ts';
+import type { WriterId } from './base/ids.ts';
+import type { Cell } from './cell.ts';
+import { type Dot, dotToText } from './vector/dot.ts';
 
 /**
  * The writes of a key that a client has seen. The client's next write supersedes these writes, and is

@@ -1,6 +1,6 @@
-import { isWildcardHost } from '../model/base/address-checks.js';
-import type { ListenAddress } from './http/http-mux.js';
-import { formatAuthority } from '../model/base/host-formats.js';
+import { isWildcardHost } from '../model/base/address-checks.ts';
+import type { ListenAddress } from './http/http-mux.ts';
+import { formatAuthority } from '../model/base/host-formats.ts';
 
 /**
  * The address at which a peer listens, and the URL that it advertises. The address may be unknown at first,

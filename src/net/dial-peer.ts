@@ -1,21 +1,21 @@
 import type { Socket } from 'node:net';
-import { useSmallTlsRecords } from '../model/base/tls-records.js';
-import { assert, toRumeurError } from '../model/base/errors.js';
+import { useSmallTlsRecords } from '../model/base/tls-records.ts';
+import { assert, toRumeurError } from '../model/base/errors.ts';
 import {
   formatRemoteAddress,
   reportEnd,
   type PeerConnection,
   type ConnectionListener,
   wrapConnection,
-} from './peer-link.js';
-import { peerParser, MESSAGE } from './peer-parser.js';
-import { PEERS_PATH } from './url-paths.js';
-import { createDialFailure, type DialFailure } from '../model/links/dial-failures.js';
-import { describeDisconnect, describeDialFailure, describeRefusedUpgrade } from './disconnect-reasons.js';
+} from './peer-link.ts';
+import { peerParser, MESSAGE } from './peer-parser.ts';
+import { PEERS_PATH } from './url-paths.ts';
+import { createDialFailure, type DialFailure } from '../model/links/dial-failures.ts';
+import { describeDisconnect, describeDialFailure, describeRefusedUpgrade } from './disconnect-reasons.ts';
 import { Manager, type NodeWebSocket } from './socket-io-client.cjs';
-import type { SecureChannelProvider } from './secure-channel-provider.js';
-import { createBoundedWebSocket, type RawSocket } from './engine-internals.js';
-import { createDialOptions, isLookupPending } from '../contract/host-lookup.js';
+import type { SecureChannelProvider } from './secure-channel-provider.ts';
+import { createBoundedWebSocket, type RawSocket } from './engine-internals.ts';
+import { createDialOptions, isLookupPending } from '../contract/host-lookup.ts';
 
 export interface DialOptions {
   /** The time limit up to Socket.IO's `connect` event. Each step of a secure handshake restarts it. */

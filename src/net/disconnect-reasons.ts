@@ -1,12 +1,12 @@
-import { RumeurError } from '../model/base/errors.js';
-import { HTTP_STATUS } from '../model/base/http-status.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { HTTP_STATUS } from '../model/base/http-status.ts';
 import {
   createDialFailure,
   DIAL_CODES,
   type DialCode,
   type DialFailure,
-} from '../model/links/dial-failures.js';
-import { BAD_PACKET_CODE, findRootCause } from './engine-internals.js';
+} from '../model/links/dial-failures.ts';
+import { BAD_PACKET_CODE, findRootCause } from './engine-internals.ts';
 
 /** Why the transport closed a link. Keep the texts stable, because operators search logs for them. */
 export const CLOSE_REASONS = {

@@ -9,7 +9,7 @@ import type { Socket as TcpSocket, TcpNetConnectOpts } from 'node:net';
 import type { Server, Socket } from 'socket.io';
 import { PacketType } from 'socket.io-parser';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { useSmallTlsRecords } from '../model/base/tls-records.js';
+import { useSmallTlsRecords } from '../model/base/tls-records.ts';
 import { NodeWebSocket } from './socket-io-client.cjs';
 
 type Connection = Socket['conn'];

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
-import type { LinkDirection } from './transport.js';
-import type { LinkId } from '../model/base/ids.js';
-import { CLOSE_REASONS, describeCloseCode, describeWebSocketError } from './disconnect-reasons.js';
-import { type EngineSocket, onFlush, onPacketQueued, type RawSocket } from './engine-internals.js';
+import type { LinkDirection } from './transport.ts';
+import type { LinkId } from '../model/base/ids.ts';
+import { CLOSE_REASONS, describeCloseCode, describeWebSocketError } from './disconnect-reasons.ts';
+import { type EngineSocket, onFlush, onPacketQueued, type RawSocket } from './engine-internals.ts';
 
 /** Returns a function that counts the unsent bytes in the buffers of Engine.IO and of the WebSocket. */
 function trackBacklog(engine: EngineSocket, raw: RawSocket): () => number {

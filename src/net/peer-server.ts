@@ -1,18 +1,18 @@
 import type { IncomingMessage, Server as HttpServer } from 'node:http';
 import { Server } from 'socket.io';
-import { assert } from '../model/base/errors.js';
+import { assert } from '../model/base/errors.ts';
 import {
   formatRemoteAddress,
   reportEnd,
   type PeerConnection,
   type ConnectionListener,
   wrapConnection,
-} from './peer-link.js';
-import { peerParser, MESSAGE } from './peer-parser.js';
-import { DIAL_FAILURES } from '../model/links/dial-failures.js';
-import { CLOSE_REASONS, describeDisconnect } from './disconnect-reasons.js';
-import { PEERS_PATH } from './url-paths.js';
-import { createWebSocketEngine, type RawSocket } from './engine-internals.js';
+} from './peer-link.ts';
+import { peerParser, MESSAGE } from './peer-parser.ts';
+import { DIAL_FAILURES } from '../model/links/dial-failures.ts';
+import { CLOSE_REASONS, describeDisconnect } from './disconnect-reasons.ts';
+import { PEERS_PATH } from './url-paths.ts';
+import { createWebSocketEngine, type RawSocket } from './engine-internals.ts';
 import type { Duplex } from 'node:stream';
 
 /** How long a new connection may take to complete the Socket.IO handshake. */

@@ -7,11 +7,11 @@
  */
 import { Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
-import type { DnsPeers } from '../config/dns-peers.js';
-import { parsePeerUrl } from '../model/base/addresses.js';
-import { MAX_ADDRESSES } from '../protocol/limits.js';
-import { formatAuthority } from '../model/base/host-formats.js';
-import { applySearchList, NO_RECORDS, QUERY_OPTIONS } from '../contract/host-lookup.js';
+import type { DnsPeers } from '../config/dns-peers.ts';
+import { parsePeerUrl } from '../model/base/addresses.ts';
+import { MAX_ADDRESSES } from '../protocol/limits.ts';
+import { formatAuthority } from '../model/base/host-formats.ts';
+import { applySearchList, NO_RECORDS, QUERY_OPTIONS } from '../contract/host-lookup.ts';
 
 /**
  * Returns the sorted URLs. The list is empty if the name does not exist.

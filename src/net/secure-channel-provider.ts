@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { PeerIdentity } from '../protocol/authenticated-peer-identity.js';
+import type { PeerIdentity } from '../protocol/authenticated-peer-identity.ts';
 
 /**
  * Upgrades peer connections to TLS and authenticates both sides. The link protocol inside the channel is the

@@ -1,17 +1,17 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Server } from 'socket.io';
-import type { LinkId } from '../model/base/ids.js';
-import { type DialOptions, dialPeer } from './dial-peer.js';
-import { computeBacklogLimit, PeerLink, type PeerConnection } from './peer-link.js';
-import { createPeerServer } from './peer-server.js';
-import { createDialFailure, type DialFailure } from '../model/links/dial-failures.js';
-import { CLOSE_REASONS } from './disconnect-reasons.js';
-import { IdleConnections } from './idle-connections.js';
-import type { LinkDirection, Transport, TransportEvents } from './transport.js';
-import { PEERS_PATH } from './url-paths.js';
-import type { SecureChannelProvider } from './secure-channel-provider.js';
+import type { LinkId } from '../model/base/ids.ts';
+import { type DialOptions, dialPeer } from './dial-peer.ts';
+import { computeBacklogLimit, PeerLink, type PeerConnection } from './peer-link.ts';
+import { createPeerServer } from './peer-server.ts';
+import { createDialFailure, type DialFailure } from '../model/links/dial-failures.ts';
+import { CLOSE_REASONS } from './disconnect-reasons.ts';
+import { IdleConnections } from './idle-connections.ts';
+import type { LinkDirection, Transport, TransportEvents } from './transport.ts';
+import { PEERS_PATH } from './url-paths.ts';
+import type { SecureChannelProvider } from './secure-channel-provider.ts';
 import type { Duplex } from 'node:stream';
-import { findLargest } from '../model/base/table-registry.js';
+import { findLargest } from '../model/base/table-registry.ts';
 
 /** Assigns a path of an HTTP server to one transport at a time. */
 export interface LinkServer {

@@ -1,6 +1,6 @@
-import type { LinkId } from '../model/base/ids.js';
-import type { PeerIdentity } from '../protocol/authenticated-peer-identity.js';
-import type { DialFailure } from '../model/links/dial-failures.js';
+import type { LinkId } from '../model/base/ids.ts';
+import type { PeerIdentity } from '../protocol/authenticated-peer-identity.ts';
+import type { DialFailure } from '../model/links/dial-failures.ts';
 
 /** Which side dialled: the other peer (`in`) or this peer (`out`). */
 export type LinkDirection = 'in' | 'out';

@@ -1,4 +1,4 @@
-export { CLIENTS_PATH } from '../model/base/addresses.js';
+export { CLIENTS_PATH } from '../model/base/addresses.ts';
 
 /** The path on which peers connect to each other. */
 export const PEERS_PATH = '/rumeur/';

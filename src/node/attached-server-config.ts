@@ -1,4 +1,4 @@
-import type { ConfigInput } from '../config/config.js';
+import type { ConfigInput } from '../config/config.ts';
 
 /**
  * A `node:http` or `node:https` server. The properties below distinguish a server from an Express or Koa app.

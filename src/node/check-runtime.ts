@@ -1,4 +1,4 @@
-import { RumeurError } from '../model/base/errors.js';
+import { RumeurError } from '../model/base/errors.ts';
 
 /** A test keeps it equal to `engines.node` in package.json. */
 const MIN_NODE_MAJOR = 26;

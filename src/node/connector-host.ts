@@ -1,19 +1,19 @@
 /** Runs the connectors of a peer's config, and reads the status of all connectors. It is loaded on demand. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import { CallGuard } from '../client/call-guard.js';
-import { Lifetime } from '../client/lifetime.js';
-import type { Config } from '../config/config.js';
-import { type ConnectorDefinition, listConnectors, runConnector } from '../connectors/index.js';
-import { createChildController } from '../connectors/target-session.js';
-import { unlessAborted, waitAtMost } from '../contract/abort.js';
-import type { Database } from '../contract/database.js';
-import type { Invoker } from '../contract/invoker.js';
-import type { ConnectorStatus } from '../contract/schemas/connectors.js';
-import { toRumeurError } from '../model/base/errors.js';
-import type { Dispatcher } from '../services/dispatcher.js';
-import { createLocalInvoker } from './local-invoker.js';
-import { createDatabase } from '../client/create-database.js';
+import { CallGuard } from '../client/call-guard.ts';
+import { Lifetime } from '../client/lifetime.ts';
+import type { Config } from '../config/config.ts';
+import { type ConnectorDefinition, listConnectors, runConnector } from '../connectors/index.ts';
+import { createChildController } from '../connectors/target-session.ts';
+import { unlessAborted, waitAtMost } from '../contract/abort.ts';
+import type { Database } from '../contract/database.ts';
+import type { Invoker } from '../contract/invoker.ts';
+import type { ConnectorStatus } from '../contract/schemas/connectors.ts';
+import { toRumeurError } from '../model/base/errors.ts';
+import type { Dispatcher } from '../services/dispatcher.ts';
+import { createLocalInvoker } from './local-invoker.ts';
+import { createDatabase } from '../client/create-database.ts';
 
 /** A scrape or a cluster status waits this long for a state bucket that another peer holds. */
 const MAX_READ_MS = 1000;

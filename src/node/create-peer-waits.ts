@@ -1,14 +1,14 @@
 /** Implements `whenReady` and `whenSynced`, for `Peer` and for `openShared`. */
-import type { CallGuard } from '../client/call-guard.js';
-import { createClosedError } from '../client/lifetime.js';
-import { refuseCallbacks } from '../client/refuse-callbacks.js';
-import { sleep, unlessAborted, waitAtMost, whenAborted } from '../contract/abort.js';
-import type { NotReady } from '../contract/schemas/status.js';
-import { pickOptions } from '../contract/shared-options.js';
-import type { PeerWaits, WaitOptions } from '../contract/types/peer-waits.js';
-import { createWaitError, explainSyncFailure, type Obstacle } from '../contract/wait-errors.js';
-import { RumeurError } from '../model/base/errors.js';
-import { validateOptions } from '../services/dispatcher.js';
+import type { CallGuard } from '../client/call-guard.ts';
+import { createClosedError } from '../client/lifetime.ts';
+import { refuseCallbacks } from '../client/refuse-callbacks.ts';
+import { sleep, unlessAborted, waitAtMost, whenAborted } from '../contract/abort.ts';
+import type { NotReady } from '../contract/schemas/status.ts';
+import { pickOptions } from '../contract/shared-options.ts';
+import type { PeerWaits, WaitOptions } from '../contract/types/peer-waits.ts';
+import { createWaitError, explainSyncFailure, type Obstacle } from '../contract/wait-errors.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { validateOptions } from '../services/dispatcher.ts';
 
 const PAUSE_MS = 50;
 /** A longer wait repeats its check, because a timer cannot be infinite. */

@@ -1,8 +1,8 @@
-import type { DnsPeers } from '../config/dns-peers.js';
-import type { DnsStatus } from '../contract/schemas/status.js';
-import { resolvePeers } from '../net/resolve-dns-peers.js';
-import type { LogEvent } from '../replica/core/inputs-and-effects.js';
-import type { Engine } from '../runtime/engine.js';
+import type { DnsPeers } from '../config/dns-peers.ts';
+import type { DnsStatus } from '../contract/schemas/status.ts';
+import { resolvePeers } from '../net/resolve-dns-peers.ts';
+import type { LogEvent } from '../replica/core/inputs-and-effects.ts';
+import type { Engine } from '../runtime/engine.ts';
 
 /** The interval between two resolutions of a name, while the peer has links and while it has none. */
 const LINKED_INTERVAL_MS = 5000;

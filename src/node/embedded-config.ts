@@ -1,8 +1,8 @@
-import { configError } from '../config/config-errors.js';
-import type { Config, ConfigInput } from '../config/config.js';
-import { loadConfig } from '../config/load-config.js';
-import { NO_PORT_HINT } from '../model/base/addresses.js';
-import { isRecord } from '../model/base/is-json.js';
+import { configError } from '../config/config-errors.ts';
+import type { Config, ConfigInput } from '../config/config.ts';
+import { loadConfig } from '../config/load-config.ts';
+import { NO_PORT_HINT } from '../model/base/addresses.ts';
+import { isRecord } from '../model/base/is-json.ts';
 
 /** The config of a peer that a program opens. */
 export interface EmbeddedConfig extends Config {

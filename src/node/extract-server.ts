@@ -1,8 +1,8 @@
 import type { Server } from 'node:http';
-import type { ConfigInput } from '../config/config.js';
-import { configError } from '../config/config-errors.js';
-import { describeType } from '../contract/json-validation.js';
-import type { AttachedServerConfig } from './attached-server-config.js';
+import type { ConfigInput } from '../config/config.ts';
+import { configError } from '../config/config-errors.ts';
+import { describeType } from '../contract/json-validation.ts';
+import type { AttachedServerConfig } from './attached-server-config.ts';
 
 /**
  * Splits the argument of `Peer.open` into a plain config and the optional shared server.

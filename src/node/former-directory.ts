@@ -4,14 +4,14 @@
  */
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import type { Config } from '../config/config.js';
-import { MAX_CONFIG_BYTES } from '../config/load-config.js';
-import { toPeerName } from '../config/to-peer-name.js';
-import { RumeurError } from '../model/base/errors.js';
-import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
-import { getErrorCode } from '../storage/disk-errors.js';
-import { closeMarkerFileName, parseSegmentNumber } from '../storage/log/segment-frame-source.js';
-import { isStoreEmpty } from '../storage/offline-maintenance.js';
+import type { Config } from '../config/config.ts';
+import { MAX_CONFIG_BYTES } from '../config/load-config.ts';
+import { toPeerName } from '../config/to-peer-name.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { PRIVATE_FILE_MODE } from '../model/base/file-modes.ts';
+import { getErrorCode } from '../storage/disk-errors.ts';
+import { closeMarkerFileName, parseSegmentNumber } from '../storage/log/segment-frame-source.ts';
+import { isStoreEmpty } from '../storage/offline-maintenance.ts';
 
 /** The address of a peer on the application's server, which may not listen yet. */
 const ATTACHED = 'attached';

@@ -1,12 +1,12 @@
-import type { Config, JwtConfig } from '../config/config.js';
-import type { TableRegistry } from '../model/base/table-registry.js';
-import type { SecurityHooks } from '../security/credentials.js';
-import { JwtKeys } from '../security/jwt/jwt-keys.js';
-import { JwtVerifier } from '../services/auth/jwt-verifier.js';
-import { createFileSource, createServerSource } from '../security/jwt/key-sources.js';
-import { getKeyFilePaths } from '../security/key-files.js';
-import { TokenRefreshers } from '../server/socketio/token-refresher.js';
-import { JwtPrincipals } from '../services/auth/jwt-principals.js';
+import type { Config, JwtConfig } from '../config/config.ts';
+import type { TableRegistry } from '../model/base/table-registry.ts';
+import type { SecurityHooks } from '../security/credentials.ts';
+import { JwtKeys } from '../security/jwt/jwt-keys.ts';
+import { JwtVerifier } from '../services/auth/jwt-verifier.ts';
+import { createFileSource, createServerSource } from '../security/jwt/key-sources.ts';
+import { getKeyFilePaths } from '../security/key-files.ts';
+import { TokenRefreshers } from '../server/socketio/token-refresher.ts';
+import { JwtPrincipals } from '../services/auth/jwt-principals.ts';
 
 /** The components that accept JWTs. A peer without `security.jwt` loads neither this module nor `jose`. */
 export interface JwtModule {

@@ -1,6 +1,6 @@
-import type { Config } from '../config/config.js';
-import { waitAtMost } from '../contract/abort.js';
-import { RumeurError } from '../model/base/errors.js';
+import type { Config } from '../config/config.ts';
+import { waitAtMost } from '../contract/abort.ts';
+import { RumeurError } from '../model/base/errors.ts';
 
 /** Only a wait for the disk can take this long, because every other step of closing has a shorter limit. */
 const MAX_CLOSE_MS = 10_000;

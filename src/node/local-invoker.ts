@@ -2,31 +2,31 @@
  * The `Invoker` of an embedded peer. It calls the dispatcher directly: nothing is serialised, and a read that
  * needs no I/O returns synchronously.
  */
-import type { CallContext, Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
-import type { ArgsOf, OperationName } from '../contract/operations/operation-map.js';
-import { formatStoredChange, STORED_CODEC } from '../contract/value-codec.js';
-import { StreamBuffer } from '../contract/stream-buffer.js';
-import { toFeedItems, type TopicMessage } from '../contract/types/watch-and-topic-events.js';
-import { createLocalRouter } from '../services/placement/local-router.js';
-import type { FullCaller, Dispatcher } from '../services/dispatcher.js';
-import type { Services } from '../services/services.js';
-import { openFeed, type StreamScope } from '../services/watch/routed-streams.js';
-import { RoutedWatch } from '../services/watch/routed-watch.js';
-import type { Subscriptions } from '../services/define-operation.js';
-import { assert } from '../model/base/errors.js';
-import { CallScheduler } from '../client/flow/call-scheduler.js';
-import { MAX_WAITING_BYTES } from '../client/client-limits.js';
-import { processHeap } from '../runtime/js-heap.js';
-import { CallWindow } from '../client/flow/call-window.js';
-import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-table.js';
-import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
-import { ConditionVariable } from '../contract/condition-variable.js';
-import { measureArguments } from '../contract/measure-arguments.js';
-import type { Options } from '../contract/shared-options.js';
-import { getTextOption } from '../client/flow/call-keys.js';
-import { findPeerListener } from '../client/serving-peer.js';
-import { timed } from '../services/meter.js';
-import { DEFAULT_CALL_TIMEOUT_MS } from '../services/call-waits.js';
+import type { CallContext, Invoker, StreamItem, StreamSource } from '../contract/invoker.ts';
+import type { ArgsOf, OperationName } from '../contract/operations/operation-map.ts';
+import { formatStoredChange, STORED_CODEC } from '../contract/value-codec.ts';
+import { StreamBuffer } from '../contract/stream-buffer.ts';
+import { toFeedItems, type TopicMessage } from '../contract/types/watch-and-topic-events.ts';
+import { createLocalRouter } from '../services/placement/local-router.ts';
+import type { FullCaller, Dispatcher } from '../services/dispatcher.ts';
+import type { Services } from '../services/services.ts';
+import { openFeed, type StreamScope } from '../services/watch/routed-streams.ts';
+import { RoutedWatch } from '../services/watch/routed-watch.ts';
+import type { Subscriptions } from '../services/define-operation.ts';
+import { assert } from '../model/base/errors.ts';
+import { CallScheduler } from '../client/flow/call-scheduler.ts';
+import { MAX_WAITING_BYTES } from '../client/client-limits.ts';
+import { processHeap } from '../runtime/js-heap.ts';
+import { CallWindow } from '../client/flow/call-window.ts';
+import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-table.ts';
+import { MAX_WRITE_BYTES } from '../runtime/pending-requests.ts';
+import { ConditionVariable } from '../contract/condition-variable.ts';
+import { measureArguments } from '../contract/measure-arguments.ts';
+import type { Options } from '../contract/shared-options.ts';
+import { getTextOption } from '../client/flow/call-keys.ts';
+import { findPeerListener } from '../client/serving-peer.ts';
+import { timed } from '../services/meter.ts';
+import { DEFAULT_CALL_TIMEOUT_MS } from '../services/call-waits.ts';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap

@@ -1,57 +1,57 @@
 import type { Server } from 'node:http';
 import type { Logger } from 'pino';
-import { LogThrottle } from '../model/base/log-throttle.js';
-import type { Config } from '../config/config.js';
-import { parseDnsEntry } from '../config/dns-peers.js';
+import { LogThrottle } from '../model/base/log-throttle.ts';
+import type { Config } from '../config/config.ts';
+import { parseDnsEntry } from '../config/dns-peers.ts';
 import {
   ConfiguredStoreOpener,
   type InitialStore,
   openInitialStore,
   type StoreOpener,
-} from '../runtime/store-opener.js';
-import { measureDiskSpace } from '../runtime/replica-supervisor.js';
-import { createLogger, writeLogEvent } from '../runtime/logger.js';
-import { AdvertisedAddress } from '../net/advertised-address.js';
-import { ATTACHED_PREFIX, PEERS_PATH } from '../net/url-paths.js';
-import type { HttpMux } from '../net/http/http-mux.js';
+} from '../runtime/store-opener.ts';
+import { measureDiskSpace } from '../runtime/replica-supervisor.ts';
+import { createLogger, writeLogEvent } from '../runtime/logger.ts';
+import { AdvertisedAddress } from '../net/advertised-address.ts';
+import { ATTACHED_PREFIX, PEERS_PATH } from '../net/url-paths.ts';
+import type { HttpMux } from '../net/http/http-mux.ts';
 import {
   StandaloneHttpServer,
   type StandaloneHttpServerOptions,
-} from '../net/http/standalone-http-server.js';
-import { AttachedHttpServer, type AttachedHttpServerOptions } from '../net/http/attached-http-server.js';
-import type { TransportWrapper } from '../net/transport.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { attachHttp } from '../server/http/attach.js';
-import { attachSocketIo, type SocketIoOptions, type SocketIoServer } from '../server/socketio/attach.js';
-import { BucketRouter } from '../services/placement/bucket-router.js';
-import { Dispatcher } from '../services/dispatcher.js';
-import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
-import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
-import { rejectRenamedPeer } from './former-directory.js';
-import { limitClosing } from './limit-closing.js';
-import { registerInstance } from './register-instance.js';
-import type { CommandLine } from './report-console-login.js';
-import { reportStart } from './report-start.js';
-import { startSecurity } from './start-security.js';
-import type { EmbeddedConfig } from './embedded-config.js';
-import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
-import type { ConnectorHost } from './connector-host.js';
-import type { DnsDiscovery } from './dns-discovery.js';
-import type { SecurityModule } from './security-module.js';
-import type { LogEvent } from '../replica/core/inputs-and-effects.js';
-import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
-import { getPolicy } from '../model/policies/get-policy.js';
-import type { Services } from '../services/services.js';
-import { LocalEngine } from '../runtime/local-engine.js';
-import { TableRegistry } from '../model/base/table-registry.js';
-import { createServices } from './create-services.js';
-import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
-import { recoverOverdueTransactions } from '../services/transactions/operations.js';
-import { connectRemoteKeys } from '../services/ephemeral/operations.js';
-import { handOver } from '../services/lifecycle/handover.js';
-import { resignLeadership } from '../services/lifecycle/resign-leadership.js';
-import { releaseWriterIds } from '../services/lifecycle/release-writer-ids.js';
-import type { ReadableStore } from '../storage/store-types.js';
+} from '../net/http/standalone-http-server.ts';
+import { AttachedHttpServer, type AttachedHttpServerOptions } from '../net/http/attached-http-server.ts';
+import type { TransportWrapper } from '../net/transport.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { attachHttp } from '../server/http/attach.ts';
+import { attachSocketIo, type SocketIoOptions, type SocketIoServer } from '../server/socketio/attach.ts';
+import { BucketRouter } from '../services/placement/bucket-router.ts';
+import { Dispatcher } from '../services/dispatcher.ts';
+import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.ts';
+import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.ts';
+import { rejectRenamedPeer } from './former-directory.ts';
+import { limitClosing } from './limit-closing.ts';
+import { registerInstance } from './register-instance.ts';
+import type { CommandLine } from './report-console-login.ts';
+import { reportStart } from './report-start.ts';
+import { startSecurity } from './start-security.ts';
+import type { EmbeddedConfig } from './embedded-config.ts';
+import type { FaultInjector } from '../services/diagnostics/fault-injector.ts';
+import type { ConnectorHost } from './connector-host.ts';
+import type { DnsDiscovery } from './dns-discovery.ts';
+import type { SecurityModule } from './security-module.ts';
+import type { LogEvent } from '../replica/core/inputs-and-effects.ts';
+import { allowsUnauthenticated, isSecure } from '../config/security-mode.ts';
+import { getPolicy } from '../model/policies/get-policy.ts';
+import type { Services } from '../services/services.ts';
+import { LocalEngine } from '../runtime/local-engine.ts';
+import { TableRegistry } from '../model/base/table-registry.ts';
+import { createServices } from './create-services.ts';
+import { MAX_WRITE_BYTES } from '../runtime/pending-requests.ts';
+import { recoverOverdueTransactions } from '../services/transactions/operations.ts';
+import { connectRemoteKeys } from '../services/ephemeral/operations.ts';
+import { handOver } from '../services/lifecycle/handover.ts';
+import { resignLeadership } from '../services/lifecycle/resign-leadership.ts';
+import { releaseWriterIds } from '../services/lifecycle/release-writer-ids.ts';
+import type { ReadableStore } from '../storage/store-types.ts';
 
 /**
  * Extra connections allowed on top of the limits for peer and client connections. The extra connections serve
@@ -200,8 +200,8 @@ export class PeerNode {
   /** Loads the slow modules that `open` needs for this config, so that a later `open` is fast. */
   static async preload(config: Config): Promise<void> {
     // Loading this module on the first request can block the event loop long enough to lose the leadership.
-    if (mayLead(config)) await import('../server/http/app.js');
-    if (isSecure(config)) await import('./security-module.js');
+    if (mayLead(config)) await import('../server/http/app.ts');
+    if (isSecure(config)) await import('./security-module.ts');
   }
 
   /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
@@ -239,7 +239,7 @@ export class PeerNode {
     await PeerNode.preload(requested);
     // A missing S3 driver must fail the start, not the first backup.
     if (requested.backup) {
-      const { openTarget } = await import('../backup/targets/locations.js');
+      const { openTarget } = await import('../backup/targets/locations.ts');
       await openTarget(requested.backup.to);
     }
     const logger = await createLogger(requested.name, requested.log);
@@ -250,13 +250,13 @@ export class PeerNode {
     const config = security?.keyring.config ?? requested;
     const opener = new ConfiguredStoreOpener(config, onLog);
     const dns = await createDnsDiscovery(config, clock, onLog);
-    const writeLog = config.log.writes ? await import('../services/diagnostics/write-logger.js') : undefined;
+    const writeLog = config.log.writes ? await import('../services/diagnostics/write-logger.ts') : undefined;
     const options = buildHttpOptions(config, security, logger);
     const http = server ? new AttachedHttpServer(server, options) : new StandaloneHttpServer(options);
     try {
       let rebuilt: ReadableStore | undefined;
       if (restoreFrom !== undefined) {
-        const { openRebuiltStore } = await import('./rebuild/open-rebuilt-store.js');
+        const { openRebuiltStore } = await import('./rebuild/open-rebuilt-store.ts');
         rebuilt = await openRebuiltStore(restoreFrom, { config, opener, security, clock, onLog, generation });
       }
       let decommissionStage: DecommissionStage | undefined;
@@ -302,7 +302,7 @@ export class PeerNode {
   }
 
   async #scheduleBackups(schedule: NonNullable<Config['backup']>): Promise<void> {
-    const { BackupScheduler } = await import('../services/backup/schedule/backup-scheduler.js');
+    const { BackupScheduler } = await import('../services/backup/schedule/backup-scheduler.ts');
     const { status, backupStreams } = this.services;
     this.#backupScheduler = new BackupScheduler({
       engine: this.#engine,
@@ -316,7 +316,7 @@ export class PeerNode {
   }
 
   async #hostConnectors(): Promise<void> {
-    const { ConnectorHost } = await import('./connector-host.js');
+    const { ConnectorHost } = await import('./connector-host.ts');
     const { config, dispatcher, logger } = this;
     this.#connectorHost = new ConnectorHost({ config, dispatcher, logger });
   }
@@ -410,7 +410,7 @@ async function createDnsDiscovery(
 ): Promise<DnsDiscovery | undefined> {
   const dnsPeers = config.peers.map(parseDnsEntry).filter((entry) => entry !== undefined);
   if (dnsPeers.length === 0) return undefined;
-  const { DnsDiscovery } = await import('./dns-discovery.js');
+  const { DnsDiscovery } = await import('./dns-discovery.ts');
   return new DnsDiscovery(dnsPeers, clock, onLog);
 }
 

@@ -1,26 +1,26 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import { traceCalls } from '../client/call-tracing.js';
-import { CallGuard } from '../client/call-guard.js';
-import { Lifetime } from '../client/lifetime.js';
-import { createKeyReader } from '../client/key-value-store.js';
-import { refuseCallbacks } from '../client/refuse-callbacks.js';
-import type { ConfigInput } from '../config/config.js';
-import { addPortDefault } from '../config/load-config.js';
-import type { Database, KeyReader } from '../contract/database.js';
-import type { AbortOption, BackupOptions, OpenOptions } from '../contract/types/options.js';
-import type { PeerWaits } from '../contract/types/peer-waits.js';
-import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { PeerId } from '../model/base/ids.js';
-import { validateOptions } from '../services/dispatcher.js';
-import type { Services } from '../services/services.js';
-import { createPeerWaits } from './create-peer-waits.js';
-import { createLocalInvoker, observeCalls, scheduleCalls } from './local-invoker.js';
-import { type NodeEnvironment, PeerNode } from './peer-node.js';
-import type { AttachedServerConfig } from './attached-server-config.js';
-import { checkRuntime } from './check-runtime.js';
-import { loadEmbeddedConfig } from './embedded-config.js';
-import { extractServer } from './extract-server.js';
-import { createDatabase } from '../client/create-database.js';
+import { traceCalls } from '../client/call-tracing.ts';
+import { CallGuard } from '../client/call-guard.ts';
+import { Lifetime } from '../client/lifetime.ts';
+import { createKeyReader } from '../client/key-value-store.ts';
+import { refuseCallbacks } from '../client/refuse-callbacks.ts';
+import type { ConfigInput } from '../config/config.ts';
+import { addPortDefault } from '../config/load-config.ts';
+import type { Database, KeyReader } from '../contract/database.ts';
+import type { AbortOption, BackupOptions, OpenOptions } from '../contract/types/options.ts';
+import type { PeerWaits } from '../contract/types/peer-waits.ts';
+import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { PeerId } from '../model/base/ids.ts';
+import { validateOptions } from '../services/dispatcher.ts';
+import type { Services } from '../services/services.ts';
+import { createPeerWaits } from './create-peer-waits.ts';
+import { createLocalInvoker, observeCalls, scheduleCalls } from './local-invoker.ts';
+import { type NodeEnvironment, PeerNode } from './peer-node.ts';
+import type { AttachedServerConfig } from './attached-server-config.ts';
+import { checkRuntime } from './check-runtime.ts';
+import { loadEmbeddedConfig } from './embedded-config.ts';
+import { extractServer } from './extract-server.ts';
+import { createDatabase } from '../client/create-database.ts';
 
 /**
  * A peer in this process. It serves its port, gossips with other peers and stores its copy of the data.

@@ -1,5 +1,5 @@
-import { RumeurError } from '../model/base/errors.js';
-import type { Config } from '../config/config.js';
+import { RumeurError } from '../model/base/errors.ts';
+import type { Config } from '../config/config.ts';
 
 /** Data directories and ports of the peers that are open in this process. */
 const OPEN_RESOURCES = new Set<string>();

@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import type { Logger } from 'pino';
-import { isWildcardHost } from '../model/base/address-checks.js';
-import { formatAuthority } from '../model/base/host-formats.js';
-import { quoteArgument } from '../model/base/quote-argument.js';
-import { getKeyFilePaths } from '../security/key-files.js';
-import type { Keyring } from '../security/keyring.js';
-import { getFingerprint } from '../security/server-verification/fingerprint-verifier.js';
+import { isWildcardHost } from '../model/base/address-checks.ts';
+import { formatAuthority } from '../model/base/host-formats.ts';
+import { quoteArgument } from '../model/base/quote-argument.ts';
+import { getKeyFilePaths } from '../security/key-files.ts';
+import type { Keyring } from '../security/keyring.ts';
+import { getFingerprint } from '../security/server-verification/fingerprint-verifier.ts';
 
 /** How the user runs the command line. `start` passes it to its peer. */
 export interface CommandLine {

@@ -1,11 +1,11 @@
 import type { Logger } from 'pino';
-import type { Config } from '../config/config.js';
-import type { TrustStore } from '../model/security/trust-store.js';
-import { isEvicted } from '../protocol/member-records.js';
-import { listSeeds } from '../replica/replica.js';
-import type { StoredState } from '../replica/state/store-interface.js';
-import type { Store } from '../storage/store-types.js';
-import { recordStart } from './former-directory.js';
+import type { Config } from '../config/config.ts';
+import type { TrustStore } from '../model/security/trust-store.ts';
+import { isEvicted } from '../protocol/member-records.ts';
+import { listSeeds } from '../replica/replica.ts';
+import type { StoredState } from '../replica/state/store-interface.ts';
+import type { Store } from '../storage/store-types.ts';
+import { recordStart } from './former-directory.ts';
 
 const UNCLEAN_MESSAGE = 'the store was not closed cleanly or was modified afterwards; using a new writer id';
 const MOVED_MESSAGE =

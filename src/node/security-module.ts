@@ -1,24 +1,24 @@
 import type { RequestListener } from 'node:http';
 import type { Logger } from 'pino';
-import type { Config } from '../config/config.js';
-import type { AdvertisedAddress } from '../net/advertised-address.js';
-import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
-import type { SecurityHooks } from '../security/credentials.js';
-import { Keyring } from '../security/keyring.js';
-import { checkChannelBinding } from '../security/inbound-tls.js';
-import { PeerAuthenticator } from '../security/peer-authenticator.js';
-import { Admissions } from '../services/cluster/admissions.js';
-import { SecureListener } from '../security/secure-listener.js';
-import { createMembershipHandler } from '../security/server-verification/membership-handler.js';
-import { AuditLog } from '../services/auth/audit-log.js';
-import { SocketAuthMiddleware } from '../server/socketio/auth-middleware.js';
-import { HttpAuthPlugin } from '../server/http/auth/auth-plugin.js';
-import { Tokens } from '../services/auth/tokens.js';
-import { Authenticator } from '../services/auth/authenticator.js';
-import type { TableRegistry } from '../model/base/table-registry.js';
-import { type CommandLine, reportConsoleLogin } from './report-console-login.js';
-import type { JwtModule } from './jwt-module.js';
-import { lockDirectory } from '../storage/lock/directory-lock.js';
+import type { Config } from '../config/config.ts';
+import type { AdvertisedAddress } from '../net/advertised-address.ts';
+import type { SecureChannelProvider } from '../net/secure-channel-provider.ts';
+import type { SecurityHooks } from '../security/credentials.ts';
+import { Keyring } from '../security/keyring.ts';
+import { checkChannelBinding } from '../security/inbound-tls.ts';
+import { PeerAuthenticator } from '../security/peer-authenticator.ts';
+import { Admissions } from '../services/cluster/admissions.ts';
+import { SecureListener } from '../security/secure-listener.ts';
+import { createMembershipHandler } from '../security/server-verification/membership-handler.ts';
+import { AuditLog } from '../services/auth/audit-log.ts';
+import { SocketAuthMiddleware } from '../server/socketio/auth-middleware.ts';
+import { HttpAuthPlugin } from '../server/http/auth/auth-plugin.ts';
+import { Tokens } from '../services/auth/tokens.ts';
+import { Authenticator } from '../services/auth/authenticator.ts';
+import type { TableRegistry } from '../model/base/table-registry.ts';
+import { type CommandLine, reportConsoleLogin } from './report-console-login.ts';
+import type { JwtModule } from './jwt-module.ts';
+import { lockDirectory } from '../storage/lock/directory-lock.ts';
 
 /** The components of a secure peer. A peer with security off never loads this module. */
 export interface SecurityModule {
@@ -43,7 +43,7 @@ export interface SecurityModule {
 
 async function openJwtIfConfigured(config: Config, hooks: SecurityHooks): Promise<JwtModule | undefined> {
   if (!config.security.jwt) return undefined;
-  const { openJwtModule } = await import('./jwt-module.js');
+  const { openJwtModule } = await import('./jwt-module.ts');
   return openJwtModule(config, config.security.jwt, hooks);
 }
 

@@ -2,16 +2,16 @@
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join, sep } from 'node:path';
-import { configError } from '../config/config-errors.js';
-import type { Config } from '../config/config.js';
-import { IN_MEMORY_DIRECTORY } from '../config/load-config.js';
-import { isSecure } from '../config/security-mode.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { AdvertisedAddress } from '../net/advertised-address.js';
-import type { SecurityHooks } from '../security/credentials.js';
-import { getKeyFilePaths } from '../security/key-files.js';
-import type { EmbeddedConfig } from './embedded-config.js';
-import type { SecurityModule } from './security-module.js';
+import { configError } from '../config/config-errors.ts';
+import type { Config } from '../config/config.ts';
+import { IN_MEMORY_DIRECTORY } from '../config/load-config.ts';
+import { isSecure } from '../config/security-mode.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { AdvertisedAddress } from '../net/advertised-address.ts';
+import type { SecurityHooks } from '../security/credentials.ts';
+import { getKeyFilePaths } from '../security/key-files.ts';
+import type { EmbeddedConfig } from './embedded-config.ts';
+import type { SecurityModule } from './security-module.ts';
 
 const SHARED_SERVER_HINT =
   'give all peers the same cluster.secretFile, or set security.mode to "required" and join by invitation. Set it to "off" only if every visitor of the server may read and write';
@@ -54,7 +54,7 @@ const requireSecurity = (config: Config): Config => ({
 
 async function loadSecurity(config: Config, options: SecurityOptions): Promise<SecurityModule> {
   const { ownAddress, clock, onLog } = options;
-  const { openSecurityModule } = await import('./security-module.js');
+  const { openSecurityModule } = await import('./security-module.ts');
   return openSecurityModule(config, ownAddress, { clock, onLog });
 }
 

@@ -1,10 +1,10 @@
-import type { AddressSource } from '../model/base/addresses.js';
-import type { PeerId, PeerSessionId } from '../model/base/ids.js';
-import type { Random } from '../model/base/random.js';
-import { isCanonicalUrl } from '../model/base/address-checks.js';
-import type { FailedLink } from '../model/links/link-failure.js';
-import type { Link } from './link-state.js';
-import type { Voter } from './bootstrap-config.js';
+import type { AddressSource } from '../model/base/addresses.ts';
+import type { PeerId, PeerSessionId } from '../model/base/ids.ts';
+import type { Random } from '../model/base/random.ts';
+import { isCanonicalUrl } from '../model/base/address-checks.ts';
+import type { FailedLink } from '../model/links/link-failure.ts';
+import type { Link } from './link-state.ts';
+import type { Voter } from './bootstrap-config.ts';
 
 /** With DNS discovery, an address that another peer announced is dropped after this many failed dials. */
 const MAX_FAILURES_OUTSIDE_DNS = 3;

@@ -3,13 +3,13 @@
  * of a batch, and senders let a message exceed its normal size in order to finish a batch.
  */
 import { Buffer } from 'node:buffer';
-import type { UnsealedEntry, Entry } from '../model/entry.js';
-import { formatMeta } from '../model/entry-metadata.js';
-import { isSameBatch } from '../model/atomic-batch.js';
-import { measureValueBytes, type StoredValue } from '../model/base/stored-value.js';
-import { RumeurError } from '../model/base/errors.js';
-import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.js';
-import { MAX_UTF8_EXPANSION } from './codec/encoding-bounds.js';
+import type { UnsealedEntry, Entry } from '../model/entry.ts';
+import { formatMeta } from '../model/entry-metadata.ts';
+import { isSameBatch } from '../model/atomic-batch.ts';
+import { measureValueBytes, type StoredValue } from '../model/base/stored-value.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.ts';
+import { MAX_UTF8_EXPANSION } from './codec/encoding-bounds.ts';
 
 /** The approximate size of a write in bytes, excluding its key, value and causal context. */
 const OVERHEAD = 24;

@@ -1,4 +1,4 @@
-import type { WriterId, PeerId } from '../model/base/ids.js';
+import type { WriterId, PeerId } from '../model/base/ids.ts';
 import {
   checked,
   inList,
@@ -12,8 +12,8 @@ import {
   uint,
   withOptional,
   MalformedMessage,
-} from './codec/fields.js';
-import { MAX_RECOVERIES, MAX_VOTERS } from './limits.js';
+} from './codec/fields.ts';
+import { MAX_RECOVERIES, MAX_VOTERS } from './limits.ts';
 
 /** A voter of a leader bucket. It is stored as JSON, so the field names are part of the log format. */
 export interface Voter {

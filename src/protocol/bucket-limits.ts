@@ -1,6 +1,6 @@
 /** The limits on buckets that both a config and a running cluster must keep. */
-import { SYSTEM_BUCKETS } from '../model/base/ids.js';
-import { MAX_BUCKETS } from './limits.js';
+import { SYSTEM_BUCKETS } from '../model/base/ids.ts';
+import { MAX_BUCKETS } from './limits.ts';
 
 /**
  * The maximum number of unsharded buckets and shards in the catalog. The rest of `MAX_BUCKETS` is left for

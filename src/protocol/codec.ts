@@ -1,10 +1,10 @@
-import { type Field, uint, MalformedMessage } from './codec/fields.js';
-import { pack, unpackList } from './codec/msgpack.js';
-import { Frame } from './frame/frame.js';
-import { FRAME_KIND, HOPS_OFFSET } from './frame/layout.js';
-import { MAX_HOPS, MAX_MESSAGE_BYTES, PROTOCOL_MAX, PROTOCOL_MIN } from './limits.js';
-import { type PeerMessage, type PackedMessage, MESSAGE_TABLE, protocolRange } from './messages.js';
-import { decodePush, encodePush, listFrames } from './push-message-codec.js';
+import { type Field, uint, MalformedMessage } from './codec/fields.ts';
+import { pack, unpackList } from './codec/msgpack.ts';
+import { Frame } from './frame/frame.ts';
+import { FRAME_KIND, HOPS_OFFSET } from './frame/layout.ts';
+import { MAX_HOPS, MAX_MESSAGE_BYTES, PROTOCOL_MAX, PROTOCOL_MIN } from './limits.ts';
+import { type PeerMessage, type PackedMessage, MESSAGE_TABLE, protocolRange } from './messages.ts';
+import { decodePush, encodePush, listFrames } from './push-message-codec.ts';
 
 /**
  * Encodes a message as a MessagePack array: the type number, then the fields. See docs/internals/protocol.md.

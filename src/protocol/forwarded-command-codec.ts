@@ -1,10 +1,10 @@
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
-import { ERROR_CODES, type ErrorBody } from '../model/base/errors.js';
-import { type BucketName, isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.js';
-import type { OpResultRow, LeaderCommand, CommandResult } from '../model/consensus/leader-command-types.js';
-import type { LockMode } from '../model/consensus/lock-info.js';
-import { isStoredName } from '../model/placement/stored-names.js';
+import { ERROR_CODES, type ErrorBody } from '../model/base/errors.ts';
+import { type BucketName, isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.ts';
+import type { OpResultRow, LeaderCommand, CommandResult } from '../model/consensus/leader-command-types.ts';
+import type { LockMode } from '../model/consensus/lock-info.ts';
+import { isStoredName } from '../model/placement/stored-names.ts';
 import {
   MAX_PREPARE_PAUSE_MS,
   MAX_TRANSACTION_BUCKETS,
@@ -12,9 +12,9 @@ import {
   type TransactionCommand,
   type TransactionHeader,
   type TransactionVerdict,
-} from '../model/transactions/transaction-types.js';
-import { bytes, type Field, MalformedMessage } from './codec/fields.js';
-import { MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
+} from '../model/transactions/transaction-types.ts';
+import { bytes, type Field, MalformedMessage } from './codec/fields.ts';
+import { MAX_LOCK_ROWS, MAX_VOTERS } from './limits.ts';
 
 /* Commands for a leader and their responses are sent as JSON. The schemas are built on first use. */
 

@@ -1,6 +1,6 @@
-import type { BucketName } from '../model/base/ids.js';
-import { bucket, inList, listOf, record, text, uint } from './codec/fields.js';
-import { MAX_BUCKETS } from './limits.js';
+import type { BucketName } from '../model/base/ids.ts';
+import { bucket, inList, listOf, record, text, uint } from './codec/fields.ts';
+import { MAX_BUCKETS } from './limits.ts';
 
 /**
  * Identifies a cluster that was rebuilt from a backup. A cluster that was never rebuilt has no generation.

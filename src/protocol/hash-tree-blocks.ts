@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import type { WriterId } from '../model/base/ids.js';
-import { MAX_BLOCKS } from './limits.js';
+import type { WriterId } from '../model/base/ids.ts';
+import { MAX_BLOCKS } from './limits.ts';
 import {
   MalformedMessage,
   bytes,
@@ -10,7 +10,7 @@ import {
   inList,
   type FieldReader,
   uint,
-} from './codec/fields.js';
+} from './codec/fields.ts';
 
 /**
  * The block size at each level of the hash tree, as a power of two. A block contains the versions of one

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
-import { invalidArgument, type RumeurError } from '../model/base/errors.js';
-import { parsePeerUrl } from '../model/base/addresses.js';
-import { computeDigest } from '../model/security/key-fingerprint.js';
+import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
+import { parsePeerUrl } from '../model/base/addresses.ts';
+import { computeDigest } from '../model/security/key-fingerprint.ts';
 
 /** The parts of an invitation. */
 export interface ParsedInvitation {

@@ -1,4 +1,4 @@
-import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.js';
+import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.ts';
 
 /** The lowest and highest protocol version that this build supports. */
 export const PROTOCOL_MIN = 18;

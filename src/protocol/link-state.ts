@@ -1,10 +1,10 @@
-import type { BucketName, LinkId, PeerId, PeerSessionId } from '../model/base/ids.js';
-import type { CopyState } from '../model/placement/copy-state.js';
-import type { VersionVector } from '../model/vector/version-vector.js';
-import { PUSH_WINDOW_BYTES } from './limits.js';
-import type { Hello } from './messages.js';
-import type { PeerIdentity } from './authenticated-peer-identity.js';
-import { LinkPatches } from './vector-patches.js';
+import type { BucketName, LinkId, PeerId, PeerSessionId } from '../model/base/ids.ts';
+import type { CopyState } from '../model/placement/copy-state.ts';
+import type { VersionVector } from '../model/vector/version-vector.ts';
+import { PUSH_WINDOW_BYTES } from './limits.ts';
+import type { Hello } from './messages.ts';
+import type { PeerIdentity } from './authenticated-peer-identity.ts';
+import { LinkPatches } from './vector-patches.ts';
 
 /**
  * The state of one connection to another peer, as far as several components use it. A component keeps its

@@ -1,10 +1,10 @@
 import type { Buffer } from 'node:buffer';
-import { assert } from '../model/base/errors.js';
-import { digest128, toHex, utf8 } from '../model/base/bytes.js';
-import type { BucketName, WriterId, PeerId } from '../model/base/ids.js';
-import type { CopyState } from '../model/placement/copy-state.js';
-import { type Stamp, STAMP_ZERO, stampToText } from '../model/timestamp.js';
-import { VersionVector } from '../model/vector/version-vector.js';
+import { assert } from '../model/base/errors.ts';
+import { digest128, toHex, utf8 } from '../model/base/bytes.ts';
+import type { BucketName, WriterId, PeerId } from '../model/base/ids.ts';
+import type { CopyState } from '../model/placement/copy-state.ts';
+import { type Stamp, STAMP_ZERO, stampToText } from '../model/timestamp.ts';
+import { VersionVector } from '../model/vector/version-vector.ts';
 
 /**
  * The record of one member. A member is a peer that has a durable store and has not been evicted (rule "GC

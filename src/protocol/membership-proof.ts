@@ -4,13 +4,13 @@
  * key, and signs the TLS channel binding with that key. docs/internals/security.md explains the design.
  */
 import * as z from 'zod';
-import { getOrCreate } from '../model/base/collections.js';
-import { findAdmissionPath } from '../model/security/admission-paths.js';
-import { computeDigest, computeFingerprint, DIGEST, type Signer } from '../model/security/key-fingerprint.js';
-import type { TrustState } from '../model/security/trust-state.js';
-import { failFastList, parseAs } from '../model/security/trust-statement-schemas.js';
-import { TrustStore } from '../model/security/trust-store.js';
-import { MAX_KEY_TEXT_LENGTH } from './limits.js';
+import { getOrCreate } from '../model/base/collections.ts';
+import { findAdmissionPath } from '../model/security/admission-paths.ts';
+import { computeDigest, computeFingerprint, DIGEST, type Signer } from '../model/security/key-fingerprint.ts';
+import type { TrustState } from '../model/security/trust-state.ts';
+import { failFastList, parseAs } from '../model/security/trust-statement-schemas.ts';
+import { TrustStore } from '../model/security/trust-store.ts';
+import { MAX_KEY_TEXT_LENGTH } from './limits.ts';
 
 const digest = z.string().regex(DIGEST);
 const eviction = z.object({ subject: digest, kept: failFastList(digest) });

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
-import type { WriterId, BucketName } from '../model/base/ids.js';
-import { validateFrame } from './frame/validate.js';
-import { Frame } from './frame/frame.js';
+import type { WriterId, BucketName } from '../model/base/ids.ts';
+import { validateFrame } from './frame/validate.ts';
+import { Frame } from './frame/frame.ts';
 import {
   MAX_OPERATIONS,
   MAX_ADDRESSES,
@@ -20,7 +20,7 @@ import {
   MAX_SHUFFLE_ADDRESSES,
   MAX_TRACED_WRITES,
   MAX_VOTERS,
-} from './limits.js';
+} from './limits.ts';
 import {
   MalformedMessage,
   bytes,
@@ -56,16 +56,16 @@ import {
   withOptional,
   withWriterIds,
   uint32,
-} from './codec/fields.js';
-import { dotToText } from '../model/vector/dot.js';
-import { count } from '../model/base/intervals.js';
-import { MAX_REMOVALS, type RemovalList } from '../model/removal.js';
-import { generation } from './generation.js';
-import { blockList } from './hash-tree-blocks.js';
-import type { MemberRecord } from './member-records.js';
-import { command, commandResponse } from './forwarded-command-codec.js';
-import { bootstrapConfig } from './bootstrap-config.js';
-import type { VersionVector } from '../model/vector/version-vector.js';
+} from './codec/fields.ts';
+import { dotToText } from '../model/vector/dot.ts';
+import { count } from '../model/base/intervals.ts';
+import { MAX_REMOVALS, type RemovalList } from '../model/removal.ts';
+import { generation } from './generation.ts';
+import { blockList } from './hash-tree-blocks.ts';
+import type { MemberRecord } from './member-records.ts';
+import { command, commandResponse } from './forwarded-command-codec.ts';
+import { bootstrapConfig } from './bootstrap-config.ts';
+import type { VersionVector } from '../model/vector/version-vector.ts';
 
 /**
  * A list of encoded frames. The frames of each writer id must be sorted by sequence number, which ensures

@@ -1,12 +1,12 @@
 import * as z from 'zod';
-import { type ErrorCode, RumeurError } from '../model/base/errors.js';
-import { DIAL_FAILURES, type DialCode } from '../model/links/dial-failures.js';
-import { findFreeName } from '../model/security/find-free-name.js';
-import { findPeerPath } from '../model/security/admission-paths.js';
-import type { Labels } from '../model/placement/selectors.js';
-import { computeFingerprint } from '../model/security/key-fingerprint.js';
-import { findOldestRoot } from '../model/security/seniority.js';
-import { MAX_PERMANENT_PEERS, type TrustStore } from '../model/security/trust-store.js';
+import { type ErrorCode, RumeurError } from '../model/base/errors.ts';
+import { DIAL_FAILURES, type DialCode } from '../model/links/dial-failures.ts';
+import { findFreeName } from '../model/security/find-free-name.ts';
+import { findPeerPath } from '../model/security/admission-paths.ts';
+import type { Labels } from '../model/placement/selectors.ts';
+import { computeFingerprint } from '../model/security/key-fingerprint.ts';
+import { findOldestRoot } from '../model/security/seniority.ts';
+import { MAX_PERMANENT_PEERS, type TrustStore } from '../model/security/trust-store.ts';
 import {
   type ClusterRoot,
   clusterRoot,
@@ -14,10 +14,10 @@ import {
   failFastList,
   parseAs,
   type StatementOf,
-} from '../model/security/trust-statement-schemas.js';
-import { MAX_KEY_TEXT_LENGTH } from './limits.js';
-import type { ParsedInvitation } from './invitation.js';
-import { OTHER_START_OVER_HINT, START_OVER_HINT } from '../model/base/absent-peer-hints.js';
+} from '../model/security/trust-statement-schemas.ts';
+import { MAX_KEY_TEXT_LENGTH } from './limits.ts';
+import type { ParsedInvitation } from './invitation.ts';
+import { OTHER_START_OVER_HINT, START_OVER_HINT } from '../model/base/absent-peer-hints.ts';
 
 /** The maximum number of cluster secrets that a peer has at once. */
 export const MAX_SECRETS = 4;

@@ -3,7 +3,7 @@
  * sends and receives the single pushes. See "Bundles" in docs/internals/protocol.md.
  */
 import { Buffer } from 'node:buffer';
-import { FIXED_HEADER_BYTES, FRAME_KIND, readUint32 } from './frame/layout.js';
+import { FIXED_HEADER_BYTES, FRAME_KIND, readUint32 } from './frame/layout.ts';
 
 /** The first byte of a bundle. No message starts with it. */
 const BUNDLE_KIND = 0x02;

@@ -3,12 +3,12 @@
  * so that the receiver gets either all of them or none.
  */
 import { Buffer } from 'node:buffer';
-import { type Intervals, NO_INTERVALS, union } from '../model/base/intervals.js';
-import type { Frame } from './frame/frame.js';
-import { FIXED_HEADER_BYTES, FRAME_LENGTH_OFFSET, readUint32 } from './frame/layout.js';
-import { MAX_OPERATIONS, MAX_PUSH_FRAMES } from './limits.js';
-import { MalformedMessage } from './codec/fields.js';
-import type { Push } from './messages.js';
+import { type Intervals, NO_INTERVALS, union } from '../model/base/intervals.ts';
+import type { Frame } from './frame/frame.ts';
+import { FIXED_HEADER_BYTES, FRAME_LENGTH_OFFSET, readUint32 } from './frame/layout.ts';
+import { MAX_OPERATIONS, MAX_PUSH_FRAMES } from './limits.ts';
+import { MalformedMessage } from './codec/fields.ts';
+import type { Push } from './messages.ts';
 
 /** The frames of one push message. They share a bucket and writer id, and ascend by sequence number. */
 export type PushFrames = readonly [Frame, ...Frame[]];

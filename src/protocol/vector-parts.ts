@@ -5,11 +5,11 @@
  * empty vectors in their place. The receiver handles nothing until the message itself arrives, so it never sees
  * half of an announcement. Splitting follows `compress`, and joining precedes `expand`.
  */
-import { VersionVector } from '../model/vector/version-vector.js';
-import { MalformedMessage } from './codec/fields.js';
-import { MAX_BUCKETS, MAX_SENT_INTERVALS, TARGET_PART_INTERVALS } from './limits.js';
-import type { MembersMessage, PeerMessage, VectorPart, VectorReport, Vectors } from './messages.js';
-import { mapVectors } from './vector-patches.js';
+import { VersionVector } from '../model/vector/version-vector.ts';
+import { MalformedMessage } from './codec/fields.ts';
+import { MAX_BUCKETS, MAX_SENT_INTERVALS, TARGET_PART_INTERVALS } from './limits.ts';
+import type { MembersMessage, PeerMessage, VectorPart, VectorReport, Vectors } from './messages.ts';
+import { mapVectors } from './vector-patches.ts';
 
 /** A `members` message holds one record of any size, after smaller ones that add up to at most one part. */
 const MAX_WAITING_INTERVALS = MAX_SENT_INTERVALS + 2 * TARGET_PART_INTERVALS;

@@ -6,11 +6,11 @@
  * must pass every message that `isPatchable` accepts through `compress`, and the receiver through `expand`,
  * in the order in which the messages are sent.
  */
-import { equalBytes } from '../model/base/bytes.js';
-import type { BucketName } from '../model/base/ids.js';
-import type { VersionVector } from '../model/vector/version-vector.js';
-import { MAX_ELEMENTS, TARGET_PART_INTERVALS } from './limits.js';
-import { MalformedMessage } from './codec/fields.js';
+import { equalBytes } from '../model/base/bytes.ts';
+import type { BucketName } from '../model/base/ids.ts';
+import type { VersionVector } from '../model/vector/version-vector.ts';
+import { MAX_ELEMENTS, TARGET_PART_INTERVALS } from './limits.ts';
+import { MalformedMessage } from './codec/fields.ts';
 import type {
   Chunk,
   DeltaRequest,
@@ -20,7 +20,7 @@ import type {
   PatchRef,
   VectorReport,
   Vectors,
-} from './messages.js';
+} from './messages.ts';
 
 /** Limits the memory that the patches of one message can allocate. */
 const MAX_EXPANDED_INTERVALS = 2 * MAX_ELEMENTS;

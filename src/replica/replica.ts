@@ -6,69 +6,69 @@ import {
   type PeerSessionId,
   TRUST_BUCKET,
   type WriterId,
-} from '../model/base/ids.js';
-import { Random } from '../model/base/random.js';
-import { findLargest, TableRegistry } from '../model/base/table-registry.js';
-import type { ConfigBucket } from '../model/placement/config-buckets.js';
-import { AddressBook } from '../protocol/address-book.js';
-import { MAX_DEFINED_BUCKETS } from '../protocol/bucket-limits.js';
-import { countDefinedBuckets } from './placement/bucket-changes.js';
-import { MAX_BUCKETS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
-import type { StoredState, StoreView } from './state/store-interface.js';
-import { type BucketState, openBucket } from './core/bucket-state.js';
-import { CLOCK_JUMP_MS } from './core/clock-offset.js';
-import { HybridClock } from './core/hybrid-clock.js';
+} from '../model/base/ids.ts';
+import { Random } from '../model/base/random.ts';
+import { findLargest, TableRegistry } from '../model/base/table-registry.ts';
+import type { ConfigBucket } from '../model/placement/config-buckets.ts';
+import { AddressBook } from '../protocol/address-book.ts';
+import { MAX_DEFINED_BUCKETS } from '../protocol/bucket-limits.ts';
+import { countDefinedBuckets } from './placement/bucket-changes.ts';
+import { MAX_BUCKETS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.ts';
+import type { StoredState, StoreView } from './state/store-interface.ts';
+import { type BucketState, openBucket } from './core/bucket-state.ts';
+import { CLOCK_JUMP_MS } from './core/clock-offset.ts';
+import { HybridClock } from './core/hybrid-clock.ts';
 import {
   type ReplicaCore,
   createCounters,
   NO_MEMBERS,
   type ReplicaOptions,
   isFullMesh,
-} from './core/replica-core.js';
-import { AntiEntropy } from './anti-entropy/anti-entropy.js';
-import { IdempotencyTable } from './state/idempotency-table.js';
-import { MAX_REMOVALS } from '../model/removal.js';
-import { Overlay, type LastSeenState } from './overlay/overlay.js';
-import type { Liveness } from './overlay/failure-detector.js';
-import type { MemberTable } from './membership/member-table.js';
-import { Membership } from './membership/membership.js';
-import { type BroadcastStrategy, Plumtree } from './broadcast/plumtree.js';
-import { MemoryPressure } from './core/memory-pressure.js';
-import { GraftHandler } from './broadcast/graft-handler.js';
-import { Broadcast } from './broadcast/broadcast.js';
-import { PauseDetector } from './core/pause-detector.js';
-import { ComponentHost } from './core/component-host.js';
-import { BucketSharing } from './sync/bucket-sharing.js';
-import { MessageReceiver } from './sync/message-receiver.js';
-import { Repair } from './repair/repair.js';
-import { WriterTableNegotiation } from './past-writers/writer-table-negotiation.js';
-import type { ReplicaInput, Now, Effects } from './core/inputs-and-effects.js';
-import { DeliveryStats } from './stats/delivery-stats.js';
-import { Turn } from './core/turn.js';
-import { AckResponder } from './waits/ack-responder.js';
-import { LocalWaits } from './waits/local-waits.js';
-import { Quorum } from './waits/quorum.js';
-import { VectorFetcher } from './waits/vector-fetcher.js';
-import { Visibility } from './waits/visibility.js';
-import { Relay } from './messaging/relay.js';
-import { StatusMessages } from './messaging/status-messages.js';
-import { HostHeartbeats } from './messaging/host-heartbeats.js';
-import { PubSub } from './messaging/pubsub.js';
-import { Flood } from './sync/flood.js';
-import { WriterHistory } from './state/writer-history.js';
-import { WriterReuse } from './writer-ids/writer-reuse.js';
-import { RecordRetention } from './writes/idempotency.js';
-import { SalvageReplay } from './writes/salvage-replay.js';
-import { WritePath } from './writes/write-path.js';
-import type { RaftGroup } from './consensus/raft-group.js';
-import { type ConsensusOptions, followDefinition } from './consensus/group-context.js';
-import { Consensus } from './consensus/consensus.js';
-import { Placement } from './placement/placement.js';
-import { PlacementState } from './placement/placement-state.js';
-import { TrustSweeper } from './trust/trust-sweeper.js';
-import { TrustReplication } from './trust/trust-replication.js';
-import { countBucketIntervals } from '../model/vector/version-vector.js';
-import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.js';
+} from './core/replica-core.ts';
+import { AntiEntropy } from './anti-entropy/anti-entropy.ts';
+import { IdempotencyTable } from './state/idempotency-table.ts';
+import { MAX_REMOVALS } from '../model/removal.ts';
+import { Overlay, type LastSeenState } from './overlay/overlay.ts';
+import type { Liveness } from './overlay/failure-detector.ts';
+import type { MemberTable } from './membership/member-table.ts';
+import { Membership } from './membership/membership.ts';
+import { type BroadcastStrategy, Plumtree } from './broadcast/plumtree.ts';
+import { MemoryPressure } from './core/memory-pressure.ts';
+import { GraftHandler } from './broadcast/graft-handler.ts';
+import { Broadcast } from './broadcast/broadcast.ts';
+import { PauseDetector } from './core/pause-detector.ts';
+import { ComponentHost } from './core/component-host.ts';
+import { BucketSharing } from './sync/bucket-sharing.ts';
+import { MessageReceiver } from './sync/message-receiver.ts';
+import { Repair } from './repair/repair.ts';
+import { WriterTableNegotiation } from './past-writers/writer-table-negotiation.ts';
+import type { ReplicaInput, Now, Effects } from './core/inputs-and-effects.ts';
+import { DeliveryStats } from './stats/delivery-stats.ts';
+import { Turn } from './core/turn.ts';
+import { AckResponder } from './waits/ack-responder.ts';
+import { LocalWaits } from './waits/local-waits.ts';
+import { Quorum } from './waits/quorum.ts';
+import { VectorFetcher } from './waits/vector-fetcher.ts';
+import { Visibility } from './waits/visibility.ts';
+import { Relay } from './messaging/relay.ts';
+import { StatusMessages } from './messaging/status-messages.ts';
+import { HostHeartbeats } from './messaging/host-heartbeats.ts';
+import { PubSub } from './messaging/pubsub.ts';
+import { Flood } from './sync/flood.ts';
+import { WriterHistory } from './state/writer-history.ts';
+import { WriterReuse } from './writer-ids/writer-reuse.ts';
+import { RecordRetention } from './writes/idempotency.ts';
+import { SalvageReplay } from './writes/salvage-replay.ts';
+import { WritePath } from './writes/write-path.ts';
+import type { RaftGroup } from './consensus/raft-group.ts';
+import { type ConsensusOptions, followDefinition } from './consensus/group-context.ts';
+import { Consensus } from './consensus/consensus.ts';
+import { Placement } from './placement/placement.ts';
+import { PlacementState } from './placement/placement-state.ts';
+import { TrustSweeper } from './trust/trust-sweeper.ts';
+import { TrustReplication } from './trust/trust-replication.ts';
+import { countBucketIntervals } from '../model/vector/version-vector.ts';
+import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.ts';
 
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;

@@ -1,6 +1,6 @@
 /** The tables that the `clients` command and the console share. */
-import type { ClientList } from '../contract/schemas/clients.js';
-import { formatElapsed, formatList, formatNumber, formatSize } from './format.js';
+import type { ClientList } from '../contract/schemas/clients.ts';
+import { formatElapsed, formatList, formatNumber, formatSize } from './format.ts';
 
 type Client = ClientList['clients'][number];
 type Clear = ClientList['clears'][number];

@@ -1,7 +1,7 @@
 /* Describes the placement of a bucket, in the same words for the console and the CLI. */
-import type { BucketDetails, PlacementSummary } from '../contract/schemas/buckets.js';
-import { getOrCreate } from '../model/base/collections.js';
-import { pluralize } from './format.js';
+import type { BucketDetails, PlacementSummary } from '../contract/schemas/buckets.ts';
+import { getOrCreate } from '../model/base/collections.ts';
+import { pluralize } from './format.ts';
 
 export function describePlacement({
   on,

@@ -1,4 +1,4 @@
-import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../model/base/time-units.js';
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../model/base/time-units.ts';
 
 const NUMBERS = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
 const LISTS = new Intl.ListFormat('en-GB');

@@ -1,4 +1,4 @@
-import type { BucketPolicy } from '../contract/types/bucket-policy.js';
+import type { BucketPolicy } from '../contract/types/bucket-policy.ts';
 
 /** The plain name of each policy and its effect, for the console and the help of `bucket`. */
 export const POLICY_DESCRIPTIONS: Readonly<Record<BucketPolicy, { name: string; sentence: string }>> = {

@@ -1,5 +1,5 @@
-import type { StoreBatch } from '../replica/state/store-interface.js';
-import type { Store } from '../storage/store-types.js';
+import type { StoreBatch } from '../replica/state/store-interface.ts';
+import type { Store } from '../storage/store-types.ts';
 
 /** The replica loop pauses while more than this many bytes are waiting to be written. */
 const MAX_UNWRITTEN_BYTES = 8 * 2 ** 20;

@@ -1,6 +1,6 @@
-import { type ErrorCode, RumeurError } from '../model/base/errors.js';
-import { isDiskError } from '../model/outage-error.js';
-import type { LogEvent } from '../replica/core/inputs-and-effects.js';
+import { type ErrorCode, RumeurError } from '../model/base/errors.ts';
+import { isDiskError } from '../model/outage-error.ts';
+import type { LogEvent } from '../replica/core/inputs-and-effects.ts';
 
 const EVENTS: Readonly<Partial<Record<ErrorCode, string>>> = {
   DISK_FULL: 'disk-full',

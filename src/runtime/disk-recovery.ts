@@ -1,5 +1,5 @@
-import type { RumeurError } from '../model/base/errors.js';
-import { getBackoffMs } from '../model/base/backoff.js';
+import type { RumeurError } from '../model/base/errors.ts';
+import { getBackoffMs } from '../model/base/backoff.ts';
 
 /** The next step in recovering a failed store. Steps run one at a time, and each has a `RecoveryOutcome`. */
 export type RecoveryAction =

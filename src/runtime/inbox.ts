@@ -1,13 +1,13 @@
-import { Fifo } from '../model/base/collections.js';
-import type { LinkId } from '../model/base/ids.js';
-import { findLargest, type TableRegistry } from '../model/base/table-registry.js';
+import { Fifo } from '../model/base/collections.ts';
+import type { LinkId } from '../model/base/ids.ts';
+import { findLargest, type TableRegistry } from '../model/base/table-registry.ts';
 import type {
   LocalWrite,
   ReceivedMessage,
   ReplicaInput,
   SubmittedCommand,
-} from '../replica/core/inputs-and-effects.js';
-import type { Transport } from '../net/transport.js';
+} from '../replica/core/inputs-and-effects.ts';
+import type { Transport } from '../net/transport.ts';
 
 /**
  * Limits on the size of one batch of queued work (a `ReplicaInput`), which the replica handles in a single

@@ -1,16 +1,16 @@
 import { randomFillSync } from 'node:crypto';
-import type { RumeurError } from '../model/base/errors.js';
-import { CATALOG_BUCKET, WRITERS_BUCKET } from '../model/base/ids.js';
-import type { Config } from '../config/config.js';
-import { isDnsEntry } from '../config/dns-peers.js';
-import type { StoredState, StoreView } from '../replica/state/store-interface.js';
-import { Replica } from '../replica/replica.js';
-import { processHeap } from './js-heap.js';
-import type { ReplicaLoop } from './replica-loop.js';
-import type { AdvertisedAddress } from '../net/advertised-address.js';
-import { VERSION } from '../model/base/package-version.js';
-import type { TrustStore } from '../model/security/trust-store.js';
-import type { MemoryStatus } from '../model/memory-state.js';
+import type { RumeurError } from '../model/base/errors.ts';
+import { CATALOG_BUCKET, WRITERS_BUCKET } from '../model/base/ids.ts';
+import type { Config } from '../config/config.ts';
+import { isDnsEntry } from '../config/dns-peers.ts';
+import type { StoredState, StoreView } from '../replica/state/store-interface.ts';
+import { Replica } from '../replica/replica.ts';
+import { processHeap } from './js-heap.ts';
+import type { ReplicaLoop } from './replica-loop.ts';
+import type { AdvertisedAddress } from '../net/advertised-address.ts';
+import { VERSION } from '../model/base/package-version.ts';
+import type { TrustStore } from '../model/security/trust-store.ts';
+import type { MemoryStatus } from '../model/memory-state.ts';
 
 /** The maximum number of peer addresses that a peer remembers. */
 const MAX_KNOWN_ADDRESSES = 512;

@@ -1,8 +1,8 @@
-import { getOrCreate } from '../model/base/collections.js';
-import type { LinkId } from '../model/base/ids.js';
-import type { Transport } from '../net/transport.js';
-import { bundlePushes, MAX_BUNDLE_BYTES } from '../protocol/push-bundles.js';
-import type { Effects } from '../replica/core/inputs-and-effects.js';
+import { getOrCreate } from '../model/base/collections.ts';
+import type { LinkId } from '../model/base/ids.ts';
+import type { Transport } from '../net/transport.ts';
+import { bundlePushes, MAX_BUNDLE_BYTES } from '../protocol/push-bundles.ts';
+import type { Effects } from '../replica/core/inputs-and-effects.ts';
 
 /** A turn is busy if it has this many local writes. A caller that awaits each write never causes one. */
 const BUSY_TURN_WRITES = 8;

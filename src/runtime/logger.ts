@@ -1,6 +1,6 @@
 import { type Logger, pino } from 'pino';
-import type { LogConfig } from '../config/config.js';
-import type { LogEvent } from '../replica/core/inputs-and-effects.js';
+import type { LogConfig } from '../config/config.ts';
+import type { LogEvent } from '../replica/core/inputs-and-effects.ts';
 
 const STDERR_FD = 2;
 const NEVER_PRETTY = ['pid', 'hostname', 'name', 'event'];

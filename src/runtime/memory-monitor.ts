@@ -1,14 +1,14 @@
-import { RumeurError } from '../model/base/errors.js';
+import { RumeurError } from '../model/base/errors.ts';
 import {
   MEMORY_EFFECTS,
   MEMORY_HINT,
   MEMORY_STATES,
   type MemoryState,
   type MemoryStatus,
-} from '../model/memory-state.js';
-import type { LogEvent } from '../replica/core/inputs-and-effects.js';
-import type { Store } from '../storage/store-types.js';
-import { type JsHeap, MIB } from './js-heap.js';
+} from '../model/memory-state.ts';
+import type { LogEvent } from '../replica/core/inputs-and-effects.ts';
+import type { Store } from '../storage/store-types.ts';
+import { type JsHeap, MIB } from './js-heap.ts';
 
 /**
  * The heap usage at which each memory state begins. Each value is an offset from `limits.heapPercent`, in

@@ -1,14 +1,14 @@
-import { RumeurError } from '../model/base/errors.js';
-import type { TableRegistry } from '../model/base/table-registry.js';
-import type { RawLocalOp } from '../model/write-op.js';
+import { RumeurError } from '../model/base/errors.ts';
+import type { TableRegistry } from '../model/base/table-registry.ts';
+import type { RawLocalOp } from '../model/write-op.ts';
 import type {
   OpResult,
   ReplicaInput,
   ReplicaReply,
   RequestOutcome,
   WriteOutcome,
-} from '../replica/core/inputs-and-effects.js';
-import { processHeap } from './js-heap.js';
+} from '../replica/core/inputs-and-effects.ts';
+import { processHeap } from './js-heap.ts';
 
 /**
  * The maximum total size of the keys and values of pending writes, in bytes. The limit is lower if the heap

@@ -1,8 +1,8 @@
-import type { ReplicaCore } from '../replica/core/replica-core.js';
-import type { SalvagedEntries } from '../storage/log/salvage.js';
-import type { Store } from '../storage/store-types.js';
-import type { SalvageResult } from './disk-failure-messages.js';
-import type { ReplicaLoop } from './replica-loop.js';
+import type { ReplicaCore } from '../replica/core/replica-core.ts';
+import type { SalvagedEntries } from '../storage/log/salvage.ts';
+import type { Store } from '../storage/store-types.ts';
+import type { SalvageResult } from './disk-failure-messages.ts';
+import type { ReplicaLoop } from './replica-loop.ts';
 
 /**
  * Submits to the replica the writes that were recovered from a corrupt store. The replica applies the writes

@@ -1,7 +1,7 @@
 import { access, constants } from 'node:fs/promises';
-import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import { toOutageError } from '../model/outage-error.js';
-import type { ReadableStore, Store, StoreSizes } from '../storage/store-types.js';
+import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { toOutageError } from '../model/outage-error.ts';
+import type { ReadableStore, Store, StoreSizes } from '../storage/store-types.ts';
 import {
   buildFailureEvent,
   type SalvageResult,
@@ -9,15 +9,15 @@ import {
   buildReleaseFailedEvent,
   buildResumedEvent,
   buildStoreMissingEvent,
-} from './disk-failure-messages.js';
-import type { Config } from '../config/config.js';
-import type { InitialStore, StoreOpener } from './store-opener.js';
-import { type StoreHandle, type Incarnation, createReadOnlyIncarnation } from './incarnation.js';
-import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace } from './disk-recovery.js';
-import { RunningReplica, type RunningReplicaOptions } from './running-replica.js';
-import { waitAtMost } from '../contract/abort.js';
-import { ConditionVariable } from '../contract/condition-variable.js';
-import { readDiskSpace } from '../storage/optional-file-features.js';
+} from './disk-failure-messages.ts';
+import type { Config } from '../config/config.ts';
+import type { InitialStore, StoreOpener } from './store-opener.ts';
+import { type StoreHandle, type Incarnation, createReadOnlyIncarnation } from './incarnation.ts';
+import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace } from './disk-recovery.ts';
+import { RunningReplica, type RunningReplicaOptions } from './running-replica.ts';
+import { waitAtMost } from '../contract/abort.ts';
+import { ConditionVariable } from '../contract/condition-variable.ts';
+import { readDiskSpace } from '../storage/optional-file-features.ts';
 
 export interface ReplicaSupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {
   readonly opener: StoreOpener;

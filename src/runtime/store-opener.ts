@@ -1,17 +1,17 @@
-import { getCopyRule } from '../config/copy-rule.js';
-import type { Config } from '../config/config.js';
-import { isSecure } from '../config/security-mode.js';
-import type { LogEvent } from '../replica/core/inputs-and-effects.js';
-import { makePrivate, writeGitignore } from '../storage/foreign-files.js';
-import { openMemory, openStore } from '../storage/open-store.js';
-import { MemoryFileSystem } from '../storage/log/memory-file-system.js';
-import type { ReadableStore, Store } from '../storage/store-types.js';
-import { buildCorruptionEvent } from './disk-failure-messages.js';
-import { processHeap } from './js-heap.js';
-import { createLoadCheck, settleHeap } from './memory-monitor.js';
-import { newId } from './new-id.js';
-import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { StoredState } from '../replica/state/store-interface.js';
+import { getCopyRule } from '../config/copy-rule.ts';
+import type { Config } from '../config/config.ts';
+import { isSecure } from '../config/security-mode.ts';
+import type { LogEvent } from '../replica/core/inputs-and-effects.ts';
+import { makePrivate, writeGitignore } from '../storage/foreign-files.ts';
+import { openMemory, openStore } from '../storage/open-store.ts';
+import { MemoryFileSystem } from '../storage/log/memory-file-system.ts';
+import type { ReadableStore, Store } from '../storage/store-types.ts';
+import { buildCorruptionEvent } from './disk-failure-messages.ts';
+import { processHeap } from './js-heap.ts';
+import { createLoadCheck, settleHeap } from './memory-monitor.ts';
+import { newId } from './new-id.ts';
+import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { StoredState } from '../replica/state/store-interface.ts';
 
 /** Opens a peer's store at start-up and after each disk failure. */
 export interface StoreOpener {

@@ -1,16 +1,16 @@
 import { createHmac } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import { RumeurError } from '../model/base/errors.js';
+import { RumeurError } from '../model/base/errors.ts';
 import {
   type PeerProfile,
   MAX_HANDSHAKE_BYTES,
   type HandshakeResult,
   type HandshakeContext,
   type HandshakeSteps,
-} from '../protocol/peer-authentication.js';
-import { DIAL_FAILURES } from '../model/links/dial-failures.js';
-import type { Keyring } from './keyring.js';
-import { getChannelBinding } from './inbound-tls.js';
+} from '../protocol/peer-authentication.ts';
+import { DIAL_FAILURES } from '../model/links/dial-failures.ts';
+import type { Keyring } from './keyring.ts';
+import { getChannelBinding } from './inbound-tls.ts';
 
 const NEWLINE = 0x0a;
 

@@ -2,13 +2,13 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { LogEvent } from '../replica/core/inputs-and-effects.js';
-import { getErrorCode } from '../storage/disk-errors.js';
-import { MAX_SECRETS } from '../protocol/peer-authentication.js';
-import type { Config } from '../config/config.js';
-import { getKeyFilePaths, readIfExists, writeAtomically } from './key-files.js';
-import { ensureOwnCertificate } from './ensure-own-certificate.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { LogEvent } from '../replica/core/inputs-and-effects.ts';
+import { getErrorCode } from '../storage/disk-errors.ts';
+import { MAX_SECRETS } from '../protocol/peer-authentication.ts';
+import type { Config } from '../config/config.ts';
+import { getKeyFilePaths, readIfExists, writeAtomically } from './key-files.ts';
+import { ensureOwnCertificate } from './ensure-own-certificate.ts';
 
 /**
  * How often the credential files are reread. They are polled because a file watcher would miss the symlink

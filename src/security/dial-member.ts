@@ -2,20 +2,20 @@ import http from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
-import { RumeurError } from '../model/base/errors.js';
-import { HTTP_STATUS } from '../model/base/http-status.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { HTTP_STATUS } from '../model/base/http-status.ts';
 import {
   type PeerProfile,
   dial,
   type HeldInvitation,
   type HandshakeResult,
-} from '../protocol/peer-authentication.js';
-import { PEERS_PATH, TLS_UPGRADE } from '../net/url-paths.js';
-import { DIAL_FAILURES } from '../model/links/dial-failures.js';
-import { describeDialFailure } from '../net/disconnect-reasons.js';
-import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
-import type { Keyring } from './keyring.js';
-import { createDialOptions } from '../contract/host-lookup.js';
+} from '../protocol/peer-authentication.ts';
+import { PEERS_PATH, TLS_UPGRADE } from '../net/url-paths.ts';
+import { DIAL_FAILURES } from '../model/links/dial-failures.ts';
+import { describeDialFailure } from '../net/disconnect-reasons.ts';
+import { runAuthHandshake, waitForEvent } from './auth-handshake.ts';
+import type { Keyring } from './keyring.ts';
+import { createDialOptions } from '../contract/host-lookup.ts';
 
 export interface MemberDialOptions {
   readonly url: string;

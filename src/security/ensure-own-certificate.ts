@@ -1,10 +1,10 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { DAY_MS } from '../model/base/time-units.js';
-import { isWildcardHost } from '../model/base/address-checks.js';
-import type { Config } from '../config/config.js';
-import { stripBrackets } from '../model/base/host-formats.js';
+import { DAY_MS } from '../model/base/time-units.ts';
+import { isWildcardHost } from '../model/base/address-checks.ts';
+import type { Config } from '../config/config.ts';
+import { stripBrackets } from '../model/base/host-formats.ts';
 
 /** Apple's systems reject certificates that are valid for more than 825 days. */
 const VALID_MS = 730 * DAY_MS;
@@ -43,7 +43,7 @@ export async function ensureOwnCertificate(
 ): Promise<string> {
   const configuredNames = listConfiguredNames(config);
   if (isStillValid(current, key, configuredNames, now)) return current;
-  const { createSelfSignedCertificate } = await import('./self-signed-certificate.js');
+  const { createSelfSignedCertificate } = await import('./self-signed-certificate.ts');
   const names = new Set(
     [...configuredNames, 'localhost', '127.0.0.1', '::1', hostname(), ...listOwnAddresses()].filter(isName),
   );

@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { listOwnAddresses } from './ensure-own-certificate.js';
+import { listOwnAddresses } from './ensure-own-certificate.ts';
 
 /** RFC 5737 reserves this address for documentation, so only the default route leads to it. */
 const DISTANT_ADDRESS = '203.0.113.1';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
-import { RumeurError } from '../model/base/errors.js';
+import { RumeurError } from '../model/base/errors.ts';
 
 /**
  * Starts server-side TLS on an open connection. Any error closes it. The caller must verify any client

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import QuickLRU from 'quick-lru';
-import { computeDigest } from '../model/security/key-fingerprint.js';
-import type { Labels } from '../model/placement/selectors.js';
-import type { InvitationRedeemer } from '../protocol/peer-authentication.js';
-import { SECRET_BYTES } from '../protocol/invitation.js';
+import { computeDigest } from '../model/security/key-fingerprint.ts';
+import type { Labels } from '../model/placement/selectors.ts';
+import type { InvitationRedeemer } from '../protocol/peer-authentication.ts';
+import { SECRET_BYTES } from '../protocol/invitation.ts';
 
 /** A `QuickLRU` holds up to twice its `maxSize`, so only the newer half of these is certain to stay. */
 const MAX_OPEN_INVITATIONS = 2048;

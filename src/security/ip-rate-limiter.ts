@@ -1,9 +1,9 @@
 import ip from 'ipaddr.js';
 import QuickLRU from 'quick-lru';
-import { incrementCount, getOrCreate } from '../model/base/collections.js';
-import { TokenBucket } from '../model/base/token-bucket.js';
-import type { Config } from '../config/config.js';
-import type { TableRegistry } from '../model/base/table-registry.js';
+import { incrementCount, getOrCreate } from '../model/base/collections.ts';
+import { TokenBucket } from '../model/base/token-bucket.ts';
+import type { Config } from '../config/config.ts';
+import type { TableRegistry } from '../model/base/table-registry.ts';
 
 /** A connection that would have to wait longer than this is closed instead. */
 const MAX_DELAY_MS = 2_000;

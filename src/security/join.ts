@@ -1,10 +1,10 @@
-import { getDialTimeoutMs } from '../config/config.js';
-import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { PeerProfile } from '../protocol/peer-authentication.js';
-import { parseInvitation, type ParsedInvitation } from '../protocol/invitation.js';
-import { dialMember, type MemberDialOptions } from './dial-member.js';
-import type { Keyring } from './keyring.js';
-import type { JoinResult } from '../model/security/join-result.js';
+import { getDialTimeoutMs } from '../config/config.ts';
+import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { PeerProfile } from '../protocol/peer-authentication.ts';
+import { parseInvitation, type ParsedInvitation } from '../protocol/invitation.ts';
+import { dialMember, type MemberDialOptions } from './dial-member.ts';
+import type { Keyring } from './keyring.ts';
+import type { JoinResult } from '../model/security/join-result.ts';
 
 /**
  * Redeems an invitation. It needs neither a store nor a port, so it can run before the peer's first start.

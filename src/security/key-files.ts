@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { link, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { getErrorCode } from '../storage/disk-errors.js';
-import { flushDirectory, ignoreUndeletable, isUnsupported } from '../storage/optional-file-features.js';
+import { getErrorCode } from '../storage/disk-errors.ts';
+import { flushDirectory, ignoreUndeletable, isUnsupported } from '../storage/optional-file-features.ts';
 
 /** The files that a secure peer keeps beside its store. Only the peer's user can read them. */
 export const getKeyFilePaths = (dataDir: string) => ({

@@ -7,7 +7,7 @@ import {
   verify,
 } from 'node:crypto';
 import QuickLRU from 'quick-lru';
-import { computeFingerprint, type Signer } from '../model/security/key-fingerprint.js';
+import { computeFingerprint, type Signer } from '../model/security/key-fingerprint.ts';
 
 /**
  * Matches only the canonical encoding of a P-256 public key. Otherwise a peer that was evicted from the

@@ -1,17 +1,17 @@
 import { randomBytes } from 'node:crypto';
-import { getCopyRule } from '../config/copy-rule.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { TrustStore } from '../model/security/trust-store.js';
-import type { TrustStatement } from '../model/security/trust-statement-schemas.js';
-import { toDiskError } from '../storage/disk-errors.js';
-import type { Config } from '../config/config.js';
-import { writeGitignore } from '../storage/foreign-files.js';
-import { checkDataDir } from '../storage/open-store.js';
-import { Credentials, type SecurityHooks } from './credentials.js';
-import { Invitations } from './invitations.js';
-import { getKeyFilePaths, readOrCreate } from './key-files.js';
-import { KeyPair, generateKey } from './key-pair.js';
-import { TrustStoreFile } from './trust-store-file.js';
+import { getCopyRule } from '../config/copy-rule.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
+import type { TrustStore } from '../model/security/trust-store.ts';
+import type { TrustStatement } from '../model/security/trust-statement-schemas.ts';
+import { toDiskError } from '../storage/disk-errors.ts';
+import type { Config } from '../config/config.ts';
+import { writeGitignore } from '../storage/foreign-files.ts';
+import { checkDataDir } from '../storage/open-store.ts';
+import { Credentials, type SecurityHooks } from './credentials.ts';
+import { Invitations } from './invitations.ts';
+import { getKeyFilePaths, readOrCreate } from './key-files.ts';
+import { KeyPair, generateKey } from './key-pair.ts';
+import { TrustStoreFile } from './trust-store-file.ts';
 
 const ADMIN_TOKEN_BYTES = 32;
 /** A shorter token in the file could be guessed. */

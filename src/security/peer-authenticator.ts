@@ -2,24 +2,24 @@ import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
-import { LogThrottle } from '../model/base/log-throttle.js';
-import { toRumeurError } from '../model/base/errors.js';
+import { LogThrottle } from '../model/base/log-throttle.ts';
+import { toRumeurError } from '../model/base/errors.ts';
 import {
   type PeerProfile,
   listen,
   MAX_HANDSHAKE_BYTES,
   type HandshakeResult,
-} from '../protocol/peer-authentication.js';
-import { isTrusted, type PeerIdentity } from '../protocol/authenticated-peer-identity.js';
-import { TLS_UPGRADE } from '../net/url-paths.js';
-import { formatAuthority } from '../model/base/host-formats.js';
-import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
-import { acceptTls } from './inbound-tls.js';
-import { dialMember } from './dial-member.js';
-import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
-import type { Keyring } from './keyring.js';
-import type { SecureListener } from './secure-listener.js';
-import { allowsUnauthenticated } from '../config/security-mode.js';
+} from '../protocol/peer-authentication.ts';
+import { isTrusted, type PeerIdentity } from '../protocol/authenticated-peer-identity.ts';
+import { TLS_UPGRADE } from '../net/url-paths.ts';
+import { formatAuthority } from '../model/base/host-formats.ts';
+import type { SecureChannelProvider } from '../net/secure-channel-provider.ts';
+import { acceptTls } from './inbound-tls.ts';
+import { dialMember } from './dial-member.ts';
+import { runAuthHandshake, waitForEvent } from './auth-handshake.ts';
+import type { Keyring } from './keyring.ts';
+import type { SecureListener } from './secure-listener.ts';
+import { allowsUnauthenticated } from '../config/security-mode.ts';
 
 /** The time allowed between the TLS upgrade and the request that opens the link. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;

@@ -1,17 +1,17 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import proxyAddress from '@fastify/proxy-addr';
-import { isLoopbackHost } from '../model/base/address-checks.js';
-import type { Config } from '../config/config.js';
-import { unmapIPv4 } from '../model/base/host-formats.js';
-import type { ConnectionFilter } from '../net/http/connection-filter.js';
-import { createOriginCheck, type OriginCheck, type RequestCheckResult } from '../net/http/origin-check.js';
-import { isAnonymousProbe } from '../net/http/request-target.js';
-import type { Credentials } from './credentials.js';
-import { sniffTls } from './inbound-tls.js';
-import { IpRateLimiter } from './ip-rate-limiter.js';
+import { isLoopbackHost } from '../model/base/address-checks.ts';
+import type { Config } from '../config/config.ts';
+import { unmapIPv4 } from '../model/base/host-formats.ts';
+import type { ConnectionFilter } from '../net/http/connection-filter.ts';
+import { createOriginCheck, type OriginCheck, type RequestCheckResult } from '../net/http/origin-check.ts';
+import { isAnonymousProbe } from '../net/http/request-target.ts';
+import type { Credentials } from './credentials.ts';
+import { sniffTls } from './inbound-tls.ts';
+import { IpRateLimiter } from './ip-rate-limiter.ts';
 import type { SecureContext } from 'node:tls';
-import { allowsUnauthenticated } from '../config/security-mode.js';
+import { allowsUnauthenticated } from '../config/security-mode.ts';
 
 /** The source of a request, taking trusted proxies into account. */
 export interface RequestSource {

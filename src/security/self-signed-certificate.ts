@@ -2,7 +2,7 @@ import { createPublicKey, randomBytes, sign, X509Certificate } from 'node:crypto
 import { isIP } from 'node:net';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
-import { computeDigest } from '../model/security/key-fingerprint.js';
+import { computeDigest } from '../model/security/key-fingerprint.ts';
 
 const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 const COMMON_NAME = '2.5.4.3';

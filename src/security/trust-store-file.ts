@@ -1,12 +1,12 @@
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { RumeurError } from '../model/base/errors.js';
-import { hasUnreleasedFormat } from '../model/security/trust-statement-schemas.js';
-import { TrustStore } from '../model/security/trust-store.js';
-import type { Signer } from '../model/security/key-fingerprint.js';
-import { toDiskError } from '../storage/disk-errors.js';
-import { PRIVATE_FILE, readOrCreate, writeAtomically } from './key-files.js';
-import type { SignedRecord } from '../model/security/signed-record.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { hasUnreleasedFormat } from '../model/security/trust-statement-schemas.ts';
+import { TrustStore } from '../model/security/trust-store.ts';
+import type { Signer } from '../model/security/key-fingerprint.ts';
+import { toDiskError } from '../storage/disk-errors.ts';
+import { PRIVATE_FILE, readOrCreate, writeAtomically } from './key-files.ts';
+import type { SignedRecord } from '../model/security/signed-record.ts';
 
 /** Discarded records stay in the file until it has this many lines per record of the store. */
 const REWRITE_RATIO = 1.25;

@@ -1,5 +1,5 @@
-import { unmapIPv4 } from '../model/base/host-formats.js';
-import type { AuthContext, ClientSource } from '../services/dispatcher.js';
+import { unmapIPv4 } from '../model/base/host-formats.ts';
+import type { AuthContext, ClientSource } from '../services/dispatcher.ts';
 
 interface RemoteEnd {
   readonly remoteAddress?: string | undefined;

@@ -2,7 +2,7 @@
  * How long a call waits at a peer. A library client repeats a call until its own deadline, so each attempt waits
  * only briefly, and the client can move to a better peer. Any other call waits for its `timeoutMs`.
  */
-import type { Options } from '../contract/shared-options.js';
+import type { Options } from '../contract/shared-options.ts';
 
 /** The default of a call's option `timeoutMs`. */
 export const DEFAULT_CALL_TIMEOUT_MS = 5_000;

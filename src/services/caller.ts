@@ -1,22 +1,22 @@
 /** The parties of a call: its caller, its router and its operation. */
-import type { AccessRequest, Permission } from './auth/required-permissions.js';
-import type { RumeurError } from '../model/base/errors.js';
-import type { BucketName } from '../model/base/ids.js';
-import type { Access, Grant, Keys } from '../model/security/grant.js';
-import type { Identity } from '../contract/schemas/lock-and-admin-replies.js';
-import type { Reply } from '../contract/operation.js';
-import type { SpecWithTraits } from '../contract/operations/operation-table.js';
-import type { Options } from '../contract/shared-options.js';
-import type { ParseContext } from '../contract/parameter-builders.js';
-import type { CallerQuota } from './auth/caller-quota.js';
-import type { ClientUsage } from './diagnostics/client-usage.js';
-import type { LocalOwner } from './ephemeral/local-owner.js';
-import type { CallerSession } from './sessions/session-request.js';
-import type { ServiceName, Services } from './services.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { RawWriteOp } from '../model/write-op.js';
-import type { WriteResult } from '../contract/types/rows.js';
-import type { WaitingCaller } from './call-waits.js';
+import type { AccessRequest, Permission } from './auth/required-permissions.ts';
+import type { RumeurError } from '../model/base/errors.ts';
+import type { BucketName } from '../model/base/ids.ts';
+import type { Access, Grant, Keys } from '../model/security/grant.ts';
+import type { Identity } from '../contract/schemas/lock-and-admin-replies.ts';
+import type { Reply } from '../contract/operation.ts';
+import type { SpecWithTraits } from '../contract/operations/operation-table.ts';
+import type { Options } from '../contract/shared-options.ts';
+import type { ParseContext } from '../contract/parameter-builders.ts';
+import type { CallerQuota } from './auth/caller-quota.ts';
+import type { ClientUsage } from './diagnostics/client-usage.ts';
+import type { LocalOwner } from './ephemeral/local-owner.ts';
+import type { CallerSession } from './sessions/session-request.ts';
+import type { ServiceName, Services } from './services.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { RawWriteOp } from '../model/write-op.ts';
+import type { WriteResult } from '../contract/types/rows.ts';
+import type { WaitingCaller } from './call-waits.ts';
 
 /** The part of `Authorizer` that the stages of a call use. */
 export interface CallAuthorizer {

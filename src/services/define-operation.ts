@@ -3,21 +3,21 @@
  * Socket.IO events, the HTTP routes, OpenAPI, AsyncAPI and the reference docs derive from them.
  */
 import type { ZodType } from 'zod';
-import { toQualifiedName } from '../model/placement/stored-names.js';
-import { DEFAULT_PAGE_ROWS } from '../contract/limits.js';
+import { toQualifiedName } from '../model/placement/stored-names.ts';
+import { DEFAULT_PAGE_ROWS } from '../contract/limits.ts';
 import {
   accessesKeys,
   accessesLeader,
   type OperationSpec,
   type Reply,
   type Schemas,
-} from '../contract/operation.js';
-import { getBucket, type Options } from '../contract/shared-options.js';
-import type { Argument, InferOptions, OptionSet } from '../contract/parameter-builders.js';
-import { executeCall, type Implementation, startCall } from './call-stages.js';
-import type { ServiceName } from './services.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { OptionalFields } from '../contract/shared-arguments.js';
+} from '../contract/operation.ts';
+import { getBucket, type Options } from '../contract/shared-options.ts';
+import type { Argument, InferOptions, OptionSet } from '../contract/parameter-builders.ts';
+import { executeCall, type Implementation, startCall } from './call-stages.ts';
+import type { ServiceName } from './services.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { OptionalFields } from '../contract/shared-arguments.ts';
 import type {
   ArgsOf,
   LookupName,
@@ -25,11 +25,11 @@ import type {
   OptionsOf,
   ReplyOf,
   SiblingsReplyOf,
-} from '../contract/operations/operation-map.js';
-import { findTraits, type SpecWithTraits } from '../contract/operations/operation-table.js';
-import type { Caller, CallRouter, FullCaller, Operation } from './caller.js';
+} from '../contract/operations/operation-map.ts';
+import { findTraits, type SpecWithTraits } from '../contract/operations/operation-table.ts';
+import type { Caller, CallRouter, FullCaller, Operation } from './caller.ts';
 
-export type * from './caller.js';
+export type * from './caller.ts';
 
 /** The type that an argument has after parsing. */
 type Parsed<A> = A extends Argument<infer T> ? T : never;

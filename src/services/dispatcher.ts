@@ -10,45 +10,45 @@
  * A call that needs no I/O returns or throws synchronously. The transport must therefore handle both plain
  * values and promises, and both exceptions and rejections.
  */
-import { invalidArgument } from '../model/base/errors.js';
-import type { ValueLimits } from '../contract/json-validation.js';
-import { WIRE_CODEC } from '../contract/value-codec.js';
-import type { Reply } from '../contract/operation.js';
-import { dispatchCall, validateOptions } from './call-stages.js';
-import { didYouMean, quote } from '../contract/did-you-mean.js';
-import { ALLOW_ALL } from './auth/allow-all.js';
-import { AUTH_OPERATIONS } from './auth/operations.js';
-import { BACKUP_OPERATIONS } from './backup/operations.js';
-import { CLUSTER_OPERATIONS } from './cluster/operations.js';
-import { CONSENSUS_OPERATIONS } from './consensus/operations.js';
-import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
-import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.js';
-import { KV_OPERATIONS } from './kv/operations.js';
-import { SIZE_OPERATIONS } from './kv/size-operations.js';
-import type { Meter } from './meter.js';
-import type { FullCaller, Operation } from './define-operation.js';
-import { createLocalRouter } from './placement/local-router.js';
-import { PLACEMENT_OPERATIONS } from './placement/operations.js';
-import { PUBSUB_OPERATIONS } from './pubsub/operations.js';
-import { RESTORE_OPERATIONS } from './restore/operations.js';
-import type { Services } from './services.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import { STATUS_OPERATIONS } from './status/operations.js';
-import { TRANSACTION_OPERATIONS } from './transactions/operations.js';
-import { WATCH_OPERATIONS } from './watch/operations.js';
-import type { ArgsOf, Encoding, OperationName, ReplyOf } from '../contract/operations/operation-map.js';
+import { invalidArgument } from '../model/base/errors.ts';
+import type { ValueLimits } from '../contract/json-validation.ts';
+import { WIRE_CODEC } from '../contract/value-codec.ts';
+import type { Reply } from '../contract/operation.ts';
+import { dispatchCall, validateOptions } from './call-stages.ts';
+import { didYouMean, quote } from '../contract/did-you-mean.ts';
+import { ALLOW_ALL } from './auth/allow-all.ts';
+import { AUTH_OPERATIONS } from './auth/operations.ts';
+import { BACKUP_OPERATIONS } from './backup/operations.ts';
+import { CLUSTER_OPERATIONS } from './cluster/operations.ts';
+import { CONSENSUS_OPERATIONS } from './consensus/operations.ts';
+import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.ts';
+import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.ts';
+import { KV_OPERATIONS } from './kv/operations.ts';
+import { SIZE_OPERATIONS } from './kv/size-operations.ts';
+import type { Meter } from './meter.ts';
+import type { FullCaller, Operation } from './define-operation.ts';
+import { createLocalRouter } from './placement/local-router.ts';
+import { PLACEMENT_OPERATIONS } from './placement/operations.ts';
+import { PUBSUB_OPERATIONS } from './pubsub/operations.ts';
+import { RESTORE_OPERATIONS } from './restore/operations.ts';
+import type { Services } from './services.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import { STATUS_OPERATIONS } from './status/operations.ts';
+import { TRANSACTION_OPERATIONS } from './transactions/operations.ts';
+import { WATCH_OPERATIONS } from './watch/operations.ts';
+import type { ArgsOf, Encoding, OperationName, ReplyOf } from '../contract/operations/operation-map.ts';
 
-export { withReplayCondition } from './placement/replay-condition.js';
-export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
-export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
-export { HeldCalls } from './held-calls.js';
-export { estimateParsedBytes, findMemoryError, parseWithinHeap } from './parse-memory.js';
-export { ConnectionSession } from './sessions/connection-session.js';
+export { withReplayCondition } from './placement/replay-condition.ts';
+export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.ts';
+export { ConnectionWatches, type WatchListener } from './watch/connection-watches.ts';
+export { HeldCalls } from './held-calls.ts';
+export { estimateParsedBytes, findMemoryError, parseWithinHeap } from './parse-memory.ts';
+export { ConnectionSession } from './sessions/connection-session.ts';
 export { validateOptions };
-export type { LocalOwner } from './ephemeral/local-owner.js';
-export type { ClientSource, ClientUsage } from './diagnostics/client-usage.js';
-export type { Services } from './services.js';
-export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './define-operation.js';
+export type { LocalOwner } from './ephemeral/local-owner.ts';
+export type { ClientSource, ClientUsage } from './diagnostics/client-usage.ts';
+export type { Services } from './services.ts';
+export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './define-operation.ts';
 
 /** All operations, in the order of the reference docs. */
 export const OPERATIONS: readonly Operation[] = [

@@ -1,6 +1,6 @@
-import { waitAtMost } from '../contract/abort.js';
-import { Fifo } from '../model/base/collections.js';
-import type { FairShare } from '../model/base/fair-share.js';
+import { waitAtMost } from '../contract/abort.ts';
+import { Fifo } from '../model/base/collections.ts';
+import type { FairShare } from '../model/base/fair-share.ts';
 
 /** The memory of a held call, besides its text. */
 const HELD_CALL_BYTES = 128;

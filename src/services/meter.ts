@@ -1,6 +1,6 @@
-import { type ErrorCode, toRumeurError } from '../model/base/errors.js';
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { CallRecorder } from './diagnostics/call-recorder.js';
+import { type ErrorCode, toRumeurError } from '../model/base/errors.ts';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { CallRecorder } from './diagnostics/call-recorder.ts';
 
 type Outcome = 'ok' | ErrorCode;
 

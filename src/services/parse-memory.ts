@@ -2,9 +2,9 @@
  * Keeps the JSON of a client from filling the heap. `JSON.parse` needs up to 40 bytes for each character, and V8
  * aborts the process if they do not fit. A transport therefore measures a message before it parses it.
  */
-import { findClosingQuote } from '../contract/json-text.js';
-import { RumeurError } from '../model/base/errors.js';
-import { MIB, processHeap } from '../runtime/js-heap.js';
+import { findClosingQuote } from '../contract/json-text.ts';
+import { RumeurError } from '../model/base/errors.ts';
+import { MIB, processHeap } from '../runtime/js-heap.ts';
 
 /** What V8 allocates for an array or an object, for each further item, and for a property with a new name. */
 const CONTAINER_BYTES = 64;

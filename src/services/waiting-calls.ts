@@ -9,11 +9,11 @@
  * The tables `lagged_calls` and `session_waits` limit those two kinds of wait, and the limits on pending requests
  * bound the rest. The owner of a wait calls `notify` when the wait may be over. A timer also checks all waits.
  */
-import type { MaybePromise } from '../contract/maybe-promise.js';
-import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.js';
-import { getBucket, type Options } from '../contract/shared-options.js';
-import { getOrCreate } from '../model/base/collections.js';
-import { type RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { MaybePromise } from '../contract/maybe-promise.ts';
+import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.ts';
+import { getBucket, type Options } from '../contract/shared-options.ts';
+import { getOrCreate } from '../model/base/collections.ts';
+import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
 
 const CHECK_INTERVAL_MS = 50;
 /** A late timer counts at most this much towards `maxWaitMs`, so that a pause of this process does not use it up. */

@@ -1,9 +1,9 @@
 // Separate from open-store.ts because the simulator uses it in the browser, without a file system.
-import { assert, RumeurError } from '../model/base/errors.js';
-import { isId, type WriterId, type PeerId } from '../model/base/ids.js';
-import { toCopiedVoterId } from '../model/consensus/voter-ids.js';
-import type { ReplayResult } from './log/replay.js';
-import { COPY_HINT, type CopyRule } from '../model/copy-answers.js';
+import { assert, RumeurError } from '../model/base/errors.ts';
+import { isId, type WriterId, type PeerId } from '../model/base/ids.ts';
+import { toCopiedVoterId } from '../model/consensus/voter-ids.ts';
+import type { ReplayResult } from './log/replay.ts';
+import { COPY_HINT, type CopyRule } from '../model/copy-answers.ts';
 
 /**
  * A peer that has never met another peer needs no answer: no cluster depends on its votes or its writes. But if

@@ -1,5 +1,5 @@
-import { RumeurError } from '../model/base/errors.js';
-import { CorruptionError } from './log/corruption-error.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { CorruptionError } from './log/corruption-error.ts';
 
 const DISK_FULL_CODES: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 /** The process or the machine has no free file descriptor. */

@@ -3,10 +3,10 @@ import type { Stats } from 'node:fs';
 import { chmod, lstat, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
-import { RumeurError } from '../model/base/errors.js';
-import { type FileSystem, INODE_MARKER_PREFIX } from './log/file-system.js';
-import { parseSegmentNumber } from './log/segment-frame-source.js';
-import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { type FileSystem, INODE_MARKER_PREFIX } from './log/file-system.ts';
+import { parseSegmentNumber } from './log/segment-frame-source.ts';
+import { PRIVATE_FILE_MODE } from '../model/base/file-modes.ts';
 
 /** The header of a record has zero bytes within this length, and text has none. */
 const HEAD_BYTES = 64;

@@ -5,9 +5,9 @@
  */
 import { readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { INODE_MARKER_PREFIX } from './log/file-system.js';
-import { formatInode } from './optional-file-features.js';
-import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
+import { INODE_MARKER_PREFIX } from './log/file-system.ts';
+import { formatInode } from './optional-file-features.ts';
+import { PRIVATE_FILE_MODE } from '../model/base/file-modes.ts';
 
 /**
  * Call it with the lock held, once the ids of this run are on disk.

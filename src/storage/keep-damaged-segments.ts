@@ -1,7 +1,7 @@
 import { link, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { PRIVATE_FOLDER_MODE } from '../model/base/file-modes.js';
-import { parseSegmentNumber, segmentFileName } from './log/segment-frame-source.js';
+import { PRIVATE_FOLDER_MODE } from '../model/base/file-modes.ts';
+import { parseSegmentNumber, segmentFileName } from './log/segment-frame-source.ts';
 
 /**
  * Links the segments of a corrupt log into the folder `damaged`, before the repair deletes them. A block that the disk

@@ -1,6 +1,6 @@
-import type { BucketName, WriterId, PeerId } from '../model/base/ids.js';
-import type { StoredBucket, StoredState } from '../replica/state/store-interface.js';
-import type { ReplayResult } from './log/replay.js';
+import type { BucketName, WriterId, PeerId } from '../model/base/ids.ts';
+import type { StoredBucket, StoredState } from '../replica/state/store-interface.ts';
+import type { ReplayResult } from './log/replay.ts';
 
 /**
  * Builds the initial state of a replica. Call it once for each replay, before the first commit. Yields

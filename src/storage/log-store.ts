@@ -1,11 +1,11 @@
-import { assert, type RumeurError } from '../model/base/errors.js';
-import type { StoreBatch, StoredState, StoreView } from '../replica/state/store-interface.js';
-import { toDiskError } from './disk-errors.js';
-import type { Log } from './log/log.js';
-import type { FileSystem } from './log/file-system.js';
-import { Salvage } from './log/salvage.js';
-import { runCooperatively } from './run-cooperatively.js';
-import type { Provenance, Store, StoreSizes } from './store-types.js';
+import { assert, type RumeurError } from '../model/base/errors.ts';
+import type { StoreBatch, StoredState, StoreView } from '../replica/state/store-interface.ts';
+import { toDiskError } from './disk-errors.ts';
+import type { Log } from './log/log.ts';
+import type { FileSystem } from './log/file-system.ts';
+import { Salvage } from './log/salvage.ts';
+import { runCooperatively } from './run-cooperatively.ts';
+import type { Provenance, Store, StoreSizes } from './store-types.ts';
 
 /**
  * The delay before flushing commits that no caller is waiting for. If this peer crashes in the meantime, it

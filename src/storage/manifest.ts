@@ -1,10 +1,10 @@
-import { RumeurError } from '../model/base/errors.js';
-import type { BucketName } from '../model/base/ids.js';
-import type { ConfigBucket } from '../model/placement/config-buckets.js';
-import { countSystemBuckets } from '../protocol/bucket-limits.js';
-import { MAX_BUCKETS } from '../protocol/limits.js';
-import type { ReplayResult } from './log/replay.js';
-import type { StoreMetadata } from './metadata/store-metadata.js';
+import { RumeurError } from '../model/base/errors.ts';
+import type { BucketName } from '../model/base/ids.ts';
+import type { ConfigBucket } from '../model/placement/config-buckets.ts';
+import { countSystemBuckets } from '../protocol/bucket-limits.ts';
+import { MAX_BUCKETS } from '../protocol/limits.ts';
+import type { ReplayResult } from './log/replay.ts';
+import type { StoreMetadata } from './metadata/store-metadata.ts';
 
 /**
  * The cluster name and bucket policies under which the data was written. These settings are fixed, because

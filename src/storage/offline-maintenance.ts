@@ -1,23 +1,23 @@
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { RumeurError } from '../model/base/errors.js';
-import { hasPermanent, isPermanent, getCellKey } from '../model/cell.js';
-import { isInternalRecordKey } from '../model/idempotency-record-keys.js';
-import type { StoredCopy } from '../replica/state/store-interface.js';
-import { checkManifest, type Manifest } from './manifest.js';
-import { toDiskError } from './disk-errors.js';
-import { lockDirectory } from './lock/directory-lock.js';
-import { CorruptionError } from './log/corruption-error.js';
-import { DiskFileSystem } from './log/disk-file-system.js';
-import type { FileSystem } from './log/file-system.js';
-import { RecordReader } from './log/record-codec.js';
-import { type ReplayResult, Replay } from './log/replay.js';
-import { segmentFileName } from './log/segment-frame-source.js';
-import { openStore } from './open-store.js';
-import { runCooperatively } from './run-cooperatively.js';
-import type { StoreSizes } from './store-types.js';
-import type { CopyRule } from '../model/copy-answers.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { hasPermanent, isPermanent, getCellKey } from '../model/cell.ts';
+import { isInternalRecordKey } from '../model/idempotency-record-keys.ts';
+import type { StoredCopy } from '../replica/state/store-interface.ts';
+import { checkManifest, type Manifest } from './manifest.ts';
+import { toDiskError } from './disk-errors.ts';
+import { lockDirectory } from './lock/directory-lock.ts';
+import { CorruptionError } from './log/corruption-error.ts';
+import { DiskFileSystem } from './log/disk-file-system.ts';
+import type { FileSystem } from './log/file-system.ts';
+import { RecordReader } from './log/record-codec.ts';
+import { type ReplayResult, Replay } from './log/replay.ts';
+import { segmentFileName } from './log/segment-frame-source.ts';
+import { openStore } from './open-store.ts';
+import { runCooperatively } from './run-cooperatively.ts';
+import type { StoreSizes } from './store-types.ts';
+import type { CopyRule } from '../model/copy-answers.ts';
 
 /* Maintenance of the data directory of a stopped peer. */
 

@@ -1,33 +1,33 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { RumeurError } from '../model/base/errors.js';
-import { PRIVATE_FOLDER_MODE } from '../model/base/file-modes.js';
-import type { StoredState, StoreView } from '../replica/state/store-interface.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { PRIVATE_FOLDER_MODE } from '../model/base/file-modes.ts';
+import type { StoredState, StoreView } from '../replica/state/store-interface.ts';
 import {
   getErrorCode,
   getErrorField,
   isTransientError,
   readOnlyDiskError,
   toDiskError,
-} from './disk-errors.js';
-import { lockDirectory } from './lock/directory-lock.js';
-import { CorruptionError } from './log/corruption-error.js';
-import { DiskFileSystem, waitUntilReadable } from './log/disk-file-system.js';
-import { flushDirectory } from './optional-file-features.js';
-import { Log } from './log/log.js';
-import { MemoryFileSystem } from './log/memory-file-system.js';
-import type { FileSystem } from './log/file-system.js';
-import { Replay, type ReplayResult } from './log/replay.js';
-import { LogStore, computeSizes } from './log-store.js';
-import { runCooperatively } from './run-cooperatively.js';
-import type { Provenance, ReadableStore, Store, StoreSizes } from './store-types.js';
-import { loadStoredState } from './load-stored-state.js';
-import { checkManifest, recordManifest, type Manifest } from './manifest.js';
-import { rejectPartialRestore } from './restore-marker.js';
-import { chooseIds, rejectUnexplainedCopy, renewVoterIds } from './choose-ids.js';
-import type { CopyRule } from '../model/copy-answers.js';
-import { rejectForeignLog } from './foreign-files.js';
-import { replaceInodeMarker } from './inode-marker.js';
+} from './disk-errors.ts';
+import { lockDirectory } from './lock/directory-lock.ts';
+import { CorruptionError } from './log/corruption-error.ts';
+import { DiskFileSystem, waitUntilReadable } from './log/disk-file-system.ts';
+import { flushDirectory } from './optional-file-features.ts';
+import { Log } from './log/log.ts';
+import { MemoryFileSystem } from './log/memory-file-system.ts';
+import type { FileSystem } from './log/file-system.ts';
+import { Replay, type ReplayResult } from './log/replay.ts';
+import { LogStore, computeSizes } from './log-store.ts';
+import { runCooperatively } from './run-cooperatively.ts';
+import type { Provenance, ReadableStore, Store, StoreSizes } from './store-types.ts';
+import { loadStoredState } from './load-stored-state.ts';
+import { checkManifest, recordManifest, type Manifest } from './manifest.ts';
+import { rejectPartialRestore } from './restore-marker.ts';
+import { chooseIds, rejectUnexplainedCopy, renewVoterIds } from './choose-ids.ts';
+import type { CopyRule } from '../model/copy-answers.ts';
+import { rejectForeignLog } from './foreign-files.ts';
+import { replaceInodeMarker } from './inode-marker.ts';
 
 export interface StoreOptions extends CopyRule {
   /** The data directory. It is created if missing, and locked while the store is open. */

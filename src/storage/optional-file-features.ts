@@ -1,7 +1,7 @@
 /** Network shares, FAT and FUSE file systems lack some calls, such as a directory flush, `link` or `chmod`. */
 import { type FileHandle, open, statfs } from 'node:fs/promises';
 import process from 'node:process';
-import { getErrorCode } from './disk-errors.js';
+import { getErrorCode } from './disk-errors.ts';
 import { type BigIntStats, statSync } from 'node:fs';
 
 /** The codes with which file systems say that they do not implement a call. */

@@ -5,13 +5,13 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RumeurError } from '../model/base/errors.js';
-import { toDiskError } from './disk-errors.js';
-import { lockDirectory } from './lock/directory-lock.js';
-import { flushDirectory } from './optional-file-features.js';
-import type { FileSystem } from './log/file-system.js';
-import { parseSegmentNumber } from './log/segment-frame-source.js';
-import { PRIVATE_FILE_MODE } from '../model/base/file-modes.js';
+import { RumeurError } from '../model/base/errors.ts';
+import { toDiskError } from './disk-errors.ts';
+import { lockDirectory } from './lock/directory-lock.ts';
+import { flushDirectory } from './optional-file-features.ts';
+import type { FileSystem } from './log/file-system.ts';
+import { parseSegmentNumber } from './log/segment-frame-source.ts';
+import { PRIVATE_FILE_MODE } from '../model/base/file-modes.ts';
 
 const MARKER = 'restoring';
 

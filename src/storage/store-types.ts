@@ -1,6 +1,6 @@
-import type { RumeurError } from '../model/base/errors.js';
-import type { StoreBatch, StoredState, StoreView } from '../replica/state/store-interface.js';
-import type { Salvage } from './log/salvage.js';
+import type { RumeurError } from '../model/base/errors.ts';
+import type { StoreBatch, StoredState, StoreView } from '../replica/state/store-interface.ts';
+import type { Salvage } from './log/salvage.ts';
 
 /**
  * The condition of the store when it was opened. It determines whether the peer id and writer id are kept, so

@@ -1,9 +1,9 @@
 /** Builds released commits, and keeps them for later runs. */
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildBase } from '../../bench/harness/base-commit.js';
-import { Build } from './build.js';
-import { readReleases, REPOSITORY } from './golden-files.js';
+import { buildBase } from '../../bench/harness/base-commit.ts';
+import { Build } from './build.ts';
+import { readReleases, REPOSITORY } from './golden-files.ts';
 
 const CACHE = join(REPOSITORY, 'node_modules/.cache/rumeur-releases');
 

@@ -1,19 +1,19 @@
 /** A built checkout of Rumeur, which a test uses as an installed package. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type * as Client from '../../src/client/connect-node.js';
-import type * as Library from '../../src/index.js';
-import type * as ExpressSession from '../../src/integrations/express-session.js';
-import type * as FastifyRateLimit from '../../src/integrations/fastify-rate-limit.js';
-import type * as FastifySession from '../../src/integrations/fastify-session.js';
-import type * as Keyv from '../../src/integrations/keyv.js';
-import type * as Level from '../../src/integrations/level.js';
-import type * as Next from '../../src/integrations/next/index.js';
-import type * as RateLimit from '../../src/integrations/rate-limit.js';
-import type * as Unstorage from '../../src/integrations/unstorage.js';
-import type * as Local from '../../src/local/index.js';
-import type * as Tls from '../../src/tls.js';
-import { REPOSITORY } from './golden-files.js';
+import type * as Client from '../../src/client/connect-node.ts';
+import type * as Library from '../../src/index.ts';
+import type * as ExpressSession from '../../src/integrations/express-session.ts';
+import type * as FastifyRateLimit from '../../src/integrations/fastify-rate-limit.ts';
+import type * as FastifySession from '../../src/integrations/fastify-session.ts';
+import type * as Keyv from '../../src/integrations/keyv.ts';
+import type * as Level from '../../src/integrations/level.ts';
+import type * as Next from '../../src/integrations/next/index.ts';
+import type * as RateLimit from '../../src/integrations/rate-limit.ts';
+import type * as Unstorage from '../../src/integrations/unstorage.ts';
+import type * as Local from '../../src/local/index.ts';
+import type * as Tls from '../../src/tls.ts';
+import { REPOSITORY } from './golden-files.ts';
 
 interface Entries {
   index: typeof Library;

@@ -1,15 +1,15 @@
 /** Lets a release write a sample of each stored format. `frozen.slow.test.ts` opens them with the current build. */
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import type { Database } from '../../src/index.js';
-import { findFreePorts } from '../tools/ports.js';
-import type { TestPeer } from '../tools/test-peer.js';
-import type { Build } from './build.js';
-import { ADAPTER_FEATURES } from './sample/adapter-features.js';
-import { saveBrowserCopy, writeBrowserCopy } from './sample/browser-copy.js';
-import { type Notes, writeFeatures } from './sample/feature.js';
-import { LASTING_FEATURES } from './sample/peer-features.js';
-import { type Credentials, SampleCluster, waitForSync } from './sample/sample-cluster.js';
+import type { Database } from '../../src/index.ts';
+import { findFreePorts } from '../tools/ports.ts';
+import type { TestPeer } from '../tools/test-peer.ts';
+import type { Build } from './build.ts';
+import { ADAPTER_FEATURES } from './sample/adapter-features.ts';
+import { saveBrowserCopy, writeBrowserCopy } from './sample/browser-copy.ts';
+import { type Notes, writeFeatures } from './sample/feature.ts';
+import { LASTING_FEATURES } from './sample/peer-features.ts';
+import { type Credentials, SampleCluster, waitForSync } from './sample/sample-cluster.ts';
 import {
   createBuckets,
   listConfigBuckets,
@@ -17,7 +17,7 @@ import {
   readRows,
   type Rows,
   writeValues,
-} from './sample/values.js';
+} from './sample/values.ts';
 
 /** The file `content.json` of a frozen release. */
 export interface FrozenContent {

@@ -2,13 +2,13 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { eventually } from '../tools/eventually.js';
-import type { TestPeer } from '../tools/test-peer.js';
-import { findFreePorts } from '../tools/ports.js';
-import { CURRENT_BUILD } from './build.js';
-import type { FrozenContent } from './freeze-release.js';
-import { GOLDEN, locateFrozen, readJson, readReleases } from './golden-files.js';
-import { ADAPTER_FEATURES } from './sample/adapter-features.js';
+import { eventually } from '../tools/eventually.ts';
+import type { TestPeer } from '../tools/test-peer.ts';
+import { findFreePorts } from '../tools/ports.ts';
+import { CURRENT_BUILD } from './build.ts';
+import type { FrozenContent } from './freeze-release.ts';
+import { GOLDEN, locateFrozen, readJson, readReleases } from './golden-files.ts';
+import { ADAPTER_FEATURES } from './sample/adapter-features.ts';
 import {
   DEVICE_RANGE,
   DEVICE_VALUES,
@@ -16,12 +16,12 @@ import {
   openDevice,
   PENDING_WRITES,
   waitForUpload,
-} from './sample/browser-copy.js';
-import { configureLonePeer, expectFeatures, expectNoAlarm, startCurrent } from './sample/expectations.js';
-import type { Caller } from './sample/feature.js';
-import { LASTING_FEATURES } from './sample/peer-features.js';
-import { PATIENT, SampleCluster } from './sample/sample-cluster.js';
-import { createBuckets, omitVersions, readRows, waitForBuckets } from './sample/values.js';
+} from './sample/browser-copy.ts';
+import { configureLonePeer, expectFeatures, expectNoAlarm, startCurrent } from './sample/expectations.ts';
+import type { Caller } from './sample/feature.ts';
+import { LASTING_FEATURES } from './sample/peer-features.ts';
+import { PATIENT, SampleCluster } from './sample/sample-cluster.ts';
+import { createBuckets, omitVersions, readRows, waitForBuckets } from './sample/values.ts';
 
 interface OldContent {
   readonly config: object;

@@ -2,10 +2,10 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { BACKUP_FORMAT } from '../../src/backup/format/blocks.js';
-import { PROTOCOL_MAX } from '../../src/protocol/limits.js';
-import { LOG_FORMAT } from '../../src/storage/metadata/metadata-records.js';
-import { CLI } from '../tools/test-peer.js';
+import { BACKUP_FORMAT } from '../../src/backup/format/blocks.ts';
+import { PROTOCOL_MAX } from '../../src/protocol/limits.ts';
+import { LOG_FORMAT } from '../../src/storage/metadata/metadata-records.ts';
+import { CLI } from '../tools/test-peer.ts';
 
 /** The root of the repository, whether this file runs from the sources or from dist/. */
 export const REPOSITORY = dirname(CLI);

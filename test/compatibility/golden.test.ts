@@ -3,15 +3,15 @@ import { Buffer } from 'node:buffer';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { toHex } from '../../src/model/base/bytes.js';
-import { POLICIES } from '../../src/model/policies/policy.js';
-import { HOPS_OFFSET } from '../../src/protocol/frame/layout.js';
-import { Frame } from '../../src/protocol/frame/frame.js';
-import { PROTOCOL_MIN } from '../../src/protocol/limits.js';
-import { MESSAGE_TABLE } from '../../src/protocol/messages.js';
-import { encodeHeader, sealHeader } from '../../src/storage/log/record-codec.js';
-import { readPage } from '../tools/markdown.js';
-import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.js';
+import { toHex } from '../../src/model/base/bytes.ts';
+import { POLICIES } from '../../src/model/policies/policy.ts';
+import { HOPS_OFFSET } from '../../src/protocol/frame/layout.ts';
+import { Frame } from '../../src/protocol/frame/frame.ts';
+import { PROTOCOL_MIN } from '../../src/protocol/limits.ts';
+import { MESSAGE_TABLE } from '../../src/protocol/messages.ts';
+import { encodeHeader, sealHeader } from '../../src/storage/log/record-codec.ts';
+import { readPage } from '../tools/markdown.ts';
+import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.ts';
 import {
   CURRENT_FORMATS,
   digestGoldenFiles,
@@ -20,9 +20,9 @@ import {
   listGolden,
   readJson,
   readReleases,
-} from './golden-files.js';
-import { buildMessageSamples, type MessageSample } from './message-samples.js';
-import { describeBackup, type DescribedBackup } from './sample-backup.js';
+} from './golden-files.ts';
+import { buildMessageSamples, type MessageSample } from './message-samples.ts';
+import { describeBackup, type DescribedBackup } from './sample-backup.ts';
 import {
   describeRecords,
   listStoredFields,
@@ -30,7 +30,7 @@ import {
   readRecords,
   readSampleData,
   SAMPLE_DATA,
-} from './sample-store.js';
+} from './sample-store.ts';
 
 const readSamples = (folder: string): MessageSample[] =>
   readJson(join(folder, 'messages.json')) as MessageSample[];

@@ -2,9 +2,9 @@
 import { copyFileSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { PROTOCOL_MAX } from '../../src/protocol/limits.js';
-import { LOG_FORMAT } from '../../src/storage/metadata/metadata-records.js';
-import { readJson, REPOSITORY } from './golden-files.js';
+import { PROTOCOL_MAX } from '../../src/protocol/limits.ts';
+import { LOG_FORMAT } from '../../src/storage/metadata/metadata-records.ts';
+import { readJson, REPOSITORY } from './golden-files.ts';
 
 type Patch = readonly [file: string, from: string | RegExp, to: string];
 

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { getFinding, runDoctor, waitForCodes } from '../integration/doctor/helpers.js';
-import { eventually } from '../tools/eventually.js';
-import { CLI, Cluster, type TestPeer } from '../tools/test-peer.js';
-import { findFreePorts } from '../tools/ports.js';
-import { buildPatched, INCOMPATIBLE_RELEASE } from './incompatible-build.js';
+import { getFinding, runDoctor, waitForCodes } from '../integration/doctor/helpers.ts';
+import { eventually } from '../tools/eventually.ts';
+import { CLI, Cluster, type TestPeer } from '../tools/test-peer.ts';
+import { findFreePorts } from '../tools/ports.ts';
+import { buildPatched, INCOMPATIBLE_RELEASE } from './incompatible-build.ts';
 
 let cluster: Cluster;
 beforeEach(() => {

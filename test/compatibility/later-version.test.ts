@@ -1,13 +1,13 @@
 /** What this build does with the additions that a later version may send. */
 import { expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import { decodeMessage } from '../../src/protocol/codec.js';
-import type { Field } from '../../src/protocol/codec/fields.js';
-import { packList } from '../../src/protocol/codec/msgpack.js';
-import { MESSAGE_TABLE, type PackedMessage } from '../../src/protocol/messages.js';
-import { parseResponse } from '../../src/services/diagnostics/response-collector.js';
-import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.js';
-import { buildMessageSamples } from './message-samples.js';
+import { decodeMessage } from '../../src/protocol/codec.ts';
+import type { Field } from '../../src/protocol/codec/fields.ts';
+import { packList } from '../../src/protocol/codec/msgpack.ts';
+import { MESSAGE_TABLE, type PackedMessage } from '../../src/protocol/messages.ts';
+import { parseResponse } from '../../src/services/diagnostics/response-collector.ts';
+import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.ts';
+import { buildMessageSamples } from './message-samples.ts';
 
 test('ignores a field after the last one of any message, even if optional fields are absent', () => {
   for (const { hex } of buildMessageSamples()) {

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { toHex } from '../../src/model/base/bytes.js';
-import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.js';
-import type { BucketName, PeerId } from '../../src/model/base/ids.js';
-import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.js';
-import { REPOSITORY } from './golden-files.js';
+import { toHex } from '../../src/model/base/bytes.ts';
+import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.ts';
+import type { BucketName, PeerId } from '../../src/model/base/ids.ts';
+import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.ts';
+import { REPOSITORY } from './golden-files.ts';
 
 export interface MessageSample {
   /** In the JSON notation of docs/internals/protocol.md. */

@@ -2,9 +2,9 @@ import { expect, test } from '@jest/globals';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CURRENT_FORMATS, explainFailure, GOLDEN, readJson } from './golden-files.js';
-import { regenerate } from './regenerate.js';
-import type { DescribedBackup } from './sample-backup.js';
+import { CURRENT_FORMATS, explainFailure, GOLDEN, readJson } from './golden-files.ts';
+import { regenerate } from './regenerate.ts';
+import type { DescribedBackup } from './sample-backup.ts';
 
 function listBackupFields(folder: string): string[][] {
   const path = join(folder, `backup-${CURRENT_FORMATS.backup}`, 'content.json');

@@ -3,10 +3,10 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } fro
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { resolveBase } from '../../bench/harness/base-commit.js';
-import { takeBackup } from '../tools/backup.js';
-import { buildCommit } from './build-release.js';
-import { freezeRelease } from './freeze-release.js';
+import { resolveBase } from '../../bench/harness/base-commit.ts';
+import { takeBackup } from '../tools/backup.ts';
+import { buildCommit } from './build-release.ts';
+import { freezeRelease } from './freeze-release.ts';
 import {
   CURRENT_FORMATS,
   digestGoldenFiles,
@@ -17,10 +17,10 @@ import {
   locateFrozen,
   readReleases,
   REPOSITORY,
-} from './golden-files.js';
-import { buildMessageSamples } from './message-samples.js';
-import { describeBackup } from './sample-backup.js';
-import { describeRecords, listStoredFields, writeSampleStore } from './sample-store.js';
+} from './golden-files.ts';
+import { buildMessageSamples } from './message-samples.ts';
+import { describeBackup } from './sample-backup.ts';
+import { describeRecords, listStoredFields, writeSampleStore } from './sample-store.ts';
 
 const writeJson = (path: string, value: unknown): void =>
   writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);

@@ -1,7 +1,7 @@
-import { encodeHeader } from '../../src/backup/format/header.js';
-import { readBackup } from '../../src/backup/format/read-backup.js';
-import { streamBytes } from '../tools/backup.js';
-import { describeEntry } from './sample-store.js';
+import { encodeHeader } from '../../src/backup/format/header.ts';
+import { readBackup } from '../../src/backup/format/read-backup.ts';
+import { streamBytes } from '../tools/backup.ts';
+import { describeEntry } from './sample-store.ts';
 
 export interface DescribedBackup {
   readonly header: { readonly buckets: readonly object[] };

@@ -1,16 +1,16 @@
 /** Writes and reads the sample data of the golden data directory and the golden backup. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MAX_TTL_MS } from '../../src/contract/limits.js';
-import { type ConfigInput, Peer } from '../../src/index.js';
-import { toHex } from '../../src/model/base/bytes.js';
-import type { Entry } from '../../src/model/entry.js';
-import type { PolicyName } from '../../src/model/policies/policy.js';
-import { newId } from '../../src/runtime/new-id.js';
-import { type LogRecord, RecordReader } from '../../src/storage/log/record-codec.js';
-import { compactStore } from '../../src/storage/offline-maintenance.js';
-import { eventually } from '../tools/eventually.js';
-import { REPOSITORY } from './golden-files.js';
+import { MAX_TTL_MS } from '../../src/contract/limits.ts';
+import { type ConfigInput, Peer } from '../../src/index.ts';
+import { toHex } from '../../src/model/base/bytes.ts';
+import type { Entry } from '../../src/model/entry.ts';
+import type { PolicyName } from '../../src/model/policies/policy.ts';
+import { newId } from '../../src/runtime/new-id.ts';
+import { type LogRecord, RecordReader } from '../../src/storage/log/record-codec.ts';
+import { compactStore } from '../../src/storage/offline-maintenance.ts';
+import { eventually } from '../tools/eventually.ts';
+import { REPOSITORY } from './golden-files.ts';
 
 /** The store keeps the addresses of its peers. No test listens on these ports. */
 const OWN_URL = 'http://127.0.0.1:7';

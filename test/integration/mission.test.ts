@@ -5,14 +5,14 @@
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import { connect } from '../../src/client/connect.js';
-import { runConnector } from '../../src/connectors/index.js';
-import { type ConfigInput, openShared, type Peer } from '../../src/index.js';
-import { withTestCluster } from '../tools/cluster-name.js';
-import { eventually, eventuallyPasses } from '../tools/eventually.js';
-import { findFreePorts } from '../tools/ports.js';
-import { cli } from '../tools/test-peer.js';
-import { PeerFixture } from '../tools/peer-fixture.js';
+import { connect } from '../../src/client/connect.ts';
+import { runConnector } from '../../src/connectors/index.ts';
+import { type ConfigInput, openShared, type Peer } from '../../src/index.ts';
+import { withTestCluster } from '../tools/cluster-name.ts';
+import { eventually, eventuallyPasses } from '../tools/eventually.ts';
+import { findFreePorts } from '../tools/ports.ts';
+import { cli } from '../tools/test-peer.ts';
+import { PeerFixture } from '../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 const BUCKETS = {

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { NEWEST, OLDEST } from '../system/package/library-versions.js';
-import { readPage, ROOT } from '../tools/markdown.js';
-import { NEXT_VERSION } from '../tools/next-version.js';
+import { NEWEST, OLDEST } from '../system/package/library-versions.ts';
+import { readPage, ROOT } from '../tools/markdown.ts';
+import { NEXT_VERSION } from '../tools/next-version.ts';
 
 type Manifest = Record<'exports' | 'peerDependencies' | 'peerDependenciesMeta', Record<string, unknown>>;
 

@@ -2,10 +2,10 @@ import { describe, expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { ERROR_CODES } from '../../src/model/base/errors.js';
-import { parseConfig } from '../../src/config/config.js';
-import { bucketStatus, peerInfo, peerSync, status } from '../../src/contract/schemas/status.js';
-import { createCounters } from '../../src/replica/core/replica-core.js';
+import { ERROR_CODES } from '../../src/model/base/errors.ts';
+import { parseConfig } from '../../src/config/config.ts';
+import { bucketStatus, peerInfo, peerSync, status } from '../../src/contract/schemas/status.ts';
+import { createCounters } from '../../src/replica/core/replica-core.ts';
 import {
   parseCodeBlocks,
   extractProse,
@@ -14,8 +14,8 @@ import {
   ROOT,
   parseTableRows,
   type MarkdownPage,
-} from '../tools/markdown.js';
-import { longTest } from '../tools/long.js';
+} from '../tools/markdown.ts';
+import { longTest } from '../tools/long.ts';
 import ts from 'typescript';
 
 const pages = readPages();

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ROOT } from '../tools/markdown.js';
+import { ROOT } from '../tools/markdown.ts';
 
 /**
  * Maps each module in a folder to its imports, including dynamic and type-only ones. Paths have no file
@@ -14,7 +14,7 @@ function readImports(folder: string): Map<string, string[]> {
   const imports = new Map<string, string[]>();
   for (const file of files) {
     const source = readFileSync(join(ROOT, file), 'utf8');
-    const relativeImports = [...source.matchAll(/(?:from |import[ (])'(\.[^']*)\.js'/g)];
+    const relativeImports = [...source.matchAll(/(?:from |import[ (])'(\.[^']*)\.tsx?'/g)];
     const targets = relativeImports.map(([, path = '']) => join(dirname(file), path));
     imports.set(file.replace(/\.tsx?$/, ''), targets);
   }

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { ROOT } from '../tools/markdown.js';
+import { ROOT } from '../tools/markdown.ts';
 
 const LAUNCHERS = ['cli.js', 'scripts/start.mjs', 'scripts/test.mjs'];
 const MODULES = ['scripts/check-node.mjs', 'scripts/build-stamps.mjs', 'scripts/setup.mjs'];

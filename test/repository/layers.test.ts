@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
-import { POLICIES } from '../../src/model/policies/policy.js';
+import { POLICIES } from '../../src/model/policies/policy.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const SRC = join(ROOT, 'src');
@@ -142,7 +142,7 @@ function listImports(tree: ts.SourceFile): Import[] {
 function resolveImport({ path }: Source, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined;
   const target = relative(SRC, resolve(SRC, dirname(path), specifier));
-  return target.replaceAll('\\', '/').replace(/\.c?js$/, '');
+  return target.replaceAll('\\', '/').replace(/\.(ts|cjs)$/, '');
 }
 
 const isWithin = (path: string, entry: string): boolean => path === entry || path.startsWith(`${entry}/`);
@@ -225,7 +225,7 @@ describe('the layers', () => {
     for (const { path, imports } of sources) {
       const relativeImports = imports.filter(({ specifier }) => specifier.startsWith('.'));
       const targets = relativeImports.map(({ specifier }) => resolve(SRC, dirname(path), specifier));
-      const files = targets.map((target) => relative(SRC, target).replace(/\.js$/, '.ts'));
+      const files = targets.map((target) => relative(SRC, target));
       graph.set(path, files);
     }
     expect(findCycles(graph)).toEqual([]);

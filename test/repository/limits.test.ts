@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { WARNING_USAGE } from '../../src/model/base/table-definitions.js';
-import { renderFigures } from '../tools/limits/limit-figures.js';
-import { readSources, SourceConstants } from '../tools/limits/source-constants.js';
-import { JwtPeers } from '../integration/security/jwt/jwt-peers.js';
-import { readPage, ROOT } from '../tools/markdown.js';
+import { WARNING_USAGE } from '../../src/model/base/table-definitions.ts';
+import { renderFigures } from '../tools/limits/limit-figures.ts';
+import { readSources, SourceConstants } from '../tools/limits/source-constants.ts';
+import { JwtPeers } from '../integration/security/jwt/jwt-peers.ts';
+import { readPage, ROOT } from '../tools/markdown.ts';
 
 const page = readPage('docs/reference/limits.md').text;
 const sources = readSources();

@@ -4,26 +4,26 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import * as limits from '../../src/protocol/limits.js';
-import { MAX_KEY_BYTES } from '../../src/model/base/ids.js';
-import { toHex } from '../../src/model/base/bytes.js';
-import { sealEntry, type UnsealedEntry } from '../../src/model/entry.js';
-import { readHash128, SetHash } from '../../src/model/state-hash.js';
-import { hashEntry as termOfEntry } from '../tools/hash-entry.js';
-import { POLICIES } from '../../src/model/policies/policy.js';
-import { decodeMessage } from '../../src/protocol/codec.js';
-import { FRAME_KIND } from '../../src/protocol/frame/layout.js';
-import { hashMemberVersion } from '../../src/protocol/member-records.js';
-import type { PeerMessage } from '../../src/protocol/messages.js';
-import { RANGE_SHIFTS, type RangeBlock } from '../../src/protocol/hash-tree-blocks.js';
-import { parseCodeBlocks, extractProse, readPage, parseTableRows, ROOT } from '../tools/markdown.js';
+import * as limits from '../../src/protocol/limits.ts';
+import { MAX_KEY_BYTES } from '../../src/model/base/ids.ts';
+import { toHex } from '../../src/model/base/bytes.ts';
+import { sealEntry, type UnsealedEntry } from '../../src/model/entry.ts';
+import { readHash128, SetHash } from '../../src/model/state-hash.ts';
+import { hashEntry as termOfEntry } from '../tools/hash-entry.ts';
+import { POLICIES } from '../../src/model/policies/policy.ts';
+import { decodeMessage } from '../../src/protocol/codec.ts';
+import { FRAME_KIND } from '../../src/protocol/frame/layout.ts';
+import { hashMemberVersion } from '../../src/protocol/member-records.ts';
+import type { PeerMessage } from '../../src/protocol/messages.ts';
+import { RANGE_SHIFTS, type RangeBlock } from '../../src/protocol/hash-tree-blocks.ts';
+import { parseCodeBlocks, extractProse, readPage, parseTableRows, ROOT } from '../tools/markdown.ts';
 import {
   describeMessage,
   encodeDescribed,
   reviveEntry,
   reviveRecord,
   reviveVector,
-} from '../unit/protocol/wire-json.js';
+} from '../unit/protocol/wire-json.ts';
 
 /**
  * Maps every message type to its number on the wire. The compiler requires an entry for each type, and the

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { renderFigures } from '../tools/limits/limit-figures.js';
-import { readSources, SourceConstants } from '../tools/limits/source-constants.js';
-import { readPage, ROOT } from '../tools/markdown.js';
-import { SECTIONS } from '../tools/reference-sections.js';
+import { renderFigures } from '../tools/limits/limit-figures.ts';
+import { readSources, SourceConstants } from '../tools/limits/source-constants.ts';
+import { readPage, ROOT } from '../tools/markdown.ts';
+import { SECTIONS } from '../tools/reference-sections.ts';
 
 const constants = new SourceConstants(readSources());
 

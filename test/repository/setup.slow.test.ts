@@ -14,8 +14,8 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { eventually } from '../tools/eventually.js';
-import { ROOT } from '../tools/markdown.js';
+import { eventually } from '../tools/eventually.ts';
+import { ROOT } from '../tools/markdown.ts';
 
 // Runs scripts/setup.mjs with the real npm in a small project, whose dependencies are local folders.
 let project: string;

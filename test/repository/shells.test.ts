@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { parseSteps } from '../tools/doc-steps.js';
-import { type MarkdownPage, parseCodeBlocks, readPage, readPages } from '../tools/markdown.js';
+import { parseSteps } from '../tools/doc-steps.ts';
+import { type MarkdownPage, parseCodeBlocks, readPage, readPages } from '../tools/markdown.ts';
 
 /** Plain words and quoted placeholders mean the same in bash, zsh, PowerShell 5.1 and cmd.exe. */
 const PORTABLE_COMMAND = /^(node|npm)( [\w./:-]+| "<\w+>")+$/;

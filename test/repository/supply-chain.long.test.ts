@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { checkSupplyChain } from '../tools/supply-chain-project.js';
+import { checkSupplyChain } from '../tools/supply-chain-project.ts';
 
 const npm = (...argv: string[]): string =>
   execFileSync('npm', argv, { cwd: new URL('../..', import.meta.url), encoding: 'utf8' });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { checkSupplyChain, type Project } from '../tools/supply-chain-project.js';
+import { checkSupplyChain, type Project } from '../tools/supply-chain-project.ts';
 
 /**
  * Builds a valid project with a fake npm that returns the given reports. npm is faked because a test cannot

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../tools/markdown.js';
+import { ROOT } from '../tools/markdown.ts';
 
 function listTests(group: string): string[] {
   const jest = join(ROOT, 'node_modules/jest/bin/jest.js');

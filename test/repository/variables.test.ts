@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { EnvironmentOverrides } from '../../src/config/environment.js';
-import { readPages, ROOT } from '../tools/markdown.js';
+import { EnvironmentOverrides } from '../../src/config/environment.ts';
+import { readPages, ROOT } from '../tools/markdown.ts';
 
 /** These files are skipped because they deliberately contain wrong or partial variable names. */
 const EXCLUDED_FILES =

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { BucketName } from '../../src/model/base/ids.js';
-import { AMENDMENT_PLANS, TTL_DIVERGENCE_SEEDS } from './mutants/amendments.js';
-import { isolate, scriptPlan } from './mutants/mutant.js';
-import { drawPlan } from './plan/draw.js';
-import { runPlan } from './run-plan.js';
+import type { BucketName } from '../../src/model/base/ids.ts';
+import { AMENDMENT_PLANS, TTL_DIVERGENCE_SEEDS } from './mutants/amendments.ts';
+import { isolate, scriptPlan } from './mutants/mutant.ts';
+import { drawPlan } from './plan/draw.ts';
+import { runPlan } from './run-plan.ts';
 
 describe('a deleted or expired key leaves nothing behind at any peer', () => {
   test.each(Object.entries(AMENDMENT_PLANS))('when %s', (_, plan) => {

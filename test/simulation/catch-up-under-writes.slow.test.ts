@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { buildPeerUrl, World } from '../../simulator/world.js';
-import { DEFAULT_LOG_LIMITS } from '../../src/storage/log/log.js';
-import { LeaderCluster } from './leader/cluster.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { buildPeerUrl, World } from '../../simulator/world.ts';
+import { DEFAULT_LOG_LIMITS } from '../../src/storage/log/log.ts';
+import { LeaderCluster } from './leader/cluster.ts';
 
 const RTT_MS = 800;
 const WRITTEN_BYTES_PER_MS = 1_100;

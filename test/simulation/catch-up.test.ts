@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { World } from '../../simulator/world.js';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import { CatchUpTracker } from '../../src/runtime/inspection/catch-up-tracker.js';
-import { getRaftGroup, LeaderCluster } from './leader/cluster.js';
+import { World } from '../../simulator/world.ts';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import { CatchUpTracker } from '../../src/runtime/inspection/catch-up-tracker.ts';
+import { getRaftGroup, LeaderCluster } from './leader/cluster.ts';
 
 test('a peer catches up although a neighbour is ahead at every check', () => {
   const world = new World(1);

@@ -1,20 +1,20 @@
-import { getOrCreate } from '../../src/model/base/collections.js';
-import { getCellKey, isPermanent } from '../../src/model/cell.js';
-import { counterValue } from '../../src/model/policies/counter.js';
-import { findSurvivors } from '../../src/model/policies/counter-deletes.js';
-import { findShadowed, isRenewal } from '../../src/model/renewals-and-invalidations.js';
-import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.js';
-import { getExpiry, MIN_RETENTION_MS } from '../../src/model/ttl.js';
-import type { BucketName, PeerId } from '../../src/model/base/ids.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { YEAR_2100 } from '../../simulator/state-dump.js';
-import type { World } from '../../simulator/world.js';
-import { flushedVector } from './checks/tombstones.js';
-import { isFullMesh } from './mesh.js';
-import type { Setup } from './plan/plan.js';
-import { Violation } from './violation.js';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import { findCurrentPeer } from '../../src/replica/sync/outdated-neighbours.js';
+import { getOrCreate } from '../../src/model/base/collections.ts';
+import { getCellKey, isPermanent } from '../../src/model/cell.ts';
+import { counterValue } from '../../src/model/policies/counter.ts';
+import { findSurvivors } from '../../src/model/policies/counter-deletes.ts';
+import { findShadowed, isRenewal } from '../../src/model/renewals-and-invalidations.ts';
+import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.ts';
+import { getExpiry, MIN_RETENTION_MS } from '../../src/model/ttl.ts';
+import type { BucketName, PeerId } from '../../src/model/base/ids.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { YEAR_2100 } from '../../simulator/state-dump.ts';
+import type { World } from '../../simulator/world.ts';
+import { flushedVector } from './checks/tombstones.ts';
+import { isFullMesh } from './mesh.ts';
+import type { Setup } from './plan/plan.ts';
+import { Violation } from './violation.ts';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import { findCurrentPeer } from '../../src/replica/sync/outdated-neighbours.ts';
 
 /**
  * How often the simulated operator acts. The interval is long enough for peers to reconnect and compare

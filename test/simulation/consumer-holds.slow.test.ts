@@ -1,9 +1,9 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, World } from '../../simulator/world.js';
-import { WRITERS_BUCKET, type WriterId } from '../../src/model/base/ids.js';
-import { formatHold, toHoldKey } from '../../src/model/consumer-holds.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { BUCKET, World } from '../../simulator/world.ts';
+import { WRITERS_BUCKET, type WriterId } from '../../src/model/base/ids.ts';
+import { formatHold, toHoldKey } from '../../src/model/consumer-holds.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
 
 const HOLD_MS = 600_000;
 const KEY = toHoldKey(BUCKET, 'consumer');

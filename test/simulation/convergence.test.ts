@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import { formatFailure, trySeed } from './try-seed.js';
-import { FAULT_NAMES } from './plan/draw-faults.js';
-import { drawPlan } from './plan/draw.js';
-import { runPlan } from './run-plan.js';
-import { isLong } from '../tools/long.js';
-import { dumpState } from '../../simulator/state-dump.js';
-import { listSeeds } from '../tools/seeds.js';
+import { formatFailure, trySeed } from './try-seed.ts';
+import { FAULT_NAMES } from './plan/draw-faults.ts';
+import { drawPlan } from './plan/draw.ts';
+import { runPlan } from './run-plan.ts';
+import { isLong } from '../tools/long.ts';
+import { dumpState } from '../../simulator/state-dump.ts';
+import { listSeeds } from '../tools/seeds.ts';
 
 /** With this many seeds, every kind of fault, write and message is expected to occur. */
 const FULL_RUN_SEEDS = 400;

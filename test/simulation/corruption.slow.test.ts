@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import type { BucketName } from '../../src/model/base/ids.js';
-import { runPlan, runSeed } from './run-plan.js';
-import { tryPlan } from './try-seed.js';
-import { isolate, planPeers, scriptPlan } from './mutants/mutant.js';
-import type { PlanAction } from './plan/plan.js';
-import { isLong } from '../tools/long.js';
+import type { BucketName } from '../../src/model/base/ids.ts';
+import { runPlan, runSeed } from './run-plan.ts';
+import { tryPlan } from './try-seed.ts';
+import { isolate, planPeers, scriptPlan } from './mutants/mutant.ts';
+import type { PlanAction } from './plan/plan.ts';
+import { isLong } from '../tools/long.ts';
 
 const TRIES = isLong ? 20 : 7;
 /** Positions in the log, as fractions from 0 to 1. Each run corrupts a different position. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { tryPlan } from './try-seed.js';
-import { isolate, scriptPlan } from './mutants/mutant.js';
-import type { PlanAction } from './plan/plan.js';
+import { tryPlan } from './try-seed.ts';
+import { isolate, scriptPlan } from './mutants/mutant.ts';
+import type { PlanAction } from './plan/plan.ts';
 
 const SEEDS = [1, 2, 3, 4, 5];
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import { sampleRows } from '../tools/long.js';
-import { isFullMesh } from './mesh.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import { sampleRows } from '../tools/long.ts';
+import { isFullMesh } from './mesh.ts';
 
 /** An idle cluster in a full mesh. It counts the dials and the closed links after the mesh has formed. */
 class Mesh extends World {

@@ -1,12 +1,12 @@
 /** Clusters of durable peers with the default settings, most of them beyond the mesh limit. */
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
-import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
-import type { BucketName } from '../../src/model/base/ids.js';
-import type { Link } from '../../src/protocol/link-state.js';
-import { activeLinks, findLink, gossipLinks } from '../../src/replica/core/replica-core.js';
-import { sampleRows } from '../tools/long.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import type { SimPeerOptions } from '../../simulator/sim-peer-options.ts';
+import { BUCKET, buildPeerUrl, World } from '../../simulator/world.ts';
+import type { BucketName } from '../../src/model/base/ids.ts';
+import type { Link } from '../../src/protocol/link-state.ts';
+import { activeLinks, findLink, gossipLinks } from '../../src/replica/core/replica-core.ts';
+import { sampleRows } from '../tools/long.ts';
 
 const SEEDS = [0, 1, 2].map(buildPeerUrl);
 

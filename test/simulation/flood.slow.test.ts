@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { LinkId, PeerSessionId } from '../../src/model/base/ids.js';
-import { highest } from '../../src/model/base/intervals.js';
-import { MAX_VALUE_TRANSFER_MS } from '../../src/model/base/supported-links.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
-import type { RequestOutcome, Quorum } from '../../src/replica/core/inputs-and-effects.js';
-import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
-import type { PeerMessage } from '../../src/protocol/messages.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
-import { isLong } from '../tools/long.js';
+import type { LinkId, PeerSessionId } from '../../src/model/base/ids.ts';
+import { highest } from '../../src/model/base/intervals.ts';
+import { MAX_VALUE_TRANSFER_MS } from '../../src/model/base/supported-links.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
+import type { RequestOutcome, Quorum } from '../../src/replica/core/inputs-and-effects.ts';
+import { decodeMessage, encodeMessage } from '../../src/protocol/codec.ts';
+import type { PeerMessage } from '../../src/protocol/messages.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { BUCKET, buildPeerUrl, World } from '../../simulator/world.ts';
+import { isLong } from '../tools/long.ts';
 
 let world: World;
 /** The messages that each peer received, in order. */

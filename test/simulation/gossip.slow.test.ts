@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { buildLossRates, type BroadcastMode } from '../../simulator/experiment/cluster-setup.js';
-import { runCrash } from '../../simulator/experiment/mass-crash.js';
-import { runSteady } from '../../simulator/experiment/steady-state.js';
-import { isLong } from '../tools/long.js';
+import { buildLossRates, type BroadcastMode } from '../../simulator/experiment/cluster-setup.ts';
+import { runCrash } from '../../simulator/experiment/mass-crash.ts';
+import { runSteady } from '../../simulator/experiment/steady-state.ts';
+import { isLong } from '../tools/long.ts';
 
 const TREES: BroadcastMode = { kind: 'tree' };
 /**

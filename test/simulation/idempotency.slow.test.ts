@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { BucketName } from '../../src/model/base/ids.js';
-import { counterValue } from '../../src/model/policies/counter.js';
-import { buildPeerUrl, World } from '../../simulator/world.js';
-import { IDEMPOTENCY_PLANS } from './mutants/idempotency.js';
-import { runPlan } from './run-plan.js';
+import type { BucketName } from '../../src/model/base/ids.ts';
+import { counterValue } from '../../src/model/policies/counter.ts';
+import { buildPeerUrl, World } from '../../simulator/world.ts';
+import { IDEMPOTENCY_PLANS } from './mutants/idempotency.ts';
+import { runPlan } from './run-plan.ts';
 
 const VISITS = 'visits' as BucketName;
 

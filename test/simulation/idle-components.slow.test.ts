@@ -1,11 +1,11 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { ComponentHost } from '../../src/replica/core/component-host.js';
-import type { Turn } from '../../src/replica/core/turn.js';
-import { runLeaderSeed } from './leader/run-seed.js';
-import { runPlacementSeed } from './placement/run-seed.js';
-import { drawPlan } from './plan/draw.js';
-import { runPlan } from './run-plan.js';
-import { runFaults } from './writers/run-faults.js';
+import { ComponentHost } from '../../src/replica/core/component-host.ts';
+import type { Turn } from '../../src/replica/core/turn.ts';
+import { runLeaderSeed } from './leader/run-seed.ts';
+import { runPlacementSeed } from './placement/run-seed.ts';
+import { drawPlan } from './plan/draw.ts';
+import { runPlan } from './run-plan.ts';
+import { runFaults } from './writers/run-faults.ts';
 
 const SEEDS = [1, 2];
 

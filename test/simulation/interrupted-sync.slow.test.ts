@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import { getMessageType } from '../../simulator/sim-network.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import { isPermanent } from '../../src/model/cell.js';
-import { getOnlyBucket, override, planPeers, scriptPlan } from './mutants/mutant.js';
-import { PlanExecutor } from './plan-executor.js';
-import type { PlannedPeer, Write } from './plan/plan.js';
+import { getMessageType } from '../../simulator/sim-network.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import { isPermanent } from '../../src/model/cell.ts';
+import { getOnlyBucket, override, planPeers, scriptPlan } from './mutants/mutant.ts';
+import { PlanExecutor } from './plan-executor.ts';
+import type { PlannedPeer, Write } from './plan/plan.ts';
 
 const SEEDS = [1, 2, 3];
 const KEPT_KEYS = 12;

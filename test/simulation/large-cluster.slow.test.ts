@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import { sampleRows } from '../tools/long.js';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import { sampleRows } from '../tools/long.ts';
 
 const buildUrl = (i: number): string => `http://peer-${i}:1`;
 

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { Random } from '../../src/model/base/random.js';
-import { SimMemoryStore } from '../../simulator/sim-memory-store.js';
-import { peerId } from '../unit/replica/builders.js';
-import { BUCKETS, expectSame, KEYS } from '../integration/compliance/store.checks.js';
-import { type ModelOp, WRITER_IDS, StoreModel } from '../integration/compliance/store.model.js';
+import { Random } from '../../src/model/base/random.ts';
+import { SimMemoryStore } from '../../simulator/sim-memory-store.ts';
+import { peerId } from '../unit/replica/builders.ts';
+import { BUCKETS, expectSame, KEYS } from '../integration/compliance/store.checks.ts';
+import { type ModelOp, WRITER_IDS, StoreModel } from '../integration/compliance/store.model.ts';
 
 /**
  * Generates a random write typical of a large simulation. Sequence numbers increase, with small gaps for lost

@@ -1,13 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.js';
-import type { MemoryState } from '../../src/model/memory-state.js';
-import type { LocalOp } from '../../src/model/write-op.js';
-import { toSetMemberKey, PRESENT } from '../../src/model/policies/set.js';
-import type { PolicyName } from '../../src/model/policies/policy.js';
-import { LeaderCluster } from './leader/cluster.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { BUCKET, buildPeerUrl, World } from '../../simulator/world.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.ts';
+import type { MemoryState } from '../../src/model/memory-state.ts';
+import type { LocalOp } from '../../src/model/write-op.ts';
+import { toSetMemberKey, PRESENT } from '../../src/model/policies/set.ts';
+import type { PolicyName } from '../../src/model/policies/policy.ts';
+import { LeaderCluster } from './leader/cluster.ts';
 
 const setMemory = (peer: SimPeer, state: MemoryState): void => peer.take({ kind: 'memory', state });
 

@@ -1,5 +1,5 @@
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import type { World } from '../../simulator/world.js';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import type { World } from '../../simulator/world.ts';
 
 /** Returns whether all running peers are connected to each other, with no half-open links. */
 export const isFullMesh = ({ running, network }: World): boolean =>

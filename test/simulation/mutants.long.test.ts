@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
-import { MUTANTS } from './mutants.js';
-import { runMutant } from './mutants/mutant.js';
+import { MUTANTS } from './mutants.ts';
+import { runMutant } from './mutants/mutant.ts';
 
 /** Each mutant must be detected within this many seeds. */
 const SEEDS = 60;

@@ -1,15 +1,15 @@
-import { BATCH_MUTANTS } from './mutants/batches.js';
-import { AMENDMENT_MUTANTS } from './mutants/amendments.js';
-import { CAUSAL_MUTANTS } from './mutants/causal.js';
-import { CORRUPTION_MUTANTS } from './mutants/corruption.js';
-import { DELTA_MUTANTS } from './mutants/deltas.js';
-import { IDEMPOTENCY_MUTANTS } from './mutants/idempotency.js';
-import type { Mutant } from './mutants/mutant.js';
-import { REPAIR_MUTANTS } from './mutants/repair.js';
-import { CONVERGENCE_MUTANTS } from './mutants/convergence.js';
-import { RETIRED_MUTANTS } from './mutants/past-writers.js';
-import { STORE_MUTANTS } from './mutants/stores.js';
-import { TOMBSTONE_MUTANTS } from './mutants/tombstones.js';
+import { BATCH_MUTANTS } from './mutants/batches.ts';
+import { AMENDMENT_MUTANTS } from './mutants/amendments.ts';
+import { CAUSAL_MUTANTS } from './mutants/causal.ts';
+import { CORRUPTION_MUTANTS } from './mutants/corruption.ts';
+import { DELTA_MUTANTS } from './mutants/deltas.ts';
+import { IDEMPOTENCY_MUTANTS } from './mutants/idempotency.ts';
+import type { Mutant } from './mutants/mutant.ts';
+import { REPAIR_MUTANTS } from './mutants/repair.ts';
+import { CONVERGENCE_MUTANTS } from './mutants/convergence.ts';
+import { RETIRED_MUTANTS } from './mutants/past-writers.ts';
+import { STORE_MUTANTS } from './mutants/stores.ts';
+import { TOMBSTONE_MUTANTS } from './mutants/tombstones.ts';
 
 /** All replication mutants. Each one breaks one rule. */
 export const MUTANTS: readonly Mutant[] = [

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import type { PeerInfo } from '../../src/contract/schemas/status.js';
-import { findPeerUrl } from '../../src/replica/core/peer-addresses.js';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import { listPeers, listReplacedMembers } from '../../src/runtime/inspection/peer-list.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import type { PeerInfo } from '../../src/contract/schemas/status.ts';
+import { findPeerUrl } from '../../src/replica/core/peer-addresses.ts';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import { listPeers, listReplacedMembers } from '../../src/runtime/inspection/peer-list.ts';
 
 const SHARED_URL = 'http://shared:1';
 

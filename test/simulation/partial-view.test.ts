@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { buildPeerUrl, World } from '../../simulator/world.js';
-import { sampleRows, isLong, longTest } from '../tools/long.js';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { buildPeerUrl, World } from '../../simulator/world.ts';
+import { sampleRows, isLong, longTest } from '../tools/long.ts';
 
 /** Returns each running peer's neighbours. A link counts only if it is active at both ends. */
 function buildGraph(world: World): Map<SimPeer, SimPeer[]> {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { drawPlan } from './plan/draw.js';
-import { withPastWriters } from './plan/past-writers.js';
-import { runPlan } from './run-plan.js';
+import { drawPlan } from './plan/draw.ts';
+import { withPastWriters } from './plan/past-writers.ts';
+import { runPlan } from './run-plan.ts';
 
 const POLICIES = ['lww', 'siblings', 'counter', 'set', 'fww'] as const;
 const SEEDS = Array.from({ length: 6 }, (_, i) => i + 1);

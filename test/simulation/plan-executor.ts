@@ -1,13 +1,13 @@
-import { withIdempotencyKey } from '../../src/contract/shared-arguments.js';
-import { getVersion } from '../../src/model/renewals-and-invalidations.js';
-import type { BucketName } from '../../src/model/base/ids.js';
-import type { LocalOp, WriteContext } from '../../src/model/write-op.js';
-import { buildReadContext } from '../../src/model/policies/client-causal-context.js';
-import { toSetMemberKey } from '../../src/model/policies/set.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
-import { buildPeerUrl, type World } from '../../simulator/world.js';
-import { pad } from './plan/batches.js';
+import { withIdempotencyKey } from '../../src/contract/shared-arguments.ts';
+import { getVersion } from '../../src/model/renewals-and-invalidations.ts';
+import type { BucketName } from '../../src/model/base/ids.ts';
+import type { LocalOp, WriteContext } from '../../src/model/write-op.ts';
+import { buildReadContext } from '../../src/model/policies/client-causal-context.ts';
+import { toSetMemberKey } from '../../src/model/policies/set.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import type { SimPeerOptions } from '../../simulator/sim-peer-options.ts';
+import { buildPeerUrl, type World } from '../../simulator/world.ts';
+import { pad } from './plan/batches.ts';
 import type {
   PlanAction,
   BatchWrite,
@@ -18,7 +18,7 @@ import type {
   Setup,
   Ttl,
   Write,
-} from './plan/plan.js';
+} from './plan/plan.ts';
 
 /** Executes the actions of a plan. Skips actions that plan reduction has made impossible. */
 export class PlanExecutor {

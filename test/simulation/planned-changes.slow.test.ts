@@ -1,10 +1,10 @@
 /** A peer that restarts, pauses, joins or leaves must not disturb the transient messages between other peers. */
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
-import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
-import { findLink } from '../../src/replica/core/replica-core.js';
-import { sampleRows } from '../tools/long.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import type { SimPeerOptions } from '../../simulator/sim-peer-options.ts';
+import { BUCKET, buildPeerUrl, World } from '../../simulator/world.ts';
+import { findLink } from '../../src/replica/core/replica-core.ts';
+import { sampleRows } from '../tools/long.ts';
 
 const SEEDS = [0, 1, 2].map(buildPeerUrl);
 type GetOptions = (index: number) => Partial<SimPeerOptions>;

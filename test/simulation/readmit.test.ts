@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
 
 /** Enough for a few round trips and the first backoff. The backoff after a refusal is at least 3,750 ms. */
 const RELINK_MS = 1500;

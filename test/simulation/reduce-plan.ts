@@ -1,4 +1,4 @@
-import type { PlanAction, Plan } from './plan/plan.js';
+import type { PlanAction, Plan } from './plan/plan.ts';
 
 export interface Reduction {
   readonly plan: Plan;

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, World } from '../../simulator/world.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
-import type { WriterId } from '../../src/model/base/ids.js';
-import type { ReplicaReply } from '../../src/replica/core/inputs-and-effects.js';
-import type { ReplicaSettings } from '../../src/replica/replica.js';
-import type { ReplicaRequest, ReplyTo } from '../../src/runtime/pending-requests.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { BUCKET, World } from '../../simulator/world.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
+import type { WriterId } from '../../src/model/base/ids.ts';
+import type { ReplicaReply } from '../../src/replica/core/inputs-and-effects.ts';
+import type { ReplicaSettings } from '../../src/replica/replica.ts';
+import type { ReplicaRequest, ReplyTo } from '../../src/runtime/pending-requests.ts';
 
 /** A few trips over the simulated links. */
 const QUICK_MS = 200;

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { World } from '../../simulator/world.js';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
+import { World } from '../../simulator/world.ts';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
 
 test.each([1, 2, 3])(
   'a retiring peer replicates without counting, and is then forgotten (seed %i)',

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { World } from '../../simulator/world.js';
+import { World } from '../../simulator/world.ts';
 
 test('peers converge after an unnoticed rollback gives a value the version of a tombstone', () => {
   const world = new World(1);

@@ -1,15 +1,15 @@
-import { MAX_SMALL_WRITER_IDS, setMaxSmallWriterIds } from '../../src/model/vector/version-vector.js';
-import { World } from '../../simulator/world.js';
-import { checkAtRest, checkNoRepairs } from './checks/converged-state.js';
-import { InvariantObserver } from './checks/invariant-observer.js';
-import { checkWork } from './checks/minimum-activity.js';
-import { PlanExecutor } from './plan-executor.js';
-import { type DrawOptions, drawPlan } from './plan/draw.js';
-import type { Plan } from './plan/plan.js';
-import { isFullMesh } from './mesh.js';
-import { waitForTombstoneCollection, startOperator } from './cleanup-phase.js';
-import { Violation } from './violation.js';
-import { dumpState } from '../../simulator/state-dump.js';
+import { MAX_SMALL_WRITER_IDS, setMaxSmallWriterIds } from '../../src/model/vector/version-vector.ts';
+import { World } from '../../simulator/world.ts';
+import { checkAtRest, checkNoRepairs } from './checks/converged-state.ts';
+import { InvariantObserver } from './checks/invariant-observer.ts';
+import { checkWork } from './checks/minimum-activity.ts';
+import { PlanExecutor } from './plan-executor.ts';
+import { type DrawOptions, drawPlan } from './plan/draw.ts';
+import type { Plan } from './plan/plan.ts';
+import { isFullMesh } from './mesh.ts';
+import { waitForTombstoneCollection, startOperator } from './cleanup-phase.ts';
+import { Violation } from './violation.ts';
+import { dumpState } from '../../simulator/state-dump.ts';
 
 /** Maximum time for healthy peers to converge, in milliseconds of virtual time. */
 const SETTLE_MS = 120_000;

@@ -2,15 +2,15 @@ import { describe, expect, test } from '@jest/globals';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseExperimentOptions } from '../../cli/simulate/options.js';
-import { formatReport } from '../../cli/simulate/report.js';
-import { runExperiment } from '../../simulator/experiment/experiment.js';
-import { formatFailure, trySeed } from './try-seed.js';
-import { SimulationLog } from './long/log.js';
-import { MUTANTS } from './mutants.js';
-import { drawPlan } from './plan/draw.js';
-import type { PlanAction } from './plan/plan.js';
-import { reduce } from './reduce-plan.js';
+import { parseExperimentOptions } from '../../cli/simulate/options.ts';
+import { formatReport } from '../../cli/simulate/report.ts';
+import { runExperiment } from '../../simulator/experiment/experiment.ts';
+import { formatFailure, trySeed } from './try-seed.ts';
+import { SimulationLog } from './long/log.ts';
+import { MUTANTS } from './mutants.ts';
+import { drawPlan } from './plan/draw.ts';
+import type { PlanAction } from './plan/plan.ts';
+import { reduce } from './reduce-plan.ts';
 
 describe('plan reduction', () => {
   test('keeps exactly the actions that the failure needs', () => {

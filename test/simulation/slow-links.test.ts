@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { NetworkOptions } from '../../simulator/sim-network.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import { PUSH_WINDOW_BYTES } from '../../src/protocol/limits.js';
-import { getRaftGroup, LeaderCluster } from './leader/cluster.js';
+import type { NetworkOptions } from '../../simulator/sim-network.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import { PUSH_WINDOW_BYTES } from '../../src/protocol/limits.ts';
+import { getRaftGroup, LeaderCluster } from './leader/cluster.ts';
 
 /** 64 kbit/s. */
 const BYTES_PER_MS = 8;

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import { isPermanent } from '../../src/model/cell.js';
-import type { PeerMessage } from '../../src/protocol/messages.js';
-import { flushedVector } from './checks/tombstones.js';
-import { getOnlyBucket, planPeers, rewriteMessages, scriptPlan } from './mutants/mutant.js';
-import { PlanExecutor } from './plan-executor.js';
-import type { PlannedPeer, Write } from './plan/plan.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import { isPermanent } from '../../src/model/cell.ts';
+import type { PeerMessage } from '../../src/protocol/messages.ts';
+import { flushedVector } from './checks/tombstones.ts';
+import { getOnlyBucket, planPeers, rewriteMessages, scriptPlan } from './mutants/mutant.ts';
+import { PlanExecutor } from './plan-executor.ts';
+import type { PlannedPeer, Write } from './plan/plan.ts';
 
 const SEED = 1;
 const KEPT_KEYS = 12;

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import { getRaftGroup, LeaderCluster } from './leader/cluster.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import { getRaftGroup, LeaderCluster } from './leader/cluster.ts';
 
 let world: World;
 let first: SimPeer;

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
-import { decodeMessage } from '../../src/protocol/codec.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { World } from '../../simulator/world.ts';
+import { decodeMessage } from '../../src/protocol/codec.ts';
 
 const PADDING = 'x'.repeat(100_000);
 const BURST = Array.from({ length: 100 }, (_, number) => number);

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { encodeMessage } from '../../src/protocol/codec.js';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import { MAX_SESSION_WAIT_MS } from '../../src/services/call-waits.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, World } from '../../simulator/world.js';
+import { encodeMessage } from '../../src/protocol/codec.ts';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import { MAX_SESSION_WAIT_MS } from '../../src/services/call-waits.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { BUCKET, World } from '../../simulator/world.ts';
 
 /**
  * For each peer, the indexes of its seed peers. Discovery is off, so peers connect only to their seed peers.

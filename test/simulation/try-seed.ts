@@ -1,8 +1,8 @@
-import { type DrawOptions, drawPlan } from './plan/draw.js';
-import { describePlan, type Plan } from './plan/plan.js';
-import { reduce } from './reduce-plan.js';
-import { type RunResult, type RunOptions, runPlan } from './run-plan.js';
-import { getViolationKind, getErrorMessage } from './violation.js';
+import { type DrawOptions, drawPlan } from './plan/draw.ts';
+import { describePlan, type Plan } from './plan/plan.ts';
+import { reduce } from './reduce-plan.ts';
+import { type RunResult, type RunOptions, runPlan } from './run-plan.ts';
+import { getViolationKind, getErrorMessage } from './violation.ts';
 
 /** A violation that a seed produced. */
 export interface SeedFailure {

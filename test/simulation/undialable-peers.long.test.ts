@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { activeLinks } from '../../src/replica/core/replica-core.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { buildPeerUrl, World } from '../../simulator/world.js';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { buildPeerUrl, World } from '../../simulator/world.ts';
 
 /**
  * Writes at each peer in turn. Returns the longest time for a write to reach all `peers`, in milliseconds.

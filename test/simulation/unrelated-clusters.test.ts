@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
-import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
+import type { SimPeerOptions } from '../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { BUCKET, buildPeerUrl, World } from '../../simulator/world.ts';
+import { decodeMessage, encodeMessage } from '../../src/protocol/codec.ts';
 
 /** Several dials with the longest backoff. */
 const REDIALS_MS = 20_000;

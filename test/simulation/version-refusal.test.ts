@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { buildPeerUrl, World } from '../../simulator/world.js';
-import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
-import { findVersionRefusal } from '../../src/replica/overlay/version-refusal.js';
+import type { SimPeerOptions } from '../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { buildPeerUrl, World } from '../../simulator/world.ts';
+import { decodeMessage, encodeMessage } from '../../src/protocol/codec.ts';
+import { findVersionRefusal } from '../../src/replica/overlay/version-refusal.ts';
 
 const SETTLE_MS = 30_000;
 

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, World } from '../../simulator/world.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
-import type { ReplicaSettings } from '../../src/replica/replica.js';
+import type { SimPeer } from '../../simulator/sim-peer.ts';
+import { BUCKET, World } from '../../simulator/world.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
+import type { ReplicaSettings } from '../../src/replica/replica.ts';
 
 /** A few trips over the simulated links. */
 const QUICK_MS = 150;

@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
-import { readPage, ROOT } from '../tools/markdown.js';
+import { readPage, ROOT } from '../tools/markdown.ts';
 
 // Runs the real install and build, so it needs the npm registry. Each test continues the one before.
 const UNCOPIED = /(^|\/)(node_modules|dist|\.git|\.rumeur)$/;

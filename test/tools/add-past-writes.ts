@@ -1,8 +1,8 @@
 import { nanoid } from 'nanoid';
-import type { BucketName, WriterId } from '../../src/model/base/ids.js';
-import { sealEntry } from '../../src/model/entry.js';
-import { createStamp } from '../../src/model/timestamp.js';
-import { openStore } from '../../src/storage/open-store.js';
+import type { BucketName, WriterId } from '../../src/model/base/ids.ts';
+import { sealEntry } from '../../src/model/entry.ts';
+import { createStamp } from '../../src/model/timestamp.ts';
+import { openStore } from '../../src/storage/open-store.ts';
 
 /** The key and the stored value that every past writer writes concurrently. */
 export interface PastWrite {

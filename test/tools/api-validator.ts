@@ -1,6 +1,6 @@
 import { Ajv } from 'ajv';
 import { Ajv2020 } from 'ajv/dist/2020.js';
-import { findRoute } from '../../src/server/http/route-matching.js';
+import { findRoute } from '../../src/server/http/route-matching.ts';
 
 const OPTIONS = { strict: false, validateFormats: false };
 

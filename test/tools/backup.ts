@@ -1,11 +1,11 @@
 import { Buffer } from 'node:buffer';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import type { BackupHeader } from '../../src/backup/format/header.js';
-import type { BackupOptions, Peer } from '../../src/index.js';
-import type { BucketName } from '../../src/model/base/ids.js';
-import { STAMP_ZERO } from '../../src/model/timestamp.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
+import type { BackupHeader } from '../../src/backup/format/header.ts';
+import type { BackupOptions, Peer } from '../../src/index.ts';
+import type { BucketName } from '../../src/model/base/ids.ts';
+import { STAMP_ZERO } from '../../src/model/timestamp.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
 
 /** Returns the bytes of a backup of `peer`. */
 export const takeBackup = (peer: Peer, options?: BackupOptions): Promise<Buffer> =>

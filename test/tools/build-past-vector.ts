@@ -1,6 +1,6 @@
-import type { WriterId } from '../../src/model/base/ids.js';
-import { digestToHex } from '../../src/model/base/bytes.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
+import type { WriterId } from '../../src/model/base/ids.ts';
+import { digestToHex } from '../../src/model/base/bytes.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
 
 export const toPastWriterId = (n: number): WriterId => digestToHex(String(n)).slice(0, 21) as WriterId;
 

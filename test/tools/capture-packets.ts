@@ -1,5 +1,5 @@
 import { jest } from '@jest/globals';
-import { ClientDecoder, ClientEncoder } from '../../src/server/socketio/codec.js';
+import { ClientDecoder, ClientEncoder } from '../../src/server/socketio/codec.ts';
 
 /** Each event is its name, followed by its arguments. */
 interface CapturedPackets {

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { requireFaketime } from './faketime.js';
-import { requireProgram } from './programs.js';
+import { requireFaketime } from './faketime.ts';
+import { requireProgram } from './programs.ts';
 
 const NEW_CERT_ARGS = [
   'req',

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { ConfigInput } from '../../src/index.js';
+import type { ConfigInput } from '../../src/index.ts';
 
 /**
  * The cluster name of the peers that the harnesses open. Jest evaluates this module once per test file. A

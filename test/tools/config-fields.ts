@@ -1,8 +1,8 @@
 /* Derives docs/config.schema.json and the type `ConfigInput` from the descriptions in the config schema. */
 import { join } from 'node:path';
 import * as z from 'zod';
-import { configSchema } from '../../src/config/schema.js';
-import { connectorDefinition } from '../../src/contract/connectors/definition.js';
+import { configSchema } from '../../src/config/schema.ts';
+import { connectorDefinition } from '../../src/contract/connectors/definition.ts';
 
 /** A node of the JSON schema. */
 export interface Field {

@@ -1,9 +1,9 @@
 import { nanoid } from 'nanoid';
-import { DEFAULT_BUCKET, type WriterId } from '../../src/model/base/ids.js';
-import { sealEntry } from '../../src/model/entry.js';
-import { createStamp } from '../../src/model/timestamp.js';
-import { openStore } from '../../src/storage/open-store.js';
-import { Frame } from '../../src/protocol/frame/frame.js';
+import { DEFAULT_BUCKET, type WriterId } from '../../src/model/base/ids.ts';
+import { sealEntry } from '../../src/model/entry.ts';
+import { createStamp } from '../../src/model/timestamp.ts';
+import { openStore } from '../../src/storage/open-store.ts';
+import { Frame } from '../../src/protocol/frame/frame.ts';
 
 interface HistoryOptions {
   readonly writers: number;

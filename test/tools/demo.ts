@@ -1,5 +1,5 @@
-import { DemoProcess } from '../../cli/demo/demo-process.js';
-import type { ProcessExit } from '../../cli/demo/peer-process.js';
+import { DemoProcess } from '../../cli/demo/demo-process.ts';
+import type { ProcessExit } from '../../cli/demo/peer-process.ts';
 
 export interface Demo {
   /** The URLs of peer1, peer2 and so on. */

@@ -1,8 +1,8 @@
 import { jest } from '@jest/globals';
-import type { BucketName } from '../../src/model/base/ids.js';
-import type { VersionVector } from '../../src/model/vector/version-vector.js';
-import type { PeerVectors, RequestOutcome } from '../../src/replica/core/inputs-and-effects.js';
-import { Turn } from '../../src/replica/core/turn.js';
+import type { BucketName } from '../../src/model/base/ids.ts';
+import type { VersionVector } from '../../src/model/vector/version-vector.ts';
+import type { PeerVectors, RequestOutcome } from '../../src/replica/core/inputs-and-effects.ts';
+import { Turn } from '../../src/replica/core/turn.ts';
 
 type FetchedVectors = Extract<RequestOutcome, { kind: 'vectors' }>;
 

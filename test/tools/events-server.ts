@@ -1,14 +1,14 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { RumeurError } from '../../src/model/base/errors.js';
+import type { RumeurError } from '../../src/model/base/errors.ts';
 import {
   attachSocketIo,
   type SocketIoOptions,
   type SocketIoServer,
-} from '../../src/server/socketio/attach.js';
-import { Dispatcher } from '../../src/services/dispatcher.js';
-import { FakeService } from './fake-service.js';
-import { TableRegistry } from '../../src/model/base/table-registry.js';
+} from '../../src/server/socketio/attach.ts';
+import { Dispatcher } from '../../src/services/dispatcher.ts';
+import { FakeService } from './fake-service.ts';
+import { TableRegistry } from '../../src/model/base/table-registry.ts';
 
 export interface EventsFixture {
   readonly url: string;

@@ -7,8 +7,8 @@ import {
   LIBRARY_HANDSHAKE,
   LIMITS_EVENT,
   PROBE_EVENT,
-} from '../../src/contract/client-handshake.js';
-import { CALLS_EVENT, REPLIES_EVENT } from '../../src/contract/pipelining.js';
+} from '../../src/contract/client-handshake.ts';
+import { CALLS_EVENT, REPLIES_EVENT } from '../../src/contract/pipelining.ts';
 
 type Call = [id: number, event: string];
 

@@ -1,25 +1,25 @@
-import { compareUtf8 } from '../../src/model/base/compare-utf8.js';
-import { RumeurError } from '../../src/model/base/errors.js';
-import type { PutOp, WriteOp } from '../../src/model/write-op.js';
+import { compareUtf8 } from '../../src/model/base/compare-utf8.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
+import type { PutOp, WriteOp } from '../../src/model/write-op.ts';
 import type {
   BucketComparison,
   BucketInfo,
   PeerInfo,
   Status,
   SyncCheck,
-} from '../../src/contract/schemas/status.js';
-import type { VerifyOptions } from '../../src/contract/types/verify-options.js';
-import type { Readiness } from '../../src/contract/types/health.js';
-import type { QuorumOutcome } from '../../src/services/kv/writes/write-quorum.js';
-import type { Explanation } from '../../src/contract/types/explain-key-result.js';
-import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types/rows.js';
-import type { RowChange } from '../../src/contract/types/watch-and-topic-events.js';
-import { ClientTable } from '../../src/services/diagnostics/client-table.js';
-import type { Services } from '../../src/services/services.js';
-import { WaitingCalls } from '../../src/services/waiting-calls.js';
-import type { Watcher } from '../../src/services/watch/watchers.js';
-import type { Policy } from '../../src/model/policies/policy.js';
-import { lww } from '../../src/model/policies/lww.js';
+} from '../../src/contract/schemas/status.ts';
+import type { VerifyOptions } from '../../src/contract/types/verify-options.ts';
+import type { Readiness } from '../../src/contract/types/health.ts';
+import type { QuorumOutcome } from '../../src/services/kv/writes/write-quorum.ts';
+import type { Explanation } from '../../src/contract/types/explain-key-result.ts';
+import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types/rows.ts';
+import type { RowChange } from '../../src/contract/types/watch-and-topic-events.ts';
+import { ClientTable } from '../../src/services/diagnostics/client-table.ts';
+import type { Services } from '../../src/services/services.ts';
+import { WaitingCalls } from '../../src/services/waiting-calls.ts';
+import type { Watcher } from '../../src/services/watch/watchers.ts';
+import type { Policy } from '../../src/model/policies/policy.ts';
+import { lww } from '../../src/model/policies/lww.ts';
 
 interface Watch {
   readonly bucket: string;

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { requireProgram } from './programs.js';
+import { requireProgram } from './programs.ts';
 
 const SHARED_MEMORY = '/dev/shm';
 

@@ -1,15 +1,15 @@
 import { expect } from '@jest/globals';
-import type { BucketName, WriterId } from '../../src/model/base/ids.js';
-import { type Entry, sealEntry } from '../../src/model/entry.js';
-import type { Stamp } from '../../src/model/timestamp.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
-import type { ConfigInput } from '../../src/index.js';
-import { Frame } from '../../src/protocol/frame/frame.js';
-import type { PeerMessage, Push } from '../../src/protocol/messages.js';
-import { eventually } from './eventually.js';
-import { measureRetainedMemory, WITH_INSPECTOR } from './retained-memory.js';
-import { Cluster, type TestPeer } from './test-peer.js';
-import { RawPeer } from './raw-peer.js';
+import type { BucketName, WriterId } from '../../src/model/base/ids.ts';
+import { type Entry, sealEntry } from '../../src/model/entry.ts';
+import type { Stamp } from '../../src/model/timestamp.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
+import type { ConfigInput } from '../../src/index.ts';
+import { Frame } from '../../src/protocol/frame/frame.ts';
+import type { PeerMessage, Push } from '../../src/protocol/messages.ts';
+import { eventually } from './eventually.ts';
+import { measureRetainedMemory, WITH_INSPECTOR } from './retained-memory.ts';
+import { Cluster, type TestPeer } from './test-peer.ts';
+import { RawPeer } from './raw-peer.ts';
 
 export const BUCKET = 'default' as BucketName;
 export const MAX_SEQ = Number.MAX_SAFE_INTEGER;

@@ -1,9 +1,9 @@
-import type { LinkId, PeerId } from '../../src/model/base/ids.js';
-import { StandaloneHttpServer } from '../../src/net/http/standalone-http-server.js';
-import { SocketIoTransport } from '../../src/net/socket-io-transport.js';
-import { encodeMessage } from '../../src/protocol/codec.js';
-import { PROTOCOL_MAX } from '../../src/protocol/limits.js';
-import { RawPeer } from './raw-peer.js';
+import type { LinkId, PeerId } from '../../src/model/base/ids.ts';
+import { StandaloneHttpServer } from '../../src/net/http/standalone-http-server.ts';
+import { SocketIoTransport } from '../../src/net/socket-io-transport.ts';
+import { encodeMessage } from '../../src/protocol/codec.ts';
+import { PROTOCOL_MAX } from '../../src/protocol/limits.ts';
+import { RawPeer } from './raw-peer.ts';
 
 const NEXT_PROTOCOL = PROTOCOL_MAX + 1;
 

@@ -1,5 +1,5 @@
-import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import { runHealthChecks } from '../../src/reporting/health/health-checks.js';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
+import { runHealthChecks } from '../../src/reporting/health/health-checks.ts';
 
 /** Codes that a busy test machine can cause at any time. */
 export const DEPENDS_ON_LOAD = ['DISK_SLOW', 'EVENT_LOOP_BLOCKED', 'LINK_SLOW', 'PEER_STALLED'];

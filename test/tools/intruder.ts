@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import tls, { type ConnectionOptions, TLSSocket } from 'node:tls';
-import { TrustStore } from '../../src/model/security/trust-store.js';
-import { KeyPair, generateKey } from '../../src/security/key-pair.js';
-import { createSelfSignedCertificate } from '../../src/security/self-signed-certificate.js';
-import type { HandshakeRole } from '../../src/protocol/peer-authentication.js';
+import { TrustStore } from '../../src/model/security/trust-store.ts';
+import { KeyPair, generateKey } from '../../src/security/key-pair.ts';
+import { createSelfSignedCertificate } from '../../src/security/self-signed-certificate.ts';
+import type { HandshakeRole } from '../../src/protocol/peer-authentication.ts';
 
 type Fields = Readonly<Record<string, string>>;
 type Line = Record<string, unknown>;

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
-import { code, escapeProse, fence, toSentence } from './markdown-builders.js';
-import { ROOT } from './markdown.js';
+import { code, escapeProse, fence, toSentence } from './markdown-builders.ts';
+import { ROOT } from './markdown.ts';
 
 const DATABASE = 'contract/database.ts';
 const LOCKS = 'contract/types/locks.ts';

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { listProcesses } from '../../cli/lock/process-table.js';
-import { sendSignal } from '../../cli/lock/process-tree.js';
-import { eventually } from './eventually.js';
-import type { Cluster, TestPeer } from './test-peer.js';
-import { findFreePorts } from './ports.js';
+import { listProcesses } from '../../cli/lock/process-table.ts';
+import { sendSignal } from '../../cli/lock/process-tree.ts';
+import { eventually } from './eventually.ts';
+import type { Cluster, TestPeer } from './test-peer.ts';
+import { findFreePorts } from './ports.ts';
 
 /** Starts a peer that is the only voter of its bucket `default`. */
 export async function startLoneLeader(cluster: Cluster): Promise<TestPeer> {

@@ -1,7 +1,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { readlinkSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { eventually } from './eventually.js';
+import { eventually } from './eventually.ts';
 
 const run = promisify(execFile);
 const BRIDGE = 'hub';

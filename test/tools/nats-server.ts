@@ -1,5 +1,5 @@
 import { connect, type NatsConnection } from '@nats-io/transport-node';
-import { RestartableServer } from './restartable-server.js';
+import { RestartableServer } from './restartable-server.ts';
 
 /** A NATS server with JetStream on loopback that requires a password. */
 export class NatsServer extends RestartableServer {

@@ -1,5 +1,5 @@
-import type { ConfigInput } from '../../src/index.js';
-import { Cluster } from './test-peer.js';
+import type { ConfigInput } from '../../src/index.ts';
+import { Cluster } from './test-peer.ts';
 
 /**
  * Starts a standalone peer in a child process. Used by test suites that can run against any server that

@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type AttachedServerConfig, type ConfigInput, type OpenOptions, Peer } from '../../src/index.js';
-import { getKeyFilePaths } from '../../src/security/key-files.js';
-import { TEST_CLUSTER } from './cluster-name.js';
-import { waitUntilLinked } from './wait-until-linked.js';
+import { type AttachedServerConfig, type ConfigInput, type OpenOptions, Peer } from '../../src/index.ts';
+import { getKeyFilePaths } from '../../src/security/key-files.ts';
+import { TEST_CLUSTER } from './cluster-name.ts';
+import { waitUntilLinked } from './wait-until-linked.ts';
 
 type Config = Partial<ConfigInput>;
 

@@ -5,11 +5,11 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../src/client/connect.js';
-import type { Database } from '../../src/index.js';
-import { getKeyFilePaths } from '../../src/security/key-files.js';
-import { findFreePorts } from './ports.js';
-import { Cluster, type TestPeer } from './test-peer.js';
+import { connect } from '../../src/client/connect.ts';
+import type { Database } from '../../src/index.ts';
+import { getKeyFilePaths } from '../../src/security/key-files.ts';
+import { findFreePorts } from './ports.ts';
+import { Cluster, type TestPeer } from './test-peer.ts';
 
 /** The first peers of a fleet are its seeds. */
 export const SEED_COUNT = 3;

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { OWNER, type Postgres } from './postgres.js';
-import { RestartableServer } from './restartable-server.js';
+import { OWNER, type Postgres } from './postgres.ts';
+import { RestartableServer } from './restartable-server.ts';
 
 /** PgBouncer in transaction mode. All clients share one server connection, and so any state left in it. */
 export class PgBouncer extends RestartableServer {

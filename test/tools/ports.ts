@@ -1,1 +1,1 @@
-export { findFreePorts } from '../../cli/free-ports.js';
+export { findFreePorts } from '../../cli/free-ports.ts';

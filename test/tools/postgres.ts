@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import pg from 'pg';
-import { eventually } from './eventually.js';
-import { findFreePorts } from './ports.js';
-import { requireProgram } from './programs.js';
-import { stopProcess } from './stop-process.js';
+import { eventually } from './eventually.ts';
+import { findFreePorts } from './ports.ts';
+import { requireProgram } from './programs.ts';
+import { stopProcess } from './stop-process.ts';
 
 const run = promisify(execFile);
 

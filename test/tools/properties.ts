@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
-import { isLong } from './long.js';
-import { getSeed } from './seeds.js';
+import { isLong } from './long.ts';
+import { getSeed } from './seeds.ts';
 
 /**
  * Returns how many random cases a property test runs: `longRunCount` in `npm run test:long`, and a quarter of

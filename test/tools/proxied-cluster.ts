@@ -1,7 +1,7 @@
-import { eventually } from './eventually.js';
-import { Cluster, type TestPeer } from './test-peer.js';
-import { findFreePorts } from './ports.js';
-import { Proxy } from './proxy.js';
+import { eventually } from './eventually.ts';
+import { Cluster, type TestPeer } from './test-peer.ts';
+import { findFreePorts } from './ports.ts';
+import { Proxy } from './proxy.ts';
 
 export interface ProxiedPeer {
   readonly process: TestPeer;

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { nanoid } from 'nanoid';
 import { WebSocket } from 'ws';
-import type { BucketName, PeerId, PeerSessionId } from '../../src/model/base/ids.js';
-import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
-import { splitBundle } from '../../src/protocol/push-bundles.js';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
-import type { Hello, PeerMessage } from '../../src/protocol/messages.js';
-import { eventually } from './eventually.js';
-import { TEST_CLUSTER } from './cluster-name.js';
+import type { BucketName, PeerId, PeerSessionId } from '../../src/model/base/ids.ts';
+import { decodeMessage, encodeMessage } from '../../src/protocol/codec.ts';
+import { splitBundle } from '../../src/protocol/push-bundles.ts';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.ts';
+import type { Hello, PeerMessage } from '../../src/protocol/messages.ts';
+import { eventually } from './eventually.ts';
+import { TEST_CLUSTER } from './cluster-name.ts';
 
 /**
  * A fake peer that a test controls. It can send any message in any order, and it records the messages that it

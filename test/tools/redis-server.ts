@@ -1,5 +1,5 @@
 import { createClient } from 'redis';
-import { RestartableServer } from './restartable-server.js';
+import { RestartableServer } from './restartable-server.ts';
 
 /** A Redis server on loopback that requires a password. It flushes each write before it replies. */
 export class RedisServer extends RestartableServer {

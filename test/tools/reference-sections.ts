@@ -1,21 +1,21 @@
 /* Renders the generated sections of docs/reference as Markdown. */
 import { stripVTControlCharacters } from 'node:util';
-import { COMMIT_FLAGS, CONSISTENCY } from '../../cli/command.js';
-import { type CommandName, COMMANDS, listCommands } from '../../cli/command-registry.js';
-import { getExitCode } from '../../cli/exit-codes.js';
-import { buildHelp, GLOBAL_OPTIONS, listOptions, loadTexts } from '../../cli/command-parser-and-help.js';
-import { PROGRAM_NAME } from '../../cli/program-name.js';
-import type { Resource } from '../../src/contract/operation.js';
-import { ERROR_CODES } from '../../src/model/base/errors.js';
-import { CAPACITIES } from '../../src/model/base/table-definitions.js';
-import { COUNTERS, GAUGES } from '../../src/reporting/snapshot/metric-definitions.js';
-import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.js';
-import { OPERATIONS } from '../../src/services/dispatcher.js';
-import { buildJsonSchema, type Field } from './config-fields.js';
-import { LIBRARY_SECTIONS } from './library-reference.js';
-import { code, escapeProse, fence, table, toSentence } from './markdown-builders.js';
-import { type MarkdownPage, readPages, parseTableRows } from './markdown.js';
-import { ERROR_STATUSES, ERROR_TABLE } from '../../src/model/base/error-table.js';
+import { COMMIT_FLAGS, CONSISTENCY } from '../../cli/command.ts';
+import { type CommandName, COMMANDS, listCommands } from '../../cli/command-registry.ts';
+import { getExitCode } from '../../cli/exit-codes.ts';
+import { buildHelp, GLOBAL_OPTIONS, listOptions, loadTexts } from '../../cli/command-parser-and-help.ts';
+import { PROGRAM_NAME } from '../../cli/program-name.ts';
+import type { Resource } from '../../src/contract/operation.ts';
+import { ERROR_CODES } from '../../src/model/base/errors.ts';
+import { CAPACITIES } from '../../src/model/base/table-definitions.ts';
+import { COUNTERS, GAUGES } from '../../src/reporting/snapshot/metric-definitions.ts';
+import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.ts';
+import { OPERATIONS } from '../../src/services/dispatcher.ts';
+import { buildJsonSchema, type Field } from './config-fields.ts';
+import { LIBRARY_SECTIONS } from './library-reference.ts';
+import { code, escapeProse, fence, table, toSentence } from './markdown-builders.ts';
+import { type MarkdownPage, readPages, parseTableRows } from './markdown.ts';
+import { ERROR_STATUSES, ERROR_TABLE } from '../../src/model/base/error-table.ts';
 
 async function readHelp(name?: CommandName): Promise<string> {
   // Commander wraps help text to the terminal width. Hide the terminal so that the page is the same

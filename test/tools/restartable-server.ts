@@ -2,10 +2,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { eventually } from './eventually.js';
-import { findFreePorts } from './ports.js';
-import { type PACKAGES, requireProgram } from './programs.js';
-import { stopProcess } from './stop-process.js';
+import { eventually } from './eventually.ts';
+import { findFreePorts } from './ports.ts';
+import { type PACKAGES, requireProgram } from './programs.ts';
+import { stopProcess } from './stop-process.ts';
 
 /** A server that runs as one process. It keeps its port and its data from one `start` to the next. */
 export abstract class RestartableServer {

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
-import type { TestPeer } from './test-peer.js';
+import type { TestPeer } from './test-peer.ts';
 
 /** The environment variables that a process needs for `measureRetainedMemory`. */
 export const WITH_INSPECTOR: NodeJS.ProcessEnv = { NODE_OPTIONS: '--inspect=127.0.0.1:0' };

@@ -1,12 +1,12 @@
 /** Builders of valid peer messages, which the faulty-peer tests send or corrupt. */
 import { randomBytes } from 'node:crypto';
 import { nanoid } from 'nanoid';
-import type { WriterId, PeerId } from '../../src/model/base/ids.js';
-import { type Stamp } from '../../src/model/timestamp.js';
-import { VersionVector } from '../../src/model/vector/version-vector.js';
-import { type MemberVersion, NO_STATUS_STAMPS } from '../../src/protocol/member-records.js';
-import type { CompareMessage, PeerMessage } from '../../src/protocol/messages.js';
-import { BUCKET, MAX_SEQ, buildWrite, buildPush, buildVector } from './faulty-peer-fixture.js';
+import type { WriterId, PeerId } from '../../src/model/base/ids.ts';
+import { type Stamp } from '../../src/model/timestamp.ts';
+import { VersionVector } from '../../src/model/vector/version-vector.ts';
+import { type MemberVersion, NO_STATUS_STAMPS } from '../../src/protocol/member-records.ts';
+import type { CompareMessage, PeerMessage } from '../../src/protocol/messages.ts';
+import { BUCKET, MAX_SEQ, buildWrite, buildPush, buildVector } from './faulty-peer-fixture.ts';
 
 export const buildBlock = (writerId: WriterId): CompareMessage['blocks'][number] => ({
   writerId,

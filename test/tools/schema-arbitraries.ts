@@ -1,5 +1,5 @@
-import type { JsonSchema as Schema } from '../../src/contract/parameter-builders.js';
-import fc, { anyCharacter } from './properties.js';
+import type { JsonSchema as Schema } from '../../src/contract/parameter-builders.ts';
+import fc, { anyCharacter } from './properties.ts';
 
 /** Valid strings that often expose bugs. */
 const TRICKY_STRINGS = [

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
-import { eventually } from './eventually.js';
-import { findFreePorts } from './ports.js';
-import { requireProgram } from './programs.js';
-import { stopProcess } from './stop-process.js';
+import { eventually } from './eventually.ts';
+import { findFreePorts } from './ports.ts';
+import { requireProgram } from './programs.ts';
+import { stopProcess } from './stop-process.ts';
 
 const createIdentity = (name: string, actions: string[]): object => ({
   name,

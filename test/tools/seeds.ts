@@ -3,7 +3,7 @@
  * because every run repeats it.
  */
 import { randomInt } from 'node:crypto';
-import { Random } from '../../src/model/base/random.js';
+import { Random } from '../../src/model/base/random.ts';
 
 const MAX_SEED = 1e9;
 

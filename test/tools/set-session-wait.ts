@@ -1,5 +1,5 @@
 import { afterEach, beforeEach } from '@jest/globals';
-import { SessionWaiters } from '../../src/services/sessions/session-waiters.js';
+import { SessionWaiters } from '../../src/services/sessions/session-waiters.ts';
 
 /**
  * Sets how long the peers of this process wait for a session, in each test of the current file or block. It keeps

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { requireProgram } from './programs.js';
+import { requireProgram } from './programs.ts';
 
 /** A small tmpfs mount, for tests that fill the disk. */
 export class SmallDisk {

@@ -1,5 +1,5 @@
-import { MemoryFileSystem } from '../../src/storage/log/memory-file-system.js';
-import type { IoCallback } from '../../src/storage/log/file-system.js';
+import { MemoryFileSystem } from '../../src/storage/log/memory-file-system.ts';
+import type { IoCallback } from '../../src/storage/log/file-system.ts';
 
 /** An in-memory file system whose I/O a test can stall or fail. */
 export class StallableDisk extends MemoryFileSystem {

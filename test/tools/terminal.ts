@@ -1,7 +1,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { eventually } from './eventually.js';
-import type { CliResult } from './test-peer.js';
+import { eventually } from './eventually.ts';
+import type { CliResult } from './test-peer.ts';
 
 /** Runs a command in its own process group and exposes its output while it runs. */
 export class Terminal {

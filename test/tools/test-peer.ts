@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Socket } from 'socket.io-client';
-import { parseReadyLine, PeerProcess } from '../../cli/demo/peer-process.js';
-import type { ConfigInput, PeerInfo, Status } from '../../src/index.js';
-import { eventually } from './eventually.js';
-import { connect, type Ack, call, callForValue } from './socket-client.js';
-import { withTestCluster } from './cluster-name.js';
+import { parseReadyLine, PeerProcess } from '../../cli/demo/peer-process.ts';
+import type { ConfigInput, PeerInfo, Status } from '../../src/index.ts';
+import { eventually } from './eventually.ts';
+import { connect, type Ack, call, callForValue } from './socket-client.ts';
+import { withTestCluster } from './cluster-name.ts';
 
 /** The path of cli.js. The relative path depends on whether this file runs from the sources or from dist/. */
 export const CLI = ['../../cli.js', '../../../cli.js']

@@ -1,8 +1,8 @@
-import type { ConfigInput, Peer } from '../../src/index.js';
-import { eventually } from './eventually.js';
-import { findFreePorts } from './ports.js';
-import { TEST_CLUSTER } from './cluster-name.js';
-import type { PeerFixture } from './peer-fixture.js';
+import type { ConfigInput, Peer } from '../../src/index.ts';
+import { eventually } from './eventually.ts';
+import { findFreePorts } from './ports.ts';
+import { TEST_CLUSTER } from './cluster-name.ts';
+import type { PeerFixture } from './peer-fixture.ts';
 
 /**
  * Opens in-process peers (`node1`, ...) whose `default` bucket is a leader bucket. The first three peers are

@@ -1,5 +1,5 @@
-import type { Peer } from '../../src/index.js';
-import { eventually } from './eventually.js';
+import type { Peer } from '../../src/index.ts';
+import { eventually } from './eventually.ts';
 
 /** Waits until `peer` sees exactly the expected holders, by name or by count, serve each shard. */
 export const waitForHolders = (

@@ -1,5 +1,5 @@
-import type { Peer } from '../../src/index.js';
-import { eventually } from './eventually.js';
+import type { Peer } from '../../src/index.ts';
+import { eventually } from './eventually.ts';
 
 export const isLinked = async (peer: Peer, remote: Peer): Promise<boolean> =>
   (await peer.getPeers()).some(({ id, state }) => id === remote.id && state === 'connected');

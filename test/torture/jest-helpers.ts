@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { getSeed } from '../tools/seeds.js';
-import { isExpected } from './run/known-problems.js';
-import type { CaseResult, SuiteContext, OpenSuite, Suite } from './run/suite.js';
-import { missingTool } from './tools/install-tool.js';
-import { scratch } from './tools/paths.js';
+import { getSeed } from '../tools/seeds.ts';
+import { isExpected } from './run/known-problems.ts';
+import type { CaseResult, SuiteContext, OpenSuite, Suite } from './run/suite.ts';
+import { missingTool } from './tools/install-tool.ts';
+import { scratch } from './tools/paths.ts';
 
 /** Returns and prints why a suite cannot run on this machine. Returns `undefined` if it can run. */
 export function getSkipReason(suite: Suite): string | undefined {

@@ -1,7 +1,7 @@
-import { parseOptions } from './options.js';
-import { SUITES } from './suites.js';
-import { formatSuite, countProblems, readReport, writeReport } from './run/report.js';
-import { type SuiteResult, Runner } from './run/runner.js';
+import { parseOptions } from './options.ts';
+import { SUITES } from './suites.ts';
+import { formatSuite, countProblems, readReport, writeReport } from './run/report.ts';
+import { type SuiteResult, Runner } from './run/runner.ts';
 
 /**
  * Runs the command. Returns the exit code: 1 if a case failed, 2 for invalid arguments, 3 if a suite was

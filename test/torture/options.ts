@@ -1,5 +1,5 @@
 import { Command, CommanderError } from 'commander';
-import type { Suite } from './run/suite.js';
+import type { Suite } from './run/suite.ts';
 
 export interface TortureOptions {
   /** The suites to run, in order, each with its number of cases. */

@@ -1,6 +1,6 @@
 import type * as z from 'zod';
-import type { AfterJson, Bucket, Database, Json, KeyValue, PeerChange } from '../../src/index.js';
-import { expectType } from './samples.js';
+import type { AfterJson, Bucket, Database, Json, KeyValue, PeerChange } from '../../src/index.ts';
+import { expectType } from './samples.ts';
 
 declare const db: Database;
 

@@ -1,6 +1,6 @@
-import type { Database, Json } from '../../src/index.js';
-import { CONFLICT, type LocalStatus, openLocal } from '../../src/local/index.js';
-import { expectType, type Todo } from './samples.js';
+import type { Database, Json } from '../../src/index.ts';
+import { CONFLICT, type LocalStatus, openLocal } from '../../src/local/index.ts';
+import { expectType, type Todo } from './samples.ts';
 
 declare const connect: () => Promise<Database>;
 declare const todo: Todo;

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import type { AfterJson, Bucket, Database, FeedItem, Json, PeerChange } from '../../src/index.js';
-import { type Account, expectType, type Nested, type Post, type Shape, type Todo } from './samples.js';
+import type { AfterJson, Bucket, Database, FeedItem, Json, PeerChange } from '../../src/index.ts';
+import { type Account, expectType, type Nested, type Post, type Shape, type Todo } from './samples.ts';
 
 declare const db: Database;
 

@@ -1,5 +1,5 @@
-import type { Database, Json } from '../../src/index.js';
-import { expectType, type Todo } from './samples.js';
+import type { Database, Json } from '../../src/index.ts';
+import { expectType, type Todo } from './samples.ts';
 
 declare const db: Database;
 

@@ -1,5 +1,5 @@
-import type { Bucket, Database, Json, KeyChange } from '../../src/index.js';
-import type { Account, Nested, Post, Shape, Todo } from './samples.js';
+import type { Bucket, Database, Json, KeyChange } from '../../src/index.ts';
+import type { Account, Nested, Post, Shape, Todo } from './samples.ts';
 
 declare const db: Database;
 declare const todo: Todo;

@@ -2,9 +2,9 @@
 // port when it is ready, and exits when its stdin closes.
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
-import { type AppOptions, createApp } from './create-app.js';
-import { openStores, type StoreSettings } from './open-stores.js';
-import { createShop } from './shop.js';
+import { type AppOptions, createApp } from './create-app.ts';
+import { openStores, type StoreSettings } from './open-stores.ts';
+import { createShop } from './shop.ts';
 
 /** Longer than a run, so that the server never closes a connection that a caller is about to use. */
 const KEEP_ALIVE_MS = 600_000;

@@ -8,7 +8,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Server } from 'socket.io';
 import { io, type Socket } from 'socket.io-client';
-import type { AppStores } from './create-app.js';
+import type { AppStores } from './create-app.ts';
 
 export interface BareSettings {
   readonly kind: 'bare';

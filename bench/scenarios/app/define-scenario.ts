@@ -2,13 +2,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { PeerProcess } from '../../../cli/demo/peer-process.js';
-import type { ConfigInput } from '../../../src/index.js';
-import { findFreePorts } from '../../../test/tools/ports.js';
-import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.js';
-import { toMetrics, warmUp } from '../../harness/warm-up.js';
-import { findCheckout } from '../../systems/rumeur-peer.js';
-import { type BenchScenario, CLUSTER_SIZE, runInterleaved } from '../core/scenario.js';
+import { PeerProcess } from '../../../cli/demo/peer-process.ts';
+import type { ConfigInput } from '../../../src/index.ts';
+import { findFreePorts } from '../../../test/tools/ports.ts';
+import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.ts';
+import { toMetrics, warmUp } from '../../harness/warm-up.ts';
+import { findCheckout } from '../../systems/rumeur-peer.ts';
+import { type BenchScenario, CLUSTER_SIZE, runInterleaved } from '../core/scenario.ts';
 import {
   type AppSetup,
   type AppWorkload,
@@ -17,10 +17,10 @@ import {
   formatFigureName,
   listMetrics,
   PHASES,
-} from './figures.js';
-import { APP_BUCKETS, type StoreSettings } from './open-stores.js';
-import { ShopLoad } from './shop.js';
-import { UserLoad } from './user-load.js';
+} from './figures.ts';
+import { APP_BUCKETS, type StoreSettings } from './open-stores.ts';
+import { ShopLoad } from './shop.ts';
+import { UserLoad } from './user-load.ts';
 
 const APP_MAIN = fileURLToPath(new URL('app-main.js', import.meta.url));
 

@@ -1,7 +1,7 @@
 /** What the application benchmark measures: each metric, of each setup, under each workload. */
-import { type ComparedFigure, toRow } from '../../report/figures.js';
-import type { Variant } from '../../systems/bench-peer.js';
-import type { AppOptions } from './create-app.js';
+import { type ComparedFigure, toRow } from '../../report/figures.ts';
+import type { Variant } from '../../systems/bench-peer.ts';
+import type { AppOptions } from './create-app.ts';
 
 /** A way to run the application on Rumeur. */
 export interface AppSetup {

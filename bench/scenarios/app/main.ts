@@ -1,9 +1,9 @@
-import { runSuite } from '../../harness/run-suite.js';
-import { readRepositoryFile, writeRepositoryFiles } from '../../report/pages.js';
-import type { BenchResults } from '../../report/results.js';
-import { defineScenario } from './define-scenario.js';
-import { PHASES, WORKLOADS } from './figures.js';
-import { formatAppConditions, formatAppReport, renderAppDocs } from './report.js';
+import { runSuite } from '../../harness/run-suite.ts';
+import { readRepositoryFile, writeRepositoryFiles } from '../../report/pages.ts';
+import type { BenchResults } from '../../report/results.ts';
+import { defineScenario } from './define-scenario.ts';
+import { PHASES, WORKLOADS } from './figures.ts';
+import { formatAppConditions, formatAppReport, renderAppDocs } from './report.ts';
 
 const HELP = `npm run bench -- app [options]
 

@@ -1,11 +1,11 @@
 /** Connects the application to a database. A process loads only the modules of the database that it uses. */
-import type * as Client from '../../../src/client/connect.js';
-import type * as Library from '../../../src/index.js';
-import type * as Sessions from '../../../src/integrations/express-session.js';
-import type * as Limits from '../../../src/integrations/rate-limit.js';
-import { importLibrary } from '../../systems/rumeur-peer.js';
-import type { BareSettings } from './bare-mesh.js';
-import { type AppStores, PAGE_PREFIX, RATE_LIMIT } from './create-app.js';
+import type * as Client from '../../../src/client/connect.ts';
+import type * as Library from '../../../src/index.ts';
+import type * as Sessions from '../../../src/integrations/express-session.ts';
+import type * as Limits from '../../../src/integrations/rate-limit.ts';
+import { importLibrary } from '../../systems/rumeur-peer.ts';
+import type { BareSettings } from './bare-mesh.ts';
+import { type AppStores, PAGE_PREFIX, RATE_LIMIT } from './create-app.ts';
 
 interface RedisSettings {
   readonly kind: 'redis';
@@ -29,7 +29,7 @@ export async function openStores(settings: StoreSettings): Promise<AppStores> {
   if (settings.kind === 'none') return createMemoryStores();
   if (settings.kind === 'redis') return openRedisStores(settings);
   if (settings.kind === 'bare') {
-    const { openBareStores } = await import('./bare-mesh.js');
+    const { openBareStores } = await import('./bare-mesh.ts');
     return openBareStores(settings);
   }
   const db = settings.hasCache ? await openWithCache(settings) : await openDatabase(settings);

@@ -1,13 +1,13 @@
 /** The README's table. It combines figures of the core suite with those of the applications. */
-import { formatNumber } from '../../harness/stats.js';
-import { toColdFigure } from '../../harness/warm-up.js';
-import { summarizeMetric } from '../../report/comparison-tables.js';
-import { formatOrigin } from '../../report/pages.js';
-import { formatAlignedTable } from '../../report/result-table.js';
-import type { BenchResults } from '../../report/results.js';
-import type { Variant } from '../../systems/bench-peer.js';
-import { SYSTEM_NAMES } from '../../systems/system-names.js';
-import { type AppMetric, CLIENT, EMBEDDED, formatFigureName } from './figures.js';
+import { formatNumber } from '../../harness/stats.ts';
+import { toColdFigure } from '../../harness/warm-up.ts';
+import { summarizeMetric } from '../../report/comparison-tables.ts';
+import { formatOrigin } from '../../report/pages.ts';
+import { formatAlignedTable } from '../../report/result-table.ts';
+import type { BenchResults } from '../../report/results.ts';
+import type { Variant } from '../../systems/bench-peer.ts';
+import { SYSTEM_NAMES } from '../../systems/system-names.ts';
+import { type AppMetric, CLIENT, EMBEDDED, formatFigureName } from './figures.ts';
 
 const OTHERS = ['redis', 'etcd', 'nats', 'bare'] as const;
 

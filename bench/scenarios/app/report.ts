@@ -1,14 +1,14 @@
-import { type ChartPanel, formatBarChart } from '../../report/chart.js';
+import { type ChartPanel, formatBarChart } from '../../report/chart.ts';
 import {
   formatConditions,
   formatRatioTable,
   formatValueTable,
   summarizeFigure,
-} from '../../report/comparison-tables.js';
-import { replaceSection } from '../../report/pages.js';
-import type { BenchResults } from '../../report/results.js';
-import type { Variant } from '../../systems/bench-peer.js';
-import { SYSTEM_NAMES } from '../../systems/system-names.js';
+} from '../../report/comparison-tables.ts';
+import { replaceSection } from '../../report/pages.ts';
+import type { BenchResults } from '../../report/results.ts';
+import type { Variant } from '../../systems/bench-peer.ts';
+import { SYSTEM_NAMES } from '../../systems/system-names.ts';
 import {
   APP_FIGURES,
   type AppSetup,
@@ -21,8 +21,8 @@ import {
   METRICS,
   PHASES,
   SHARED,
-} from './figures.js';
-import { formatReadmeTable } from './readme-table.js';
+} from './figures.ts';
+import { formatReadmeTable } from './readme-table.ts';
 
 type ChartedMetric = (typeof METRICS)[number];
 

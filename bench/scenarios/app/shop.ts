@@ -4,8 +4,8 @@ import session from 'express-session';
 import { once } from 'node:events';
 import { Agent, get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { type AppStores, choosePageKey, PAGE, PAGE_TTL_MS, SESSION_OPTIONS } from './create-app.js';
-import { type LoadResult, summarizeLoad } from './user-load.js';
+import { type AppStores, choosePageKey, PAGE, PAGE_TTL_MS, SESSION_OPTIONS } from './create-app.ts';
+import { type LoadResult, summarizeLoad } from './user-load.ts';
 
 const ITEMS_PER_VISIT = 4;
 const SEE_OTHER = 303;

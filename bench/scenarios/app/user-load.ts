@@ -1,7 +1,7 @@
 import { Agent, get, type IncomingMessage } from 'node:http';
 import { finished } from 'node:stream/promises';
-import { quantile } from '../../harness/stats.js';
-import { USER_HEADER } from './create-app.js';
+import { quantile } from '../../harness/stats.ts';
+import { USER_HEADER } from './create-app.ts';
 
 const REQUEST_TIMEOUT_MS = 15_000;
 

@@ -1,4 +1,4 @@
-import type { CallLoad } from '../../harness/repeat-call.js';
+import type { CallLoad } from '../../harness/repeat-call.ts';
 
 /** How the application reaches Rumeur. The last two use the cluster client too. */
 type Access = 'embedded' | 'one URL' | 'cluster client' | '16 shards' | 'leader bucket';

@@ -1,12 +1,12 @@
 /** Measures the calls that applications make, embedded and through each kind of client. */
-import type { CreateBucketOptions } from '../../../src/index.js';
-import { BenchCluster } from '../../harness/bench-cluster.js';
-import type { ChildPeer } from '../../harness/child-peer.js';
-import { CALL_PREFIX } from '../../harness/repeat-call.js';
-import { measureRates, type Rates, toMetrics } from '../../harness/warm-up.js';
-import { isRival } from '../../systems/servers/rivals.js';
-import { CALL_ROWS, type CallRow, formatCallRow, LEADER_CALL_ROWS, SHAPE_ROWS } from './call-rows.js';
-import { type BenchScenario, type BenchSizes, CLUSTER_SIZE, IN_FLIGHT, runInterleaved } from './scenario.js';
+import type { CreateBucketOptions } from '../../../src/index.ts';
+import { BenchCluster } from '../../harness/bench-cluster.ts';
+import type { ChildPeer } from '../../harness/child-peer.ts';
+import { CALL_PREFIX } from '../../harness/repeat-call.ts';
+import { measureRates, type Rates, toMetrics } from '../../harness/warm-up.ts';
+import { isRival } from '../../systems/servers/rivals.ts';
+import { CALL_ROWS, type CallRow, formatCallRow, LEADER_CALL_ROWS, SHAPE_ROWS } from './call-rows.ts';
+import { type BenchScenario, type BenchSizes, CLUSTER_SIZE, IN_FLIGHT, runInterleaved } from './scenario.ts';
 
 const MAX_KEYS = 10_000;
 const LARGE_VALUE_KEYS = 200;

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { type JoinedPeer, BenchCluster, STATE_TIMEOUT_MS } from '../../harness/bench-cluster.js';
-import type { KeyLoad } from '../../harness/peer-driver.js';
-import { CLUSTER_SIZE, runInterleaved, WARM_UP } from './scenario.js';
+import { type JoinedPeer, BenchCluster, STATE_TIMEOUT_MS } from '../../harness/bench-cluster.ts';
+import type { KeyLoad } from '../../harness/peer-driver.ts';
+import { CLUSTER_SIZE, runInterleaved, WARM_UP } from './scenario.ts';
 
 /** How long to keep counting traffic that is still in flight after all keys have arrived. */
 const SETTLE_MS = 500;

@@ -2,11 +2,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buildKey, now } from '../../harness/test-data.js';
-import { BenchCluster } from '../../harness/bench-cluster.js';
-import type { Variant } from '../../systems/bench-peer.js';
-import { findCheckout } from '../../systems/rumeur-peer.js';
-import { type BenchRound, type BenchScenario, rotate } from './scenario.js';
+import { buildKey, now } from '../../harness/test-data.ts';
+import { BenchCluster } from '../../harness/bench-cluster.ts';
+import type { Variant } from '../../systems/bench-peer.ts';
+import { findCheckout } from '../../systems/rumeur-peer.ts';
+import { type BenchRound, type BenchScenario, rotate } from './scenario.ts';
 
 /** Compares a CLI `get` with the start-up of an empty Node process, and with the CLI of the base. */
 export const cliGet: BenchScenario = {

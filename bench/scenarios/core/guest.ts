@@ -1,6 +1,6 @@
-import { BenchCluster, STATE_TIMEOUT_MS } from '../../harness/bench-cluster.js';
-import { median } from '../../harness/stats.js';
-import { runInterleaved } from './scenario.js';
+import { BenchCluster, STATE_TIMEOUT_MS } from '../../harness/bench-cluster.ts';
+import { median } from '../../harness/stats.ts';
+import { runInterleaved } from './scenario.ts';
 
 const FEED_KEYS = { prefix: 'f', from: 0, count: 11 };
 const FEED_SAMPLES = 5;

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { BenchCluster } from '../../harness/bench-cluster.js';
-import { now } from '../../harness/test-data.js';
-import { CLUSTER_SIZE, runInterleaved } from './scenario.js';
+import { BenchCluster } from '../../harness/bench-cluster.ts';
+import { now } from '../../harness/test-data.ts';
+import { CLUSTER_SIZE, runInterleaved } from './scenario.ts';
 
 const BUCKETS = 20;
 /**

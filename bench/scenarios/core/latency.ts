@@ -1,6 +1,6 @@
-import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.js';
-import type { ChangeArrival } from '../../harness/peer-driver.js';
-import { quantile } from '../../harness/stats.js';
+import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.ts';
+import type { ChangeArrival } from '../../harness/peer-driver.ts';
+import { quantile } from '../../harness/stats.ts';
 import {
   CLUSTER_SIZE,
   type BenchMetrics,
@@ -8,7 +8,7 @@ import {
   runInterleaved,
   type BenchSizes,
   WARM_UP,
-} from './scenario.js';
+} from './scenario.ts';
 
 /** The single writes between the cold and the warm samples, as a multiple of the sample count. */
 const WARM_UP_FACTOR = 6;

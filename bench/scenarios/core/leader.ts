@@ -1,10 +1,10 @@
-import { toMetrics } from '../../harness/warm-up.js';
-import { startEtcd } from '../leader/etcd.js';
-import { CLIENT_COUNTS, fill, measure } from '../leader/load.js';
-import { startRumeur } from '../leader/rumeur.js';
-import { locateServer } from '../../systems/servers/rivals.js';
-import { findCheckout } from '../../systems/rumeur-peer.js';
-import { runInterleaved } from './scenario.js';
+import { toMetrics } from '../../harness/warm-up.ts';
+import { startEtcd } from '../leader/etcd.ts';
+import { CLIENT_COUNTS, fill, measure } from '../leader/load.ts';
+import { startRumeur } from '../leader/rumeur.ts';
+import { locateServer } from '../../systems/servers/rivals.ts';
+import { findCheckout } from '../../systems/rumeur-peer.ts';
+import { runInterleaved } from './scenario.ts';
 
 /** Compares the writes of a leader bucket with those of etcd. */
 export const leader = runInterleaved('leader', async (options, { durationMs }) => {

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { Server } from 'socket.io';
-import { formatNumber } from '../../harness/stats.js';
-import type { BenchRound, BenchScenario } from './scenario.js';
+import { formatNumber } from '../../harness/stats.ts';
+import type { BenchRound, BenchScenario } from './scenario.ts';
 
 const DURATION_MS = 1_000;
 /** A message of about the size of one value, including its frame overhead. */

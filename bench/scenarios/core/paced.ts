@@ -1,7 +1,7 @@
-import { BenchCluster } from '../../harness/bench-cluster.js';
-import { sum } from '../../harness/stats.js';
-import { warmUp } from '../../harness/warm-up.js';
-import { CLUSTER_SIZE, runInterleaved } from './scenario.js';
+import { BenchCluster } from '../../harness/bench-cluster.ts';
+import { sum } from '../../harness/stats.ts';
+import { warmUp } from '../../harness/warm-up.ts';
+import { CLUSTER_SIZE, runInterleaved } from './scenario.ts';
 
 const INTERVAL_MS = 10;
 /** The paced writes take this many times `durationMs`. */

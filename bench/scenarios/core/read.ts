@@ -1,8 +1,8 @@
-import { BenchCluster } from '../../harness/bench-cluster.js';
-import type { MixedLoad } from '../../harness/peer-driver.js';
-import { measureRates, type Rates, toMetrics } from '../../harness/warm-up.js';
-import { loadAndMeasureMemory } from './catch-up.js';
-import { CLUSTER_SIZE, runInterleaved } from './scenario.js';
+import { BenchCluster } from '../../harness/bench-cluster.ts';
+import type { MixedLoad } from '../../harness/peer-driver.ts';
+import { measureRates, type Rates, toMetrics } from '../../harness/warm-up.ts';
+import { loadAndMeasureMemory } from './catch-up.ts';
+import { CLUSTER_SIZE, runInterleaved } from './scenario.ts';
 
 const CALLS_IN_FLIGHT = 64;
 /** The fraction of reads in each YCSB workload. Reads come first, before updates leave a backlog. */

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
-import { SYSTEM_NAMES } from '../../systems/system-names.js';
-import type { Variant } from '../../systems/bench-peer.js';
-import type { BenchClusterOptions } from '../../harness/bench-cluster.js';
+import { SYSTEM_NAMES } from '../../systems/system-names.ts';
+import type { Variant } from '../../systems/bench-peer.ts';
+import type { BenchClusterOptions } from '../../harness/bench-cluster.ts';
 
 /** The amount of work in one round. */
 export interface BenchSizes {

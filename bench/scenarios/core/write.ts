@@ -1,8 +1,8 @@
-import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.js';
-import type { ResourceUsage, WriteLoad } from '../../harness/peer-driver.js';
-import { CLUSTER_SIZE, type BenchMetrics, IN_FLIGHT, runInterleaved, type BenchSizes } from './scenario.js';
-import { toColdFigure, warmUp } from '../../harness/warm-up.js';
-import { sum } from '../../harness/stats.js';
+import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.ts';
+import type { ResourceUsage, WriteLoad } from '../../harness/peer-driver.ts';
+import { CLUSTER_SIZE, type BenchMetrics, IN_FLIGHT, runInterleaved, type BenchSizes } from './scenario.ts';
+import { toColdFigure, warmUp } from '../../harness/warm-up.ts';
+import { sum } from '../../harness/stats.ts';
 
 /** The time after which a slow system stops writing. Its rate counts the writes that it has made. */
 const MAX_WRITE_MS = 4000;

@@ -1,7 +1,7 @@
-import { formatSeries, summarize } from '../../harness/stats.js';
-import { formatBarChart } from '../../report/chart.js';
-import { formatAlignedTable } from '../../report/result-table.js';
-import type { Usage } from './process-usage.js';
+import { formatSeries, summarize } from '../../harness/stats.ts';
+import { formatBarChart } from '../../report/chart.ts';
+import { formatAlignedTable } from '../../report/result-table.ts';
+import type { Usage } from './process-usage.ts';
 
 /** The title of each figure. All but the last are means per process. */
 const TITLES = {

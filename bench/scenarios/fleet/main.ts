@@ -1,12 +1,12 @@
 import { writeFileSync } from 'node:fs';
 import { Command, InvalidArgumentError } from 'commander';
-import { parsePositive } from '../../../test/tools/parse-positive.js';
-import { findProgram } from '../../../test/tools/programs.js';
-import { BackgroundLoad, describeMachine } from '../../harness/machine-info.js';
-import { formatOrigin, writeRepositoryFiles, writeSection } from '../../report/pages.js';
-import { type FleetResult, formatFleetChart, formatFleetTable } from './figures.js';
-import { measureRumeur } from './rumeur.js';
-import { measureSerf, readSerfVersion } from './serf.js';
+import { parsePositive } from '../../../test/tools/parse-positive.ts';
+import { findProgram } from '../../../test/tools/programs.ts';
+import { BackgroundLoad, describeMachine } from '../../harness/machine-info.ts';
+import { formatOrigin, writeRepositoryFiles, writeSection } from '../../report/pages.ts';
+import { type FleetResult, formatFleetChart, formatFleetTable } from './figures.ts';
+import { measureRumeur } from './rumeur.ts';
+import { measureSerf, readSerfVersion } from './serf.ts';
 
 const DEFAULT_SIZES = [4, 40, 100];
 

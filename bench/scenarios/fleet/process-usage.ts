@@ -1,7 +1,7 @@
 /** Reads the resource usage of processes from Linux's /proc. All figures are means per process. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { sum } from '../../harness/stats.js';
+import { sum } from '../../harness/stats.ts';
 
 const NANOS_PER_MS = 1e6;
 const KIB_PER_MIB = 1024;

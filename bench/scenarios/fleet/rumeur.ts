@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { getOrCreate } from '../../../src/model/base/collections.js';
-import { eventually } from '../../../test/tools/eventually.js';
-import { type FleetPeer, PeerFleet } from '../../../test/tools/peer-fleet.js';
-import { median, sum } from '../../harness/stats.js';
-import { type FleetFigures, toIdleFigures } from './figures.js';
-import { measureIdle, measureUsage, readCpuMs, readResidentMiB } from './process-usage.js';
+import { getOrCreate } from '../../../src/model/base/collections.ts';
+import { eventually } from '../../../test/tools/eventually.ts';
+import { type FleetPeer, PeerFleet } from '../../../test/tools/peer-fleet.ts';
+import { median, sum } from '../../harness/stats.ts';
+import { type FleetFigures, toIdleFigures } from './figures.ts';
+import { measureIdle, measureUsage, readCpuMs, readResidentMiB } from './process-usage.ts';
 
 /** V8 collects garbage for about 30 s after a start, so the last two windows are free of that work. */
 const IDLE_WINDOWS = 5;

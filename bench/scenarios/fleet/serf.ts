@@ -1,11 +1,11 @@
 import { execFile, execFileSync } from 'node:child_process';
 import { promisify } from 'node:util';
-import { eventually } from '../../../test/tools/eventually.js';
-import { SEED_COUNT } from '../../../test/tools/peer-fleet.js';
-import { findFreePorts } from '../../../test/tools/ports.js';
-import { ServerProcess } from '../../systems/servers/server-process.js';
-import { type FleetFigures, toIdleFigures } from './figures.js';
-import { measureIdle, readCpuMs, readResidentMiB } from './process-usage.js';
+import { eventually } from '../../../test/tools/eventually.ts';
+import { SEED_COUNT } from '../../../test/tools/peer-fleet.ts';
+import { findFreePorts } from '../../../test/tools/ports.ts';
+import { ServerProcess } from '../../systems/servers/server-process.ts';
+import { type FleetFigures, toIdleFigures } from './figures.ts';
+import { measureIdle, readCpuMs, readResidentMiB } from './process-usage.ts';
 
 /** The gossip about the joins ends within the first two windows. */
 const IDLE_WINDOWS = 3;

@@ -1,11 +1,11 @@
-import { runBackground } from '../../../simulator/experiment/background-traffic.js';
-import type { BroadcastMode } from '../../../simulator/experiment/cluster-setup.js';
-import { buildLossRates } from '../../../simulator/experiment/cluster-setup.js';
-import { TREE_WARM_UP_WRITES } from '../../../simulator/experiment/measurement-window.js';
-import { runSteady, type SteadyOptions } from '../../../simulator/experiment/steady-state.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
-import { sum } from '../../harness/stats.js';
-import type { RunMetrics, Metric, ExperimentRow, ExperimentRun, ExperimentTable } from './markdown-table.js';
+import { runBackground } from '../../../simulator/experiment/background-traffic.ts';
+import type { BroadcastMode } from '../../../simulator/experiment/cluster-setup.ts';
+import { buildLossRates } from '../../../simulator/experiment/cluster-setup.ts';
+import { TREE_WARM_UP_WRITES } from '../../../simulator/experiment/measurement-window.ts';
+import { runSteady, type SteadyOptions } from '../../../simulator/experiment/steady-state.ts';
+import type { PeerMessage } from '../../../src/protocol/messages.ts';
+import { sum } from '../../harness/stats.ts';
+import type { RunMetrics, Metric, ExperimentRow, ExperimentRun, ExperimentTable } from './markdown-table.ts';
 
 const BOTH: Readonly<Record<string, BroadcastMode>> = {
   trees: { kind: 'tree' },

@@ -1,14 +1,14 @@
-import { describeMachine } from '../../harness/machine-info.js';
-import { writeSection } from '../../report/pages.js';
-import { type GossipBenchOptions, HELP, parseGossipOptions } from './options.js';
-import { RunProgress } from './progress.js';
+import { describeMachine } from '../../harness/machine-info.ts';
+import { writeSection } from '../../report/pages.ts';
+import { type GossipBenchOptions, HELP, parseGossipOptions } from './options.ts';
+import { RunProgress } from './progress.ts';
 import {
   formatMarkdownTable,
   type RowResults,
   type ExperimentRow,
   type ExperimentTable,
-} from './markdown-table.js';
-import { buildExperiments } from './experiments.js';
+} from './markdown-table.ts';
+import { buildExperiments } from './experiments.ts';
 
 /** @returns the exit code */
 export function main(argv: readonly string[]): number {

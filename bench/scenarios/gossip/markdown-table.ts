@@ -1,4 +1,4 @@
-import type { BroadcastMode } from '../../../simulator/experiment/cluster-setup.js';
+import type { BroadcastMode } from '../../../simulator/experiment/cluster-setup.ts';
 
 /** The results of one run, by metric name. `null` means that the measured event never happened. */
 export type RunMetrics = Readonly<Record<string, number | null>>;

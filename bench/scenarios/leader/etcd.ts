@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { eventually } from '../../../test/tools/eventually.js';
-import { findFreePorts } from '../../../test/tools/ports.js';
-import { ServerProcess } from '../../systems/servers/server-process.js';
-import { encodeField } from '../../systems/protobuf.js';
-import { type SystemUnderTest, type LeaderConnection, VOTERS } from './system-under-test.js';
-import { GrpcClient } from '../../systems/grpc-client.js';
+import { eventually } from '../../../test/tools/eventually.ts';
+import { findFreePorts } from '../../../test/tools/ports.ts';
+import { ServerProcess } from '../../systems/servers/server-process.ts';
+import { encodeField } from '../../systems/protobuf.ts';
+import { type SystemUnderTest, type LeaderConnection, VOTERS } from './system-under-test.ts';
+import { GrpcClient } from '../../systems/grpc-client.ts';
 
 /** Field numbers from etcd's rpc.proto. */
 const KEY_FIELD = 1;

@@ -1,6 +1,6 @@
-import { buildKey, buildValue } from '../../harness/test-data.js';
-import { measureRates, type Rates } from '../../harness/warm-up.js';
-import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
+import { buildKey, buildValue } from '../../harness/test-data.ts';
+import { measureRates, type Rates } from '../../harness/warm-up.ts';
+import type { SystemUnderTest, LeaderConnection } from './system-under-test.ts';
 
 const KEYS = 10_000;
 const ROWS = Array.from(

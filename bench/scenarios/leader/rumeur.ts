@@ -2,16 +2,16 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
-import { eventually } from '../../../test/tools/eventually.js';
-import { Cluster, type TestPeer } from '../../../test/tools/test-peer.js';
-import { findFreePorts } from '../../../test/tools/ports.js';
+import { eventually } from '../../../test/tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../../test/tools/test-peer.ts';
+import { findFreePorts } from '../../../test/tools/ports.ts';
 import {
   type SystemUnderTest,
   coalesceWrites,
   type LeaderConnection,
   type PendingCall,
   VOTERS,
-} from './system-under-test.js';
+} from './system-under-test.ts';
 
 /** Socket.IO packet prefixes. */
 const PING = '2';

@@ -2,10 +2,10 @@ import { join } from 'node:path';
 import { jetstream } from '@nats-io/jetstream';
 import { Kvm } from '@nats-io/kv';
 import { connect } from '@nats-io/transport-node';
-import { eventually } from '../../../test/tools/eventually.js';
-import { findFreePorts } from '../../../test/tools/ports.js';
-import { NATS_BUCKET } from '../nats-peer.js';
-import { ServerProcess, type ServerGroup } from './server-process.js';
+import { eventually } from '../../../test/tools/eventually.ts';
+import { findFreePorts } from '../../../test/tools/ports.ts';
+import { NATS_BUCKET } from '../nats-peer.ts';
+import { ServerProcess, type ServerGroup } from './server-process.ts';
 
 const SERVERS = 3;
 const PORTS_PER_SERVER = 3;

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { eventually } from '../../../test/tools/eventually.js';
-import { findFreePorts } from '../../../test/tools/ports.js';
-import { ServerProcess, type ServerGroup } from './server-process.js';
+import { eventually } from '../../../test/tools/eventually.ts';
+import { findFreePorts } from '../../../test/tools/ports.ts';
+import { ServerProcess, type ServerGroup } from './server-process.ts';
 
 const SETTINGS = {
   bind: '127.0.0.1',

@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { findProgram } from '../../../test/tools/programs.js';
-import { startEtcd } from '../../scenarios/leader/etcd.js';
-import type { Rival, Variant } from '../bench-peer.js';
-import { createRedisGroup } from './redis.js';
-import type { ServerGroup } from './server-process.js';
+import { findProgram } from '../../../test/tools/programs.ts';
+import { startEtcd } from '../../scenarios/leader/etcd.ts';
+import type { Rival, Variant } from '../bench-peer.ts';
+import { createRedisGroup } from './redis.ts';
+import type { ServerGroup } from './server-process.ts';
 
 interface RivalServer {
   readonly program: string;
@@ -22,7 +22,7 @@ export const RIVALS: Readonly<Record<Rival, RivalServer>> = {
   nats: {
     program: 'nats-server',
     debianPackage: 'nats-server',
-    start: async (program, folder) => (await import('./nats.js')).startNatsGroup(program, folder),
+    start: async (program, folder) => (await import('./nats.ts')).startNatsGroup(program, folder),
   },
   etcd: { program: 'etcd', debianPackage: 'etcd-server', start: startEtcdGroup },
 };

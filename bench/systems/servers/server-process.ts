@@ -1,5 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process';
-import type { ServerAddress } from '../bench-peer.js';
+import type { ServerAddress } from '../bench-peer.ts';
 
 /** The servers of one rival. Position 0 is the primary or the leader. */
 export interface ServerGroup {

@@ -1,13 +1,13 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { NodeSummary, DemoTopology, DemoLink } from '../../../src/contract/schemas/diagnostics.js';
-import type { Fault } from '../../../src/contract/demo-fault.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import type { TracedWrite } from '../../../src/protocol/messages.js';
-import type { DemoCluster } from '../demo-cluster.js';
-import { type ControllerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
-import { isSameLink, type LinkEnds, type PlaygroundPlan, LEADER_BUCKET } from './topology.js';
-import { ManagedPeer } from './managed-peer.js';
-import type { LinkDelays } from './link-faults.js';
+import type { NodeSummary, DemoTopology, DemoLink } from '../../../src/contract/schemas/diagnostics.ts';
+import type { Fault } from '../../../src/contract/demo-fault.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import type { TracedWrite } from '../../../src/protocol/messages.ts';
+import type { DemoCluster } from '../demo-cluster.ts';
+import { type ControllerCalls, START_TIMEOUT_MS } from './ipc-channel.ts';
+import { isSameLink, type LinkEnds, type PlaygroundPlan, LEADER_BUCKET } from './topology.ts';
+import { ManagedPeer } from './managed-peer.ts';
+import type { LinkDelays } from './link-faults.ts';
 
 /**
  * If a peer receives a request to stop itself, it gets this much time to send the response before it is

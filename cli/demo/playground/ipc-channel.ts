@@ -1,9 +1,9 @@
 import type { EventEmitter } from 'node:events';
-import { type ErrorBody, RumeurError, toRumeurError } from '../../../src/model/base/errors.js';
-import type { FaultInjector } from '../../../src/services/diagnostics/fault-injector.js';
-import type { ConfigInput } from '../../../src/config/config.js';
-import type { TracedWrite } from '../../../src/protocol/messages.js';
-import type { LinkDelays } from './link-faults.js';
+import { type ErrorBody, RumeurError, toRumeurError } from '../../../src/model/base/errors.ts';
+import type { FaultInjector } from '../../../src/services/diagnostics/fault-injector.ts';
+import type { ConfigInput } from '../../../src/config/config.ts';
+import type { TracedWrite } from '../../../src/protocol/messages.ts';
+import type { LinkDelays } from './link-faults.ts';
 
 /** The start-up timeout. It is long enough to start twelve peers at once on a small machine. */
 export const START_TIMEOUT_MS = 60_000;

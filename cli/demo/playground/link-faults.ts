@@ -1,6 +1,6 @@
-import { isSameAddress } from '../../../src/model/base/address-checks.js';
-import type { LinkId } from '../../../src/model/base/ids.js';
-import type { TransportFactory, Transport, TransportEvents } from '../../../src/net/transport.js';
+import { isSameAddress } from '../../../src/model/base/address-checks.ts';
+import type { LinkId } from '../../../src/model/base/ids.ts';
+import type { TransportFactory, Transport, TransportEvents } from '../../../src/net/transport.ts';
 
 /** Maps the URL of each demo peer that a peer can reach to the delay of that link, in milliseconds. */
 export type LinkDelays = Readonly<Record<string, number>>;

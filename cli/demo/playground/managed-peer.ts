@@ -1,13 +1,13 @@
 import type { ChildProcess } from 'node:child_process';
-import type { DemoPeer } from '../../../src/contract/schemas/diagnostics.js';
-import { toRumeurError } from '../../../src/model/base/errors.js';
-import type { TracedWrite } from '../../../src/protocol/messages.js';
-import { printDiagnostic } from '../../output.js';
-import type { DemoCluster } from '../demo-cluster.js';
-import { formatLogLine, type DemoProcess } from '../demo-process.js';
-import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
-import type { PeerPlan } from './topology.js';
-import type { LinkDelays } from './link-faults.js';
+import type { DemoPeer } from '../../../src/contract/schemas/diagnostics.ts';
+import { toRumeurError } from '../../../src/model/base/errors.ts';
+import type { TracedWrite } from '../../../src/protocol/messages.ts';
+import { printDiagnostic } from '../../output.ts';
+import type { DemoCluster } from '../demo-cluster.ts';
+import { formatLogLine, type DemoProcess } from '../demo-process.ts';
+import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.ts';
+import type { PeerPlan } from './topology.ts';
+import type { LinkDelays } from './link-faults.ts';
 
 const CALL_TIMEOUT_MS = 1000;
 

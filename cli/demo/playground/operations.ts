@@ -4,10 +4,10 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openConnection } from '../../connection.js';
-import type { DemoCluster } from '../demo-cluster.js';
-import { START_TIMEOUT_MS } from './ipc-channel.js';
-import type { PeerPlan, PlaygroundPlan } from './topology.js';
+import { openConnection } from '../../connection.ts';
+import type { DemoCluster } from '../demo-cluster.ts';
+import { START_TIMEOUT_MS } from './ipc-channel.ts';
+import type { PeerPlan, PlaygroundPlan } from './topology.ts';
 
 const BUCKET = 'events';
 const SHARDS = 6;

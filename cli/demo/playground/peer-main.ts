@@ -1,10 +1,10 @@
 // Entry point of a playground peer: a normal peer whose links the controller can cut and delay.
-import { PeerNode } from '../../../src/node/peer-node.js';
-import { parseConfig } from '../../../src/config/config.js';
-import { exitDespiteHungDisk } from '../../exit.js';
-import { waitForShutdown } from '../../shutdown.js';
-import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
-import { LinkFaults } from './link-faults.js';
+import { PeerNode } from '../../../src/node/peer-node.ts';
+import { parseConfig } from '../../../src/config/config.ts';
+import { exitDespiteHungDisk } from '../../exit.ts';
+import { waitForShutdown } from '../../shutdown.ts';
+import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.ts';
+import { LinkFaults } from './link-faults.ts';
 
 exitDespiteHungDisk();
 

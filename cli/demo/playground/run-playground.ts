@@ -1,12 +1,12 @@
-import { configFromEnv } from '../../../src/config/load-config.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { pc } from '../../format/colors.js';
-import { print } from '../../output.js';
-import { PROGRAM_NAME } from '../../program-name.js';
-import type { DemoCluster } from '../demo-cluster.js';
-import { PlaygroundController } from './controller.js';
-import { addOperations, writeEvents } from './operations.js';
-import { buildPlan } from './topology.js';
+import { configFromEnv } from '../../../src/config/load-config.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { pc } from '../../format/colors.ts';
+import { print } from '../../output.ts';
+import { PROGRAM_NAME } from '../../program-name.ts';
+import type { DemoCluster } from '../demo-cluster.ts';
+import { PlaygroundController } from './controller.ts';
+import { addOperations, writeEvents } from './operations.ts';
+import { buildPlan } from './topology.ts';
 
 export interface PlaygroundOptions {
   readonly ports: readonly number[];

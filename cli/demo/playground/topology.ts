@@ -1,7 +1,7 @@
 import { join } from 'node:path';
-import type { DemoPeer, DemoLink } from '../../../src/contract/schemas/diagnostics.js';
-import type { ConfigInput } from '../../../src/config/config.js';
-import { DEMO_CLUSTER } from '../../../src/model/base/demo-cluster.js';
+import type { DemoPeer, DemoLink } from '../../../src/contract/schemas/diagnostics.ts';
+import type { ConfigInput } from '../../../src/config/config.ts';
+import { DEMO_CLUSTER } from '../../../src/model/base/demo-cluster.ts';
 
 /** The name of the playground's leader bucket. */
 export const LEADER_BUCKET = 'seats';

@@ -1,7 +1,7 @@
 import { MultiBar, type SingleBar } from 'cli-progress';
-import { formatNumber } from '../../../src/reporting/format.js';
-import { pc } from '../../format/colors.js';
-import { writeOutput } from '../../output.js';
+import { formatNumber } from '../../../src/reporting/format.ts';
+import { pc } from '../../format/colors.ts';
+import { writeOutput } from '../../output.ts';
 
 const FORMAT = '{name} {bar} {percentage}%  {keys} keys  {note}';
 /** Interval between progress lines when stderr is not a terminal. */

@@ -1,20 +1,20 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { formatNumber } from '../../../src/reporting/format.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { openConnection } from '../../connection.js';
-import { pc } from '../../format/colors.js';
-import { BulkLoader } from '../../bulk-load/bulk-loader.js';
-import { createImportPipeline, ImportWriter } from '../../import-export/import-writer.js';
-import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
-import { formatError } from '../../output.js';
-import { FORCED_EXIT_CODE } from '../../shutdown.js';
-import type { DemoCluster } from '../demo-cluster.js';
-import type { DemoProcess } from '../demo-process.js';
-import { type DataSet, loadCities } from './load-cities.js';
-import { ProgressDisplay } from './progress-display.js';
-import { type ConnectedPeer, SyncMonitor } from './sync-monitor.js';
+import { formatNumber } from '../../../src/reporting/format.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { openConnection } from '../../connection.ts';
+import { pc } from '../../format/colors.ts';
+import { BulkLoader } from '../../bulk-load/bulk-loader.ts';
+import { createImportPipeline, ImportWriter } from '../../import-export/import-writer.ts';
+import { DEFAULT_BUCKET } from '../../../src/model/base/ids.ts';
+import { formatError } from '../../output.ts';
+import { FORCED_EXIT_CODE } from '../../shutdown.ts';
+import type { DemoCluster } from '../demo-cluster.ts';
+import type { DemoProcess } from '../demo-process.ts';
+import { type DataSet, loadCities } from './load-cities.ts';
+import { ProgressDisplay } from './progress-display.ts';
+import { type ConnectedPeer, SyncMonitor } from './sync-monitor.ts';
 
 /** For each peer, the indexes of the seed peers that it dials at start-up. No peer uses peer4 as a seed. */
 const SEEDS = [[1, 2], [0, 2], [0, 1], [1]];

@@ -1,10 +1,10 @@
-import { formatNumber } from '../../../src/reporting/format.js';
-import type { Status } from '../../../src/contract/schemas/status.js';
-import type { Connection } from '../../../src/client/connection.js';
-import { formatTable } from '../../format/table.js';
-import type { DemoCluster } from '../demo-cluster.js';
-import type { DemoProcess } from '../demo-process.js';
-import type { ProgressDisplay } from './progress-display.js';
+import { formatNumber } from '../../../src/reporting/format.ts';
+import type { Status } from '../../../src/contract/schemas/status.ts';
+import type { Connection } from '../../../src/client/connection.ts';
+import { formatTable } from '../../format/table.ts';
+import type { DemoCluster } from '../demo-cluster.ts';
+import type { DemoProcess } from '../demo-process.ts';
+import type { ProgressDisplay } from './progress-display.ts';
 
 const REPORT_HEAD = ['peer', 'keys', 'state hash', 'in sync after', 'pulled', 'pushed', 'role'];
 

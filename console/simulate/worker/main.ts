@@ -1,6 +1,6 @@
-import './no-eval.js';
-import { compareBroadcasts, type BroadcastComparison } from '../../../simulator/flood-vs-tree/compare.js';
-import type { BroadcastScenario } from '../../../simulator/flood-vs-tree/scenario.js';
+import './no-eval.ts';
+import { compareBroadcasts, type BroadcastComparison } from '../../../simulator/flood-vs-tree/compare.ts';
+import type { BroadcastScenario } from '../../../simulator/flood-vs-tree/scenario.ts';
 
 /**
  * A message from the worker to the page: a progress value from 0 to 1, or the final result. Exceptions reach

@@ -7,7 +7,7 @@ import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
-import { RumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.ts';
 
 /** The format version that this build writes, and the highest that it reads. */
 export const BACKUP_FORMAT = 1;

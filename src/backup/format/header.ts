@@ -1,13 +1,13 @@
 /* The first block of a backup, which describes its origin and its buckets as JSON. */
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
-import { type BucketName, isId, isSystemBucket, type WriterId } from '../../model/base/ids.js';
-import { type Intervals, isIntervals } from '../../model/base/intervals.js';
+import { type BucketName, isId, isSystemBucket, type WriterId } from '../../model/base/ids.ts';
+import { type Intervals, isIntervals } from '../../model/base/intervals.ts';
 import {
   type BucketDefinition,
   type CatalogStatement,
   catalogStatement,
-} from '../../model/placement/statements.js';
+} from '../../model/placement/statements.ts';
 import {
   CONFIG_ID,
   isStoredName,
@@ -15,13 +15,13 @@ import {
   parseStoredName,
   toQualifiedName,
   toUserName,
-} from '../../model/placement/stored-names.js';
-import { POLICIES, type PolicyName } from '../../model/policies/policy.js';
-import { parseAs } from '../../model/security/trust-statement-schemas.js';
-import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_BUCKETS } from '../../protocol/limits.js';
-import { createInvalidError } from './blocks.js';
+} from '../../model/placement/stored-names.ts';
+import { POLICIES, type PolicyName } from '../../model/policies/policy.ts';
+import { parseAs } from '../../model/security/trust-statement-schemas.ts';
+import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { MAX_BUCKETS } from '../../protocol/limits.ts';
+import { createInvalidError } from './blocks.ts';
 
 /** A section with JSON: `self` is the peer's fingerprint, and `records` has the lines of its trust store. */
 export const TRUST_SECTION = 'trust';

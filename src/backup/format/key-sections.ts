@@ -2,8 +2,8 @@
  * The sections that `backup create --with-keys` adds. The trust records let a rebuilt peer accept the old
  * client tokens. The private key admits the rebuilt peer, so that the cluster fingerprint stays valid.
  */
-import { BLOCK_KINDS, type BackupBlock, decodeBlocks, encodeBlocks } from './blocks.js';
-import { decodeHeader, encodeHeader, PRIVATE_KEY_SECTION, TRUST_SECTION } from './header.js';
+import { BLOCK_KINDS, type BackupBlock, decodeBlocks, encodeBlocks } from './blocks.ts';
+import { decodeHeader, encodeHeader, PRIVATE_KEY_SECTION, TRUST_SECTION } from './header.ts';
 
 /** Yields a copy of a backup. It adds the private key only if the key belongs to the backup's peer. */
 export function addPrivateKey(

@@ -3,25 +3,25 @@
  * caller that writes the data must run `verifyBackup` first.
  */
 import { isUtf8 } from 'node:buffer';
-import { isCompactJson } from '../../contract/compact-json.js';
-import { isJson } from '../../model/base/is-json.js';
-import { BINARY_MARK } from '../../model/base/stored-value.js';
-import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { type Cell, getCellKey, isPermanent } from '../../model/cell.js';
-import { isTombstoneChecksum } from '../../model/entry-checksum.js';
-import { compareEntries, type Entry } from '../../model/entry.js';
-import type { PolicyName } from '../../model/policies/policy.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
-import { hashWrite, SetHash } from '../../model/state-hash.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import { FRAME_LENGTH_OFFSET, malformed, readHeaderSize } from '../../protocol/frame/layout.js';
-import { validateFrame } from '../../protocol/frame/validate.js';
-import { Frame } from '../../protocol/frame/frame.js';
-import { MAX_MESSAGE_BYTES, MAX_OPERATIONS } from '../../protocol/limits.js';
-import { type BackupBlock, BLOCK_KINDS, createInvalidError, decodeBlocks } from './blocks.js';
-import { type BackupBucket, type BackupHeader, decodeHeader, getDisplayName } from './header.js';
+import { isCompactJson } from '../../contract/compact-json.ts';
+import { isJson } from '../../model/base/is-json.ts';
+import { BINARY_MARK } from '../../model/base/stored-value.ts';
+import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { type Cell, getCellKey, isPermanent } from '../../model/cell.ts';
+import { isTombstoneChecksum } from '../../model/entry-checksum.ts';
+import { compareEntries, type Entry } from '../../model/entry.ts';
+import type { PolicyName } from '../../model/policies/policy.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
+import { hashWrite, SetHash } from '../../model/state-hash.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import { FRAME_LENGTH_OFFSET, malformed, readHeaderSize } from '../../protocol/frame/layout.ts';
+import { validateFrame } from '../../protocol/frame/validate.ts';
+import { Frame } from '../../protocol/frame/frame.ts';
+import { MAX_MESSAGE_BYTES, MAX_OPERATIONS } from '../../protocol/limits.ts';
+import { type BackupBlock, BLOCK_KINDS, createInvalidError, decodeBlocks } from './blocks.ts';
+import { type BackupBucket, type BackupHeader, decodeHeader, getDisplayName } from './header.ts';
 
 /** The maximum number of entries in a block. It limits the memory that decoding allocates. */
 const MAX_BLOCK_ENTRIES = 2 * MAX_OPERATIONS;

@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Entry } from '../../model/entry.js';
-import { buildFrames } from '../../protocol/frame/frame-builder.js';
-import { type BackupBlock, BLOCK_KINDS, encodeBlocks } from './blocks.js';
-import { type BackupHeader, encodeHeader } from './header.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Entry } from '../../model/entry.ts';
+import { buildFrames } from '../../protocol/frame/frame-builder.ts';
+import { type BackupBlock, BLOCK_KINDS, encodeBlocks } from './blocks.ts';
+import { type BackupHeader, encodeHeader } from './header.ts';
 
 /** Entries of one bucket. All entries of a key must be in the same group. */
 export interface EntryGroup {

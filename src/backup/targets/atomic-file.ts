@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { waitAtMost } from '../../contract/abort.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { isDiskFullError } from '../../storage/disk-errors.js';
-import { flushDirectory, flushFile, ignoreUndeletable } from '../../storage/optional-file-features.js';
-import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
+import { waitAtMost } from '../../contract/abort.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { isDiskFullError } from '../../storage/disk-errors.ts';
+import { flushDirectory, flushFile, ignoreUndeletable } from '../../storage/optional-file-features.ts';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
 /** Matches `.<final name>.<random suffix>.tmp`. */
 const TEMPORARY_NAME = /^\.(.+)\.[0-9a-f]{8}\.tmp$/;

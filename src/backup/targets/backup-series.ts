@@ -1,10 +1,10 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { type BackupHeader, listOmitted } from '../format/header.js';
-import { readHeader, verifyBackup } from '../format/read-backup.js';
-import { createBackupName, isFromFuture, parseBackupName } from './backup-name.js';
-import { listTarget } from './locations.js';
-import type { Target } from './target.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { type BackupHeader, listOmitted } from '../format/header.ts';
+import { readHeader, verifyBackup } from '../format/read-backup.ts';
+import { createBackupName, isFromFuture, parseBackupName } from './backup-name.ts';
+import { listTarget } from './locations.ts';
+import type { Target } from './target.ts';
 
 /** The age at which an unfinished backup from outside the series is assumed to be abandoned. */
 const ABANDONED_AFTER_MS = 24 * 3_600_000;

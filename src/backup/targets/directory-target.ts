@@ -1,12 +1,12 @@
 import { createReadStream } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { getErrorCode } from '../../storage/disk-errors.js';
-import { flushDirectory } from '../../storage/optional-file-features.js';
-import { AtomicFile, fileError, parseTemporaryName } from './atomic-file.js';
-import { BACKUP_EXTENSION } from './backup-name.js';
-import type { Target } from './target.js';
-import { PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
+import { getErrorCode } from '../../storage/disk-errors.ts';
+import { flushDirectory } from '../../storage/optional-file-features.ts';
+import { AtomicFile, fileError, parseTemporaryName } from './atomic-file.ts';
+import { BACKUP_EXTENSION } from './backup-name.ts';
+import type { Target } from './target.ts';
+import { PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.ts';
 
 /** Stores files in a local directory, which the first write creates. */
 export class DirectoryTarget implements Target {

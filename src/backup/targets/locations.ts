@@ -7,7 +7,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
 import {
   BACKUP_EXTENSION,
   type BackupName,
@@ -15,11 +15,11 @@ import {
   createBackupName,
   isFromFuture,
   parseBackupName,
-} from './backup-name.js';
-import { DirectoryTarget } from './directory-target.js';
-import type { StoredFile, Target } from './target.js';
-import { endsWithSeparator } from './atomic-file.js';
-import { isUrl } from '../../model/base/address-checks.js';
+} from './backup-name.ts';
+import { DirectoryTarget } from './directory-target.ts';
+import type { StoredFile, Target } from './target.ts';
+import { endsWithSeparator } from './atomic-file.ts';
+import { isUrl } from '../../model/base/address-checks.ts';
 
 export interface Destination {
   /**
@@ -53,7 +53,7 @@ interface ListedBackup extends BackupName, StoredFile {
  */
 export async function openTarget(location: string, signal?: AbortSignal): Promise<Target> {
   if (isS3(location)) {
-    const { S3Target } = await import('./s3-target.js');
+    const { S3Target } = await import('./s3-target.ts');
     return S3Target.open(location, { signal });
   }
   if (!isUrl(location)) return new DirectoryTarget(location);

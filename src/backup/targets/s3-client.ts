@@ -1,10 +1,10 @@
 /** Loads and configures the AWS SDK, which finds the credentials, signs the requests and retries them. */
 import { Readable } from 'node:stream';
 import type { S3, S3ClientConfig } from '@aws-sdk/client-s3';
-import { getAddressTimeout } from '../../contract/host-lookup.js';
-import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
+import { getAddressTimeout } from '../../contract/host-lookup.ts';
+import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
 
 const DEFAULT_TIMEOUT_MS = 60_000;
 /** AWS redirects a request for this region to the bucket's region, and most other services accept it. */

@@ -1,4 +1,4 @@
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';
 
 /** Limits text that the server chose. */
 const MAX_CODE_LENGTH = 64;

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { CompletedPart, S3 } from '@aws-sdk/client-s3';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { createS3Client } from './s3-client.js';
-import { isRefusal, NOT_S3_HINT, toCredentialsError, toS3Error } from './s3-errors.js';
-import type { StoredFile, Target } from './target.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { createS3Client } from './s3-client.ts';
+import { isRefusal, NOT_S3_HINT, toCredentialsError, toS3Error } from './s3-errors.ts';
+import type { StoredFile, Target } from './target.ts';
 
 /** The smallest part that S3 accepts. An upload has at most 10,000 parts, which is 48 GiB. */
 export const PART_BYTES = 5 * 2 ** 20;

@@ -1,7 +1,7 @@
-import type { Invoker } from '../../contract/invoker.js';
-import { CallGuard } from '../call-guard.js';
-import { Lifetime } from '../lifetime.js';
-import { type CacheSettings, CachingInvoker } from './caching-invoker.js';
+import type { Invoker } from '../../contract/invoker.ts';
+import { CallGuard } from '../call-guard.ts';
+import { Lifetime } from '../lifetime.ts';
+import { type CacheSettings, CachingInvoker } from './caching-invoker.ts';
 
 /** Returns `base` for a client without a cache. @throws the errors of `CachingInvoker.open` */
 export async function addCache(base: Invoker, settings: CacheSettings): Promise<Invoker> {

@@ -1,9 +1,9 @@
-import { checkKeyPart, checkString, checkOptionNames } from '../../contract/key-value-validation.js';
-import type { CacheRule } from '../../contract/types/cache.js';
-import { invalidArgument } from '../../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { isRecord } from '../../model/base/is-json.js';
-import { parseMaxBytes } from '../entry-size.js';
+import { checkKeyPart, checkString, checkOptionNames } from '../../contract/key-value-validation.ts';
+import type { CacheRule } from '../../contract/types/cache.ts';
+import { invalidArgument } from '../../model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import { isRecord } from '../../model/base/is-json.ts';
+import { parseMaxBytes } from '../entry-size.ts';
 
 const EXAMPLE = "example: cache: [{ prefix: 'page:' }]";
 

@@ -8,26 +8,26 @@
  *    therefore reads its own writes, and no read returns an older value than an earlier read did. A scan
  *    invalidates only the keys that it returns.
  */
-import { waitAtMost } from '../../contract/abort.js';
-import { type FeedFollower, followFeed, isTemporaryFailure } from '../../contract/follow-feed.js';
-import type { CallContext, Invoker, StreamSource } from '../../contract/invoker.js';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
-import type { Reply } from '../../contract/operation.js';
+import { waitAtMost } from '../../contract/abort.ts';
+import { type FeedFollower, followFeed, isTemporaryFailure } from '../../contract/follow-feed.ts';
+import type { CallContext, Invoker, StreamSource } from '../../contract/invoker.ts';
+import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import type { Reply } from '../../contract/operation.ts';
 import type {
   ArgsOf,
   ItemOf,
   OperationName,
   ReplyOf,
   StreamName,
-} from '../../contract/operations/operation-map.js';
-import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation-table.js';
-import type { CacheStats } from '../../contract/types/cache.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { isRecord } from '../../model/base/is-json.js';
-import type { CallGuard } from '../call-guard.js';
-import { getBucketOption, getTextOption, listCallKeys } from '../flow/call-keys.js';
-import type { ParsedCacheRule } from './cache-rules.js';
-import { type CachedRow, PrefixCache } from './prefix-cache.js';
+} from '../../contract/operations/operation-map.ts';
+import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
+import type { CacheStats } from '../../contract/types/cache.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { isRecord } from '../../model/base/is-json.ts';
+import type { CallGuard } from '../call-guard.ts';
+import { getBucketOption, getTextOption, listCallKeys } from '../flow/call-keys.ts';
+import type { ParsedCacheRule } from './cache-rules.ts';
+import { type CachedRow, PrefixCache } from './prefix-cache.ts';
 
 const NOT_FOUND = { found: false, value: null };
 

@@ -4,12 +4,12 @@
  * A read reserves its key before it is sent, and an invalidation cancels the reservation. A late reply therefore
  * cannot overwrite an invalidation. Hazelcast's near cache and Memcached's leases work in the same way.
  */
-import type { CacheStats } from '../../contract/types/cache.js';
-import type { KeyValue } from '../../contract/types/options.js';
-import { SortedKeys } from '../../model/base/sorted-keys.js';
-import { measureEntry } from '../entry-size.js';
-import type { ParsedCacheRule } from './cache-rules.js';
-import { RecencyMap } from './recency-map.js';
+import type { CacheStats } from '../../contract/types/cache.ts';
+import type { KeyValue } from '../../contract/types/options.ts';
+import { SortedKeys } from '../../model/base/sorted-keys.ts';
+import { measureEntry } from '../entry-size.ts';
+import type { ParsedCacheRule } from './cache-rules.ts';
+import { RecencyMap } from './recency-map.ts';
 
 /** This bounds the effect of any failure that the feed does not report, such as a frozen peer. */
 export const MAX_CACHE_AGE_MS = 60_000;

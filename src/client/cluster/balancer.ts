@@ -1,5 +1,5 @@
 /** Chooses one endpoint among those that may serve a call. This module has no I/O, timers or clock. */
-import type { BalanceRule } from './options.js';
+import type { BalanceRule } from './options.ts';
 
 /** Endpoints that are at most this much slower than the fastest one count as equally fast. */
 const LATENCY_WINDOW_MS = 15;

@@ -1,9 +1,9 @@
 /** Describes where a call may go and what it must wait for. This module has no I/O, timers or clock. */
-import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.js';
-import type { OperationName } from '../../contract/operations/operation-map.js';
-import { getTextOption, listCallKeys, listReadOnlyKeys } from '../flow/call-keys.js';
-import type { KeyAccess } from '../flow/call-order.js';
-import { isRecord } from '../../model/base/is-json.js';
+import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.ts';
+import type { OperationName } from '../../contract/operations/operation-map.ts';
+import { getTextOption, listCallKeys, listReadOnlyKeys } from '../flow/call-keys.ts';
+import type { KeyAccess } from '../flow/call-order.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 export interface CallRoute {
   readonly name: OperationName;

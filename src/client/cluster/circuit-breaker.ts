@@ -1,7 +1,7 @@
 /** The circuit breaker of one endpoint (Nygard, "Release It!", 2007). Times are values of `performance.now()`. */
-import { addJitter } from '../../contract/retry.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
-import { MAX_FAILURES } from '../client-limits.js';
+import { addJitter } from '../../contract/retry.ts';
+import { getBackoffMs } from '../../model/base/backoff.ts';
+import { MAX_FAILURES } from '../client-limits.ts';
 
 /** How long an open circuit waits before each probe. */
 const HALF_OPEN_BACKOFF = { firstMs: 500, maxMs: 2_000 };

@@ -4,22 +4,22 @@
  * The pool calls `tick` at a fixed interval. The endpoint then dials or probes as far as its circuit allows.
  * Call `send` and `openStream` only while `isUp` is true.
  */
-import { type LibraryLimits, PROBE_EVENT, STOPPING_EVENT } from '../../contract/client-handshake.js';
-import type { PeerReport } from '../../contract/types/peer-report.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { Connection } from '../connection.js';
-import { createLostError } from '../connection-errors.js';
-import { RemoteStreams, type StreamReceiver } from '../remote-streams.js';
-import type { PlainSession, RemoteRequest } from '../sessions/plain-session.js';
-import { averageRtt, type BalancedEndpoint } from './balancer.js';
-import { FROZEN_AFTER_MS, getFrozenAfterMs, type ObservedEndpoint, TICK_MS } from './health.js';
-import type { EndpointInfo } from './options.js';
-import { isPeerFailure } from './retry-rules.js';
-import type { OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
-import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
-import { REDIAL_INTERVAL_MS } from '../client-limits.js';
-import { CircuitBreaker } from './circuit-breaker.js';
-import { isRecord } from '../../model/base/is-json.js';
+import { type LibraryLimits, PROBE_EVENT, STOPPING_EVENT } from '../../contract/client-handshake.ts';
+import type { PeerReport } from '../../contract/types/peer-report.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { Connection } from '../connection.ts';
+import { createLostError } from '../connection-errors.ts';
+import { RemoteStreams, type StreamReceiver } from '../remote-streams.ts';
+import type { PlainSession, RemoteRequest } from '../sessions/plain-session.ts';
+import { averageRtt, type BalancedEndpoint } from './balancer.ts';
+import { FROZEN_AFTER_MS, getFrozenAfterMs, type ObservedEndpoint, TICK_MS } from './health.ts';
+import type { EndpointInfo } from './options.ts';
+import { isPeerFailure } from './retry-rules.ts';
+import type { OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.ts';
+import { OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
+import { REDIAL_INTERVAL_MS } from '../client-limits.ts';
+import { CircuitBreaker } from './circuit-breaker.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 /** What an endpoint needs from its pool. */
 export interface EndpointHost {

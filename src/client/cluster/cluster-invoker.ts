@@ -2,19 +2,19 @@
  * The `Invoker` of every remote client. It sends each call to an endpoint of the pool, and retries the call
  * where that is safe. One deadline covers all waits and attempts of a call. See docs/guides/client.md.
  */
-import { waitAtMost, sleep } from '../../contract/abort.js';
-import type { CallHeader, LibraryLimits, ReplayCondition } from '../../contract/client-handshake.js';
-import type { CallContext, Invoker } from '../../contract/invoker.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { isUnanswered } from '../connection.js';
-import { createLostError } from '../connection-errors.js';
-import { checkInput } from '../request-checks.js';
-import { CallOrder, type OrderTicket } from '../flow/call-order.js';
-import { CallWindow, getRemainingMs, type QueuedCall } from '../flow/call-window.js';
-import { type CallRoute, describeCall, isAdminCall, mustFollowStream } from './call-route.js';
-import type { ClusterEndpoint } from './cluster-endpoint.js';
-import type { EndpointPool } from './endpoint-pool.js';
-import { ResumingStream, type StreamStart } from './resuming-stream.js';
+import { waitAtMost, sleep } from '../../contract/abort.ts';
+import type { CallHeader, LibraryLimits, ReplayCondition } from '../../contract/client-handshake.ts';
+import type { CallContext, Invoker } from '../../contract/invoker.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { isUnanswered } from '../connection.ts';
+import { createLostError } from '../connection-errors.ts';
+import { checkInput } from '../request-checks.ts';
+import { CallOrder, type OrderTicket } from '../flow/call-order.ts';
+import { CallWindow, getRemainingMs, type QueuedCall } from '../flow/call-window.ts';
+import { type CallRoute, describeCall, isAdminCall, mustFollowStream } from './call-route.ts';
+import type { ClusterEndpoint } from './cluster-endpoint.ts';
+import type { EndpointPool } from './endpoint-pool.ts';
+import { ResumingStream, type StreamStart } from './resuming-stream.ts';
 import {
   canReplay,
   classifyError,
@@ -23,13 +23,13 @@ import {
   isReplayable,
   type RetryVerdict,
   toUnknownOutcome,
-} from './retry-rules.js';
-import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
-import { addJitter, needsVoters } from '../../contract/retry.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
-import { SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.js';
-import { measureArguments } from '../../contract/measure-arguments.js';
-import { findPeerListener } from '../serving-peer.js';
+} from './retry-rules.ts';
+import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.ts';
+import { addJitter, needsVoters } from '../../contract/retry.ts';
+import { getBackoffMs } from '../../model/base/backoff.ts';
+import { SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.ts';
+import { measureArguments } from '../../contract/measure-arguments.ts';
+import { findPeerListener } from '../serving-peer.ts';
 
 /** The pause after a call has failed at every endpoint that it may use. */
 const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };

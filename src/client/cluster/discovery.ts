@@ -1,6 +1,6 @@
 /** Decides which reported addresses to dial. This module has no I/O, timers or clock. */
-import type { PeerReport, ReportedPeer } from '../../contract/types/peer-report.js';
-import { isCanonicalUrl, isLoopbackUrl } from '../../model/base/address-checks.js';
+import type { PeerReport, ReportedPeer } from '../../contract/types/peer-report.ts';
+import { isCanonicalUrl, isLoopbackUrl } from '../../model/base/address-checks.ts';
 
 export const MAX_DISCOVERED_ENDPOINTS = 16;
 /** A discovered endpoint is dropped once it is down and no peer has listed it for this long. */

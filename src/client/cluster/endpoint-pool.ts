@@ -12,26 +12,26 @@
  *
  * With `keepsOneConnection`, the pool probes only its connected endpoint, and `SingleConnection` dials the others.
  */
-import type { LibraryLimits } from '../../contract/client-handshake.js';
+import type { LibraryLimits } from '../../contract/client-handshake.ts';
 import type {
   ClusterIdentity,
   PeerReport,
   ReportedLeader,
   ReportedPeer,
-} from '../../contract/types/peer-report.js';
-import { isSameAddress } from '../../model/base/address-checks.js';
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
-import type { Connection } from '../connection.js';
-import { isPeerNotReady } from '../connection-errors.js';
-import { Balancer } from './balancer.js';
-import type { CallRoute } from './call-route.js';
+} from '../../contract/types/peer-report.ts';
+import { isSameAddress } from '../../model/base/address-checks.ts';
+import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';
+import type { Connection } from '../connection.ts';
+import { isPeerNotReady } from '../connection-errors.ts';
+import { Balancer } from './balancer.ts';
+import type { CallRoute } from './call-route.ts';
 import {
   type ClientSecurity,
   DEPARTED_AFTER_MS,
   listDialablePeers,
   MAX_DISCOVERED_ENDPOINTS,
-} from './discovery.js';
-import { ClusterEndpoint, type EndpointHost } from './cluster-endpoint.js';
+} from './discovery.ts';
+import { ClusterEndpoint, type EndpointHost } from './cluster-endpoint.ts';
 import {
   acceptsCalls,
   FROZEN_AFTER_MS,
@@ -43,10 +43,10 @@ import {
   PROBE_INTERVAL_MS,
   SUSPECT_AFTER_MS,
   TICK_MS,
-} from './health.js';
-import { isOnlyHolder, listHolders } from './holders.js';
-import type { ClusterSettings, EndpointInfo } from './options.js';
-import { SingleConnection } from './single-connection.js';
+} from './health.ts';
+import { isOnlyHolder, listHolders } from './holders.ts';
+import type { ClusterSettings, EndpointInfo } from './options.ts';
+import { SingleConnection } from './single-connection.ts';
 import {
   IDLE_PROBE_INTERVAL_MS,
   LISTING_INTERVAL_MS,
@@ -55,10 +55,10 @@ import {
   RARE_LISTING_INTERVAL_MS,
   REBALANCE_MS,
   UNUSED_AFTER_MS,
-} from '../client-limits.js';
-import type { ConnectOptions } from '../connect-options.js';
-import { ConditionVariable } from '../../contract/condition-variable.js';
-import { isTokenFunctionError } from '../../contract/retry.js';
+} from '../client-limits.ts';
+import type { ConnectOptions } from '../connect-options.ts';
+import { ConditionVariable } from '../../contract/condition-variable.ts';
+import { isTokenFunctionError } from '../../contract/retry.ts';
 
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = [

@@ -4,8 +4,8 @@
  * The client measures silence by counting the ticks of a timer. A client whose event loop stalls misses
  * ticks, so it does not attribute its own pause to the peers.
  */
-import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
-import type { EndpointInfo } from './options.js';
+import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.ts';
+import type { EndpointInfo } from './options.ts';
 
 export const TICK_MS = 250;
 export const PROBE_INTERVAL_MS = 500;

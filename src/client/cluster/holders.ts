@@ -1,7 +1,7 @@
 /** Finds the endpoints that serve a placed bucket. This module has no I/O, timers or clock. */
-import type { PeerReport } from '../../contract/types/peer-report.js';
-import { findShard } from '../../model/base/find-shard.js';
-import type { CallRoute } from './call-route.js';
+import type { PeerReport } from '../../contract/types/peer-report.ts';
+import { findShard } from '../../model/base/find-shard.ts';
+import type { CallRoute } from './call-route.ts';
 
 interface ReportingEndpoint {
   readonly report: Pick<PeerReport, 'copies'> | undefined;

@@ -1,6 +1,6 @@
 /** The public types of the cluster client, and the validation of its options. */
-import type { Database } from '../../contract/database.js';
-import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
+import type { Database } from '../../contract/database.ts';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.ts';
 
 /** The maximum number of listed endpoints. The client may keep a connection to each. */
 const MAX_LISTED_ENDPOINTS = 64;

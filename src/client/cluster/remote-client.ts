@@ -2,10 +2,10 @@
  * Assembles the one remote client. `connect`, `openShared`, the console and the CLI's long-running commands differ
  * only in how they create a connection, and so have the same rules for retries, order and streams.
  */
-import type { RumeurError } from '../../model/base/errors.js';
-import { PlainSession } from '../sessions/plain-session.js';
-import { ClusterInvoker, type InvokerOptions } from './cluster-invoker.js';
-import { EndpointPool, type PoolOptions } from './endpoint-pool.js';
+import type { RumeurError } from '../../model/base/errors.ts';
+import { PlainSession } from '../sessions/plain-session.ts';
+import { ClusterInvoker, type InvokerOptions } from './cluster-invoker.ts';
+import { EndpointPool, type PoolOptions } from './endpoint-pool.ts';
 
 interface RemoteClientOptions extends Omit<PoolOptions, 'session'>, InvokerOptions {
   readonly onWarning?: ((error: RumeurError) => void) | undefined;

@@ -6,15 +6,15 @@
  * If the reader of a feed falls behind, the client stops the feed at the peer, and resumes it in the same way once
  * the reader has caught up.
  */
-import type { StreamItem, StreamSource } from '../../contract/invoker.js';
-import { StreamBuffer } from '../../contract/stream-buffer.js';
-import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
-import type { StreamStatus } from '../../contract/types/options.js';
-import { isOutage, resumeStream } from '../../contract/resume-stream.js';
-import type { StreamReceiver } from '../remote-streams.js';
-import { ConditionVariable } from '../../contract/condition-variable.js';
-import { isRecord } from '../../model/base/is-json.js';
+import type { StreamItem, StreamSource } from '../../contract/invoker.ts';
+import { StreamBuffer } from '../../contract/stream-buffer.ts';
+import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { NEW_SESSION_TOKEN } from '../../model/base/session-token.ts';
+import type { StreamStatus } from '../../contract/types/options.ts';
+import { isOutage, resumeStream } from '../../contract/resume-stream.ts';
+import type { StreamReceiver } from '../remote-streams.ts';
+import { ConditionVariable } from '../../contract/condition-variable.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 /** The errors that end a stream at one peer only. */
 const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED', 'READ_ONLY'];

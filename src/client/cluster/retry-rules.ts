@@ -1,10 +1,10 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
-import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.js';
-import { needsVoters } from '../../contract/retry.js';
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
-import { isUnanswered } from '../connection.js';
-import { type CallRoute, isAdminCall } from './call-route.js';
-import { ERROR_TABLE } from '../../model/base/error-table.js';
+import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.ts';
+import { needsVoters } from '../../contract/retry.ts';
+import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';
+import { isUnanswered } from '../connection.ts';
+import { type CallRoute, isAdminCall } from './call-route.ts';
+import { ERROR_TABLE } from '../../model/base/error-table.ts';
 
 /**
  * - `retry`: nothing was executed, and the cause is temporary. Retry until the deadline.

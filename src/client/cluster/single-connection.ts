@@ -4,11 +4,11 @@
  * The client dials one endpoint at a time, and only while its peer fails it. The pool then compares the old and
  * the new connection by its usual rules, and `closeSpares` closes the one that lost.
  */
-import { addJitter } from '../../contract/retry.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
-import { LISTING_INTERVAL_MS, REDIAL_INTERVAL_MS } from '../client-limits.js';
-import type { ClusterEndpoint } from './cluster-endpoint.js';
-import { FROZEN_AFTER_MS, reachesMajority, SUSPECT_AFTER_MS } from './health.js';
+import { addJitter } from '../../contract/retry.ts';
+import { getBackoffMs } from '../../model/base/backoff.ts';
+import { LISTING_INTERVAL_MS, REDIAL_INTERVAL_MS } from '../client-limits.ts';
+import type { ClusterEndpoint } from './cluster-endpoint.ts';
+import { FROZEN_AFTER_MS, reachesMajority, SUSPECT_AFTER_MS } from './health.ts';
 
 /** The pause between two dials, once each listed endpoint has had its turn. It equals that of a lone endpoint. */
 const OUTAGE_BACKOFF = { firstMs: REDIAL_INTERVAL_MS, maxMs: 2_000 };

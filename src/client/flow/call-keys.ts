@@ -1,6 +1,6 @@
-import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation-table.js';
-import type { OperationName } from '../../contract/operations/operation-map.js';
-import { isRecord } from '../../model/base/is-json.js';
+import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
+import type { OperationName } from '../../contract/operations/operation-map.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 /** Returns a string option. The options need not be valid, because the peer validates them. */
 export function getTextOption(options: unknown, name: string): string | undefined {

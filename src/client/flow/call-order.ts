@@ -1,5 +1,5 @@
 /** Runs the calls of one key in the order in which they were made. This module has no I/O, timers or clock. */
-import { Fifo } from '../../model/base/collections.js';
+import { Fifo } from '../../model/base/collections.ts';
 
 /** Consecutive calls with the same access to a key start in order and then overlap, unless it is `exclusive`. */
 export type KeyAccess = 'read' | 'increment' | 'write' | 'clear' | 'exclusive';

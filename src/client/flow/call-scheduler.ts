@@ -2,11 +2,11 @@
  * Decides when the calls of an embedded peer start. A call first waits for the earlier calls of its keys, and then
  * for room in the window. The remote client uses the same two steps, but repeats the second for each attempt.
  */
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.js';
-import { getBucketOption, listCallKeys, listReadOnlyKeys } from './call-keys.js';
-import { CallOrder, type KeyAccess } from './call-order.js';
-import type { CallWindow, QueuedCall } from './call-window.js';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.ts';
+import { getBucketOption, listCallKeys, listReadOnlyKeys } from './call-keys.ts';
+import { CallOrder, type KeyAccess } from './call-order.ts';
+import type { CallWindow, QueuedCall } from './call-window.ts';
 
 interface ScheduledCall extends QueuedCall {
   readonly args: readonly unknown[];

@@ -1,12 +1,12 @@
 /** Limits the calls in flight, so that a burst waits at its caller instead of overloading the peer. */
-import { MAX_TIMER_MS } from '../../contract/limits.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { OperationName } from '../../contract/operations/operation-map.js';
-import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
-import { Fifo } from '../../model/base/collections.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { MAX_IN_FLIGHT, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.js';
-import { getBucketOption } from './call-keys.js';
+import { MAX_TIMER_MS } from '../../contract/limits.ts';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { OperationName } from '../../contract/operations/operation-map.ts';
+import { OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
+import { Fifo } from '../../model/base/collections.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { MAX_IN_FLIGHT, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.ts';
+import { getBucketOption } from './call-keys.ts';
 
 interface WindowSize {
   calls: number;

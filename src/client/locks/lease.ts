@@ -1,6 +1,6 @@
-import { toRumeurError } from '../../model/base/errors.js';
-import { lockLostError, retryWhile } from '../../contract/lock-retry.js';
-import type { LockClient } from './lock-client.js';
+import { toRumeurError } from '../../model/base/errors.ts';
+import { lockLostError, retryWhile } from '../../contract/lock-retry.ts';
+import type { LockClient } from './lock-client.ts';
 
 interface HeldLock {
   readonly name: string;

@@ -1,11 +1,11 @@
-import { unlessAborted, waitAtMost, whenAborted } from '../../contract/abort.js';
-import { LOCK_TTL_MS, lockLostError, retryWhile } from '../../contract/lock-retry.js';
-import type { Lock, LockMode, LockOptions } from '../../contract/types/locks.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { Lease, type Stopwatch, startStopwatch, RENEWALS_PER_TTL } from './lease.js';
-import type { LockClient } from './lock-client.js';
-import { createClosedError } from '../lifetime.js';
-import { needsVoters } from '../../contract/retry.js';
+import { unlessAborted, waitAtMost, whenAborted } from '../../contract/abort.ts';
+import { LOCK_TTL_MS, lockLostError, retryWhile } from '../../contract/lock-retry.ts';
+import type { Lock, LockMode, LockOptions } from '../../contract/types/locks.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { Lease, type Stopwatch, startStopwatch, RENEWALS_PER_TTL } from './lease.ts';
+import type { LockClient } from './lock-client.ts';
+import { createClosedError } from '../lifetime.ts';
+import { needsVoters } from '../../contract/retry.ts';
 
 /**
  * How long a single request waits at the leader. The client then sends another request, which keeps the same

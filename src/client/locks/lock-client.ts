@@ -1,5 +1,5 @@
-import type { LockMode } from '../../contract/types/locks.js';
-import type { RumeurError } from '../../model/base/errors.js';
+import type { LockMode } from '../../contract/types/locks.ts';
+import type { RumeurError } from '../../model/base/errors.ts';
 
 interface LockRequest {
   /** Identifies the holder. A request may be repeated under the same id. */

@@ -1,6 +1,6 @@
-import type { AcquiredLock, Lock, LockOptions, Locks } from '../../contract/types/locks.js';
-import type { CallGuard } from '../call-guard.js';
-import { requestLock } from './request-lock.js';
+import type { AcquiredLock, Lock, LockOptions, Locks } from '../../contract/types/locks.ts';
+import type { CallGuard } from '../call-guard.ts';
+import { requestLock } from './request-lock.ts';
 
 /** Makes a request whose callback finishes when the caller releases the lock. */
 function acquire(guard: CallGuard, name: string, options: unknown): Promise<AcquiredLock | null> {

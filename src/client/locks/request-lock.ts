@@ -1,13 +1,13 @@
-import { describeType } from '../../contract/json-validation.js';
-import type { Lock, LockOptions } from '../../contract/types/locks.js';
-import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
-import { getAbortSignal } from '../../contract/abort.js';
-import type { CallGuard } from '../call-guard.js';
-import type { LockClient } from './lock-client.js';
-import { LockAcquisition } from './lock-acquisition.js';
-import { MAX_TIMER_MS } from '../../contract/limits.js';
-import { createClosedError } from '../lifetime.js';
-import { isRecord } from '../../model/base/is-json.js';
+import { describeType } from '../../contract/json-validation.ts';
+import type { Lock, LockOptions } from '../../contract/types/locks.ts';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.ts';
+import { getAbortSignal } from '../../contract/abort.ts';
+import type { CallGuard } from '../call-guard.ts';
+import type { LockClient } from './lock-client.ts';
+import { LockAcquisition } from './lock-acquisition.ts';
+import { MAX_TIMER_MS } from '../../contract/limits.ts';
+import { createClosedError } from '../lifetime.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 /**
  * How long to keep retrying a request. The limit applies to releasing a lock, and to acquiring a lock when

@@ -1,7 +1,7 @@
-import type { ErrorBody } from '../../model/base/errors.js';
-import { explainHttpFailure } from './http-failure.js';
-import type { ClientPlatform } from './client-platform.js';
-import type { FailedAttempt } from './socket-internals.js';
+import type { ErrorBody } from '../../model/base/errors.ts';
+import { explainHttpFailure } from './http-failure.ts';
+import type { ClientPlatform } from './client-platform.ts';
+import type { FailedAttempt } from './socket-internals.ts';
 
 export const BROWSER_PLATFORM: ClientPlatform = { isBrowser: true, explainFailure };
 

@@ -1,6 +1,6 @@
 import type { Manager } from 'socket.io-client';
-import type { ErrorBody } from '../../model/base/errors.js';
-import type { FailedAttempt } from './socket-internals.js';
+import type { ErrorBody } from '../../model/base/errors.ts';
+import type { FailedAttempt } from './socket-internals.ts';
 
 /** The parts of a `Connection` that differ between Node.js and browsers. */
 export interface ClientPlatform {

@@ -1,6 +1,6 @@
-import type { ErrorBody } from '../../model/base/errors.js';
-import type { FailedAttempt } from './socket-internals.js';
-import { tryParseJson } from '../../model/base/is-json.js';
+import type { ErrorBody } from '../../model/base/errors.ts';
+import type { FailedAttempt } from './socket-internals.ts';
+import { tryParseJson } from '../../model/base/is-json.ts';
 
 const HTTP_FORBIDDEN = 403;
 const HTTP_TOO_MANY_REQUESTS = 429;

@@ -3,10 +3,10 @@
  * test/unit/client/socket-internals.test.ts checks each use against the installed versions.
  */
 import type { Manager } from 'socket.io-client';
-import type { AttachedValues } from '../../contract/pipelining.js';
-import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
-import type { ErrorBody } from '../../model/base/errors.js';
+import type { AttachedValues } from '../../contract/pipelining.ts';
+import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.ts';
+import { getBackoffMs } from '../../model/base/backoff.ts';
+import type { ErrorBody } from '../../model/base/errors.ts';
 
 const UPGRADE_BACKOFF = { firstMs: 250, maxMs: 60_000 };
 /** The default of Engine.IO. */

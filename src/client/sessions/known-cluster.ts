@@ -1,6 +1,6 @@
 /** Remembers which cluster a client belongs to. See "Cluster identity" in docs/internals/sessions.md. */
-import type { ClusterIdentity } from '../../contract/types/peer-report.js';
-import { RumeurError } from '../../model/base/errors.js';
+import type { ClusterIdentity } from '../../contract/types/peer-report.ts';
+import { RumeurError } from '../../model/base/errors.ts';
 
 const MAX_KNOWN_IDS = 256;
 

@@ -7,22 +7,22 @@
  *
  * `attach` each connection once it is open, and send its calls through `call`.
  */
-import { type CallHeader, SESSION_EVENT, type SessionUpdate } from '../../contract/client-handshake.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { type CallHeader, SESSION_EVENT, type SessionUpdate } from '../../contract/client-handshake.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import {
   formatWithin,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
   type SessionRow,
   toRowKey,
-} from '../../model/base/session-token.js';
-import { listUnseen, SessionState } from '../../model/base/sessions/session-state.js';
-import type { Connection } from '../connection.js';
-import { KnownCluster } from './known-cluster.js';
-import type { ArgsOf, OperationName, ReplyOf } from '../../contract/operations/operation-map.js';
-import { selectRows, type SessionCall } from './select-rows.js';
-import { REPLIES_EVENT, type ReplyPacket } from '../../contract/pipelining.js';
-import { isRecord } from '../../model/base/is-json.js';
+} from '../../model/base/session-token.ts';
+import { listUnseen, SessionState } from '../../model/base/sessions/session-state.ts';
+import type { Connection } from '../connection.ts';
+import { KnownCluster } from './known-cluster.ts';
+import type { ArgsOf, OperationName, ReplyOf } from '../../contract/operations/operation-map.ts';
+import { selectRows, type SessionCall } from './select-rows.ts';
+import { REPLIES_EVENT, type ReplyPacket } from '../../contract/pipelining.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 /** A peer returns these errors only after it has executed a call, so it was not behind the session. */
 const EXECUTED_CODES = ['PRECONDITION_FAILED', 'EXISTS'];

@@ -1,8 +1,8 @@
-import type { OperationName } from '../../contract/operations/operation-map.js';
-import { listKeys, namesKeys, OPERATION_TABLE } from '../../contract/operations/operation-table.js';
-import { findShard } from '../../model/base/find-shard.js';
-import { getBucketOption } from '../flow/call-keys.js';
-import type { SessionRow } from '../../model/base/session-token.js';
+import type { OperationName } from '../../contract/operations/operation-map.ts';
+import { listKeys, namesKeys, OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
+import { findShard } from '../../model/base/find-shard.ts';
+import { getBucketOption } from '../flow/call-keys.ts';
+import type { SessionRow } from '../../model/base/session-token.ts';
 
 /** A call whose arguments and options have not been validated yet. */
 export interface SessionCall {

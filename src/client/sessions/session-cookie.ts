@@ -1,11 +1,11 @@
-import type { Database } from '../../contract/database.js';
+import type { Database } from '../../contract/database.ts';
 import {
   findNewestTime,
   formatSession,
   MAX_ROW_AGE_MS,
   MAX_TOKEN_LENGTH,
   parseSession,
-} from '../../model/base/session-token.js';
+} from '../../model/base/session-token.ts';
 
 const COOKIE_NAME = 'rumeur-session';
 /** Captures the value of that cookie in a `Cookie` header. */

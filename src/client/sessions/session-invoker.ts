@@ -2,20 +2,20 @@
  * Makes the calls of an `Invoker` an explicit session. Each call carries a token in its context, and
  * the peer returns a new token in the reply if the call has read or written something new.
  */
-import type { CallContext, Invoker, StreamSource } from '../../contract/invoker.js';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
+import type { CallContext, Invoker, StreamSource } from '../../contract/invoker.ts';
+import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
 import {
   formatSession,
   formatWithin,
   MAX_TOKEN_LENGTH,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
-} from '../../model/base/session-token.js';
-import { listUnseen, SessionState } from '../../model/base/sessions/session-state.js';
-import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
-import { OPERATION_TABLE } from '../../contract/operations/operation-table.js';
-import { selectRows, type SessionCall } from './select-rows.js';
-import { isRecord } from '../../model/base/is-json.js';
+} from '../../model/base/session-token.ts';
+import { listUnseen, SessionState } from '../../model/base/sessions/session-state.ts';
+import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.ts';
+import { OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
+import { selectRows, type SessionCall } from './select-rows.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 /** More rows than this never fit in `MAX_TOKEN_LENGTH`, so the invoker need not try. */
 const MAX_WHOLE_ROWS = 128;

@@ -1,10 +1,10 @@
-import { encodeValue } from '../../contract/key-value-validation.js';
-import type { AtomicOperation } from '../../contract/types/transaction-builders.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { type CallGuard, copyItem } from '../call-guard.js';
-import { discardLoads } from '../running-loads.js';
-import { checkNoCallback } from '../refuse-callbacks.js';
-import type { TransactionItem } from '../../contract/types/transactions.js';
+import { encodeValue } from '../../contract/key-value-validation.ts';
+import type { AtomicOperation } from '../../contract/types/transaction-builders.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { type CallGuard, copyItem } from '../call-guard.ts';
+import { discardLoads } from '../running-loads.ts';
+import { checkNoCallback } from '../refuse-callbacks.ts';
+import type { TransactionItem } from '../../contract/types/transactions.ts';
 
 /** Collects the items of one `txn` call. The operation validates their keys and options. */
 export function createAtomicOperation(guard: CallGuard): AtomicOperation {

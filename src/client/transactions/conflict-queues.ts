@@ -3,10 +3,10 @@
  * one can commit, so retrying all of them takes about n² / 2 runs. The queues only save work: the commit's
  * checks keep transactions serializable, whichever of them has the turn.
  */
-import { whenAborted } from '../../contract/abort.js';
-import { MAX_TIMER_MS } from '../../contract/limits.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { createClosedError, type Lifetime } from '../lifetime.js';
+import { whenAborted } from '../../contract/abort.ts';
+import { MAX_TIMER_MS } from '../../contract/limits.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { createClosedError, type Lifetime } from '../lifetime.ts';
 
 /** The transactions of one client that may wait for a turn, across all keys. */
 const MAX_WAITING_TRANSACTIONS = 10_000;

@@ -2,22 +2,22 @@
  * Optimistic concurrency control (Kung and Robinson, 1981). The callback runs without locks, and the commit
  * checks that nothing it has read has changed. See docs/guides/transactions.md.
  */
-import { describeType } from '../../contract/json-validation.js';
-import type { Transaction } from '../../contract/types/transaction-builders.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import type { CallGuard } from '../call-guard.js';
-import { discardLoads } from '../running-loads.js';
-import { QueuePlace } from './conflict-queues.js';
+import { describeType } from '../../contract/json-validation.ts';
+import type { Transaction } from '../../contract/types/transaction-builders.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import type { CallGuard } from '../call-guard.ts';
+import { discardLoads } from '../running-loads.ts';
+import { QueuePlace } from './conflict-queues.ts';
 import {
   checkOptionNames,
   type KeyInBucket,
   type RunItems,
   toKeyId,
   TransactionRun,
-} from './transaction-run.js';
-import { sleep } from '../../contract/abort.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
-import { DEFAULT_TIMEOUT_MS } from '../client-limits.js';
+} from './transaction-run.ts';
+import { sleep } from '../../contract/abort.ts';
+import { getBackoffMs } from '../../model/base/backoff.ts';
+import { DEFAULT_TIMEOUT_MS } from '../client-limits.ts';
 
 /** The pause after a conflict with another client is random. Its upper bound doubles each time, between these limits. */
 const CONFLICT_BACKOFF = { firstMs: 5, maxMs: 250 };

@@ -1,13 +1,13 @@
 /** The read set and the write buffer of one run of a `transaction` callback. */
-import { describeType } from '../../contract/json-validation.js';
-import { checkString, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.js';
-import { MAX_LIST } from '../../contract/limits.js';
-import type { Transaction } from '../../contract/types/transaction-builders.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import type { CallGuard } from '../call-guard.js';
-import type { ReplyOf } from '../../contract/operations/operation-map.js';
-import { isRecord } from '../../model/base/is-json.js';
+import { describeType } from '../../contract/json-validation.ts';
+import { checkString, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.ts';
+import { MAX_LIST } from '../../contract/limits.ts';
+import type { Transaction } from '../../contract/types/transaction-builders.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import type { CallGuard } from '../call-guard.ts';
+import type { ReplyOf } from '../../contract/operations/operation-map.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 export interface KeyInBucket {
   readonly bucket: string;

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import { whenAborted } from '../../contract/abort.js';
+import { whenAborted } from '../../contract/abort.ts';
 
 const NEW_SOCKETS = 'net.client.socket';
 

@@ -2,15 +2,15 @@
  * Publishes each record to the JetStream subject `<subject>.<bucket>.<key>`. Delivery is at least once, and
  * the stream drops a repeated message id within its duplicate window.
  */
-import { whenAborted } from '../../contract/abort.js';
-import { isByteArray } from '../../model/base/stored-value.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../../contract/connectors/sink.js';
-import { rejectMissingDriver } from '../../contract/loading/optional-packages.js';
-import { dialAbortably } from './dial-abortably.js';
-import type { NatsSinkOptions } from '../../contract/connectors/sink-options.js';
-import { explainTlsError, readTlsOptions } from './target-tls.js';
-import { readTargetUrl } from './target-url.js';
+import { whenAborted } from '../../contract/abort.ts';
+import { isByteArray } from '../../model/base/stored-value.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../../contract/connectors/sink.ts';
+import { rejectMissingDriver } from '../../contract/loading/optional-packages.ts';
+import { dialAbortably } from './dial-abortably.ts';
+import type { NatsSinkOptions } from '../../contract/connectors/sink-options.ts';
+import { explainTlsError, readTlsOptions } from './target-tls.ts';
+import { readTargetUrl } from './target-url.ts';
 
 /** The JetStream error code for a message that exceeds a limit of its subject, or the free space. */
 const STORE_FAILED_CODE = 10_077;

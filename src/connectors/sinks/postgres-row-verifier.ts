@@ -6,10 +6,10 @@
  * and compares one scalar at a time. The two share only the catalog's description of the columns.
  */
 import { randomUUID } from 'node:crypto';
-import type { RecordKey, SinkRecord } from '../../contract/connectors/sink.js';
-import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
-import { type PostgresColumn, quote, SELECT_COLUMNS } from './postgres-columns.js';
-import type { PostgresQuery } from './postgres-timed-query.js';
+import type { RecordKey, SinkRecord } from '../../contract/connectors/sink.ts';
+import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.ts';
+import { type PostgresColumn, quote, SELECT_COLUMNS } from './postgres-columns.ts';
+import type { PostgresQuery } from './postgres-timed-query.ts';
 
 /** Matches an escape sequence, a quote or a number in JSON text. */
 const ESCAPE_QUOTE_OR_NUMBER = /\\.|"|-?\d[\d.eE+-]*/g;

@@ -1,11 +1,11 @@
 /** The tables of the PostgreSQL sink: their shape, the statements for them, and the row of a record. */
-import { isByteArray } from '../../model/base/stored-value.js';
-import { getPropertyText } from '../../contract/json-text.js';
-import { toHex } from '../../model/base/bytes.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { stringifyWith } from '../exact-values.js';
-import type { SinkRecord } from '../../contract/connectors/sink.js';
-import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
+import { isByteArray } from '../../model/base/stored-value.ts';
+import { getPropertyText } from '../../contract/json-text.ts';
+import { toHex } from '../../model/base/bytes.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { stringifyWith } from '../exact-values.ts';
+import type { SinkRecord } from '../../contract/connectors/sink.ts';
+import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.ts';
 import {
   buildFitCheck,
   canChangeValue,
@@ -14,8 +14,8 @@ import {
   SELECT_COLUMNS,
   selectShape,
   toWideType,
-} from './postgres-columns.js';
-import type { PostgresQuery } from './postgres-timed-query.js';
+} from './postgres-columns.ts';
+import type { PostgresQuery } from './postgres-timed-query.ts';
 
 const OPTIONAL_COLUMNS = ['version', 'expires_at'];
 

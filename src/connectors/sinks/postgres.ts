@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { addAbortListener } from 'node:events';
 import type { Client } from 'pg';
-import { assert, RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { assert, RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type {
   RecordKey,
   RejectedRecord,
@@ -14,15 +14,15 @@ import type {
   SinkBatch,
   SinkRecord,
   SinkSession,
-} from '../../contract/connectors/sink.js';
-import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
-import { toKeyText } from '../records.js';
-import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
-import { PostgresSocket } from './postgres-socket.js';
-import { createPostgresTimedQuery, type PostgresQuery } from './postgres-timed-query.js';
-import { createTables, encodeRows, type PostgresStatements, readStatements } from './postgres-table.js';
-import { createPostgresRowVerifier } from './postgres-row-verifier.js';
-import { explainTlsError, readPem } from './target-tls.js';
+} from '../../contract/connectors/sink.ts';
+import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.ts';
+import { toKeyText } from '../records.ts';
+import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.ts';
+import { PostgresSocket } from './postgres-socket.ts';
+import { createPostgresTimedQuery, type PostgresQuery } from './postgres-timed-query.ts';
+import { createTables, encodeRows, type PostgresStatements, readStatements } from './postgres-table.ts';
+import { createPostgresRowVerifier } from './postgres-row-verifier.ts';
+import { explainTlsError, readPem } from './target-tls.ts';
 
 /** Limits the round trips of one `write`. The runner repeats the batch, which finds the other rejections. */
 const MAX_REJECTED = 100;

@@ -4,10 +4,10 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
-import { whenAborted } from '../../contract/abort.js';
-import { isByteArray } from '../../model/base/stored-value.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { isBucketName } from '../../model/base/ids.js';
+import { whenAborted } from '../../contract/abort.ts';
+import { isByteArray } from '../../model/base/stored-value.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { isBucketName } from '../../model/base/ids.ts';
 import type {
   RecordKey,
   RejectedRecord,
@@ -15,12 +15,12 @@ import type {
   SinkBatch,
   SinkRecord,
   SinkSession,
-} from '../../contract/connectors/sink.js';
-import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.js';
-import type { RedisSinkOptions } from '../../contract/connectors/sink-options.js';
-import { getAddressTimeout } from '../../contract/host-lookup.js';
-import { explainTlsError, readTlsOptions } from './target-tls.js';
-import { readTargetUrl } from './target-url.js';
+} from '../../contract/connectors/sink.ts';
+import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.ts';
+import type { RedisSinkOptions } from '../../contract/connectors/sink-options.ts';
+import { getAddressTimeout } from '../../contract/host-lookup.ts';
+import { explainTlsError, readTlsOptions } from './target-tls.ts';
+import { readTargetUrl } from './target-url.ts';
 
 /** The default of the server setting `proto-max-bulk-len`. */
 const DEFAULT_MAX_VALUE_BYTES = 512 * 2 ** 20;

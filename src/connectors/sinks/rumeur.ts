@@ -5,14 +5,14 @@
  * is the id of a peer with that source bucket, because cluster names and bucket names are not unique. The path
  * reveals a loop before the sink writes. Its last hop shows which keys of the target the connector may delete.
  */
-import { sleep, waitAtMost } from '../../contract/abort.js';
-import { bytesFromJson, bytesToJson, isByteArray, isBinaryText } from '../../model/base/stored-value.js';
-import type { Database } from '../../contract/database.js';
-import type { BucketDetails } from '../../contract/schemas/buckets.js';
-import type { KeyChange, KeyValue } from '../../contract/types/options.js';
-import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
-import { openStoredText } from '../exact-values.js';
+import { sleep, waitAtMost } from '../../contract/abort.ts';
+import { bytesFromJson, bytesToJson, isByteArray, isBinaryText } from '../../model/base/stored-value.ts';
+import type { Database } from '../../contract/database.ts';
+import type { BucketDetails } from '../../contract/schemas/buckets.ts';
+import type { KeyChange, KeyValue } from '../../contract/types/options.ts';
+import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
+import { openStoredText } from '../exact-values.ts';
 import type {
   RecordKey,
   RejectedRecord,
@@ -20,9 +20,9 @@ import type {
   SinkBatch,
   SinkRecord,
   SinkSession,
-} from '../../contract/connectors/sink.js';
-import type { RumeurSinkOptions } from '../../contract/connectors/sink-options.js';
-import { readPem } from './target-tls.js';
+} from '../../contract/connectors/sink.ts';
+import type { RumeurSinkOptions } from '../../contract/connectors/sink-options.ts';
+import { readPem } from './target-tls.ts';
 
 /** A value has at most this many tags. */
 const MAX_HOPS = 16;
@@ -241,7 +241,7 @@ export class RumeurSink implements Sink {
 }
 
 async function loadFingerprintTrust(fingerprint: string): Promise<{ readonly agent: object }> {
-  const { createFingerprintAgent } = await import('../../security/server-verification/fingerprint-agent.js');
+  const { createFingerprintAgent } = await import('../../security/server-verification/fingerprint-agent.ts');
   return { agent: createFingerprintAgent(fingerprint) };
 }
 
@@ -250,7 +250,7 @@ async function connectTarget(
   { readSecret }: SinkSession,
 ): Promise<Database | undefined> {
   if (endpoints === undefined) return undefined;
-  const { connect } = await import('../../client/connect.js');
+  const { connect } = await import('../../client/connect.ts');
   const token = tokenFile === undefined ? undefined : await readSecret(tokenFile);
   const ca = caFile === undefined ? undefined : { ca: await readPem(caFile) };
   const tls = fingerprint === undefined ? ca : await loadFingerprintTrust(fingerprint);

@@ -1,9 +1,9 @@
 /** The TLS settings and TLS errors that the sinks share. */
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { SinkTlsFiles } from '../../contract/connectors/sink-options.js';
-import { stripBrackets } from '../../model/base/host-formats.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { SinkTlsFiles } from '../../contract/connectors/sink-options.ts';
+import { stripBrackets } from '../../model/base/host-formats.ts';
 
 const TLS_PROTOCOLS = ['https:', 'rediss:', 'tls:'];
 

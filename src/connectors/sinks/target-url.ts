@@ -1,5 +1,5 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { SinkSession } from '../../contract/connectors/sink.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { SinkSession } from '../../contract/connectors/sink.ts';
 
 /**
  * Returns the URL from the option `url` or `urlFile`.

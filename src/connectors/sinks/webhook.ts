@@ -8,11 +8,11 @@ import { request as requestHttp, type IncomingMessage, type RequestOptions } fro
 import { request as requestHttps } from 'node:https';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import QuickLRU from 'quick-lru';
-import { isByteArray } from '../../model/base/stored-value.js';
-import { assert, RumeurError } from '../../model/base/errors.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import { stringifyWith } from '../exact-values.js';
-import { toKeyText } from '../records.js';
+import { isByteArray } from '../../model/base/stored-value.ts';
+import { assert, RumeurError } from '../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import { stringifyWith } from '../exact-values.ts';
+import { toKeyText } from '../records.ts';
 import type {
   CopyMarker,
   RejectedRecord,
@@ -20,11 +20,11 @@ import type {
   SinkBatch,
   SinkRecord,
   SinkSession,
-} from '../../contract/connectors/sink.js';
-import type { WebhookSinkOptions } from '../../contract/connectors/sink-options.js';
-import { getAddressTimeout } from '../../contract/host-lookup.js';
-import { explainTlsError, readTlsOptions, type TargetTlsOptions } from './target-tls.js';
-import { readTargetUrl } from './target-url.js';
+} from '../../contract/connectors/sink.ts';
+import type { WebhookSinkOptions } from '../../contract/connectors/sink-options.ts';
+import { getAddressTimeout } from '../../contract/host-lookup.ts';
+import { explainTlsError, readTlsOptions, type TargetTlsOptions } from './target-tls.ts';
+import { readTargetUrl } from './target-url.ts';
 
 const MAX_RETRY_AFTER_MS = 3_600_000;
 const MAX_REMEMBERED_KEYS = 20_000;

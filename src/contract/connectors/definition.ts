@@ -1,11 +1,11 @@
 /** The definition of a connector. The config loads this file, so it must not load the runner or a sink. */
 import * as z from 'zod';
-import { HOUR_MS } from '../../model/base/time-units.js';
-import { MAX_TTL_MS } from '../limits.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
-import type { ExactJson, RecordKey, Sink } from './sink.js';
-import { sinkOptions } from './sink-options.js';
+import { HOUR_MS } from '../../model/base/time-units.ts';
+import { MAX_TTL_MS } from '../limits.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { CONNECTORS_BUCKET } from '../../model/base/ids.ts';
+import type { ExactJson, RecordKey, Sink } from './sink.ts';
+import { sinkOptions } from './sink-options.ts';
 
 const CONNECTOR_NAME = /^[a-z0-9][a-z0-9_-]{0,63}$/;
 

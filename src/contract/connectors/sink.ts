@@ -6,7 +6,7 @@
  * record twice. Throw a `RumeurError` to give the operator a code and a hint. Its `details.retryAfterMs` sets
  * the minimum wait. With `details.isFull`, the runner sweeps the target to make room.
  */
-import type { Database } from '../database.js';
+import type { Database } from '../database.ts';
 
 /** A JSON number that a JavaScript number would round, such as 9007199254740993. */
 export interface ExactNumber {

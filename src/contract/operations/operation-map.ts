@@ -4,15 +4,15 @@
  *
  * The module has only types, so it adds nothing to a client bundle. The peer still validates every request.
  */
-import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import type { Fault } from '../demo-fault.js';
-import type { Reply } from '../operation.js';
-import type * as Schemas from '../schemas/index.js';
-import type { OptionalFields } from '../shared-arguments.js';
-import type { OptionName, Options } from '../shared-options.js';
-import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from '../types/buckets.js';
-import type { InviteOptions, JoinResult } from '../types/invitations.js';
-import type { LockInfo, LockMode, LockState } from '../types/locks.js';
+import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.ts';
+import type { Fault } from '../demo-fault.ts';
+import type { Reply } from '../operation.ts';
+import type * as Schemas from '../schemas/index.ts';
+import type { OptionalFields } from '../shared-arguments.ts';
+import type { OptionName, Options } from '../shared-options.ts';
+import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from '../types/buckets.ts';
+import type { InviteOptions, JoinResult } from '../types/invitations.ts';
+import type { LockInfo, LockMode, LockState } from '../types/locks.ts';
 import type {
   BackupOptions,
   FeedItem,
@@ -25,10 +25,10 @@ import type {
   MutationResult,
   RetainResult,
   SetResult,
-} from '../types/options.js';
-import type { PeerReport } from '../types/peer-report.js';
-import type { RestoreCheck, RestoreEntry, RestoreResult } from '../types/restore.js';
-import type { TransactionItem, TransactionResult } from '../types/transactions.js';
+} from '../types/options.ts';
+import type { PeerReport } from '../types/peer-report.ts';
+import type { RestoreCheck, RestoreEntry, RestoreResult } from '../types/restore.ts';
+import type { TransactionItem, TransactionResult } from '../types/transactions.ts';
 
 /** How a user's value appears in a reply: by itself, and in a row of a list, where bytes have only a size. */
 interface Encodings {

@@ -6,8 +6,8 @@
  *
  * Browsers load this module, so it must not load Zod.
  */
-import type { OperationSpec } from '../operation.js';
-import type { OperationName } from './operation-map.js';
+import type { OperationSpec } from '../operation.ts';
+import type { OperationName } from './operation-map.ts';
 
 /** The first argument is one key, or a list of items that each have a key. */
 type KeySubject = 'key' | 'keyList';

@@ -1,7 +1,7 @@
 /* The replies of the operations that create, show, update and delete buckets. */
 import * as z from 'zod';
-import { COPY_STATES } from '../../model/placement/copy-state.js';
-import { count, type Infer, peerRef, policy } from './shared-reply-fields.js';
+import { COPY_STATES } from '../../model/placement/copy-state.ts';
+import { count, type Infer, peerRef, policy } from './shared-reply-fields.ts';
 
 export const bucketHolder = peerRef.extend({
   /** The peer's `zone` label; `null` if it has none. */

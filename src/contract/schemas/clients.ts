@@ -1,6 +1,6 @@
 /** The result schemas of `clients`. They drop unknown fields, because they also parse the responses of peers. */
 import * as z from 'zod';
-import { count, type Infer } from './shared-reply-fields.js';
+import { count, type Infer } from './shared-reply-fields.ts';
 
 const caller = {
   token: z.string().nullable().describe('the name of the token; null without a token'),

@@ -1,6 +1,6 @@
 /* The records that the runner of a connector publishes. */
 import * as z from 'zod';
-import { count, type Infer, writeError } from './shared-reply-fields.js';
+import { count, type Infer, writeError } from './shared-reply-fields.ts';
 
 /** `at` is the time of the failure, in milliseconds since 1970. */
 const timedError = writeError.extend({ at: z.number() });

@@ -5,18 +5,18 @@
  * responses from other peers.
  */
 import * as z from 'zod';
-import { COPY_STATES } from '../../model/placement/copy-state.js';
-import { isId, type WriterId } from '../../model/base/ids.js';
-import { DIAL_CODES } from '../../model/links/dial-failures.js';
-import { MEMORY_STATES } from '../../model/memory-state.js';
-import { isStoredName } from '../../model/placement/stored-names.js';
-import { isDotText } from '../../model/vector/dot.js';
-import { MAX_LISTED_PEERS } from '../limits.js';
-import { placementSummary } from './buckets.js';
-import { peerClients } from './clients.js';
-import { connectorStatus } from './connectors.js';
-import { backupStatus, code, count, type Infer, leadership } from './shared-reply-fields.js';
-import { bucketStatus, status } from './status.js';
+import { COPY_STATES } from '../../model/placement/copy-state.ts';
+import { isId, type WriterId } from '../../model/base/ids.ts';
+import { DIAL_CODES } from '../../model/links/dial-failures.ts';
+import { MEMORY_STATES } from '../../model/memory-state.ts';
+import { isStoredName } from '../../model/placement/stored-names.ts';
+import { isDotText } from '../../model/vector/dot.ts';
+import { MAX_LISTED_PEERS } from '../limits.ts';
+import { placementSummary } from './buckets.ts';
+import { peerClients } from './clients.ts';
+import { connectorStatus } from './connectors.ts';
+import { backupStatus, code, count, type Infer, leadership } from './shared-reply-fields.ts';
+import { bucketStatus, status } from './status.ts';
 
 const text = z.string();
 const number = z.number();

@@ -1,6 +1,6 @@
 /* The wire format of the replies about keys. The library decodes their values. */
 import * as z from 'zod';
-import { count, type Infer, peerRef, policy, reply } from './shared-reply-fields.js';
+import { count, type Infer, peerRef, policy, reply } from './shared-reply-fields.ts';
 
 const key = z.string();
 const tags = z.array(z.string()).exactOptional();

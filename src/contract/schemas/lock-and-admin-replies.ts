@@ -1,7 +1,7 @@
 /* The replies about locks, quorum recovery, invitations, tokens and decommissioning. */
 import * as z from 'zod';
-import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import { count, type Infer, peerId } from './shared-reply-fields.js';
+import type { QuorumRecoveryResult } from '../../model/consensus/leadership.ts';
+import { count, type Infer, peerId } from './shared-reply-fields.ts';
 
 export const lockGrant = z.strictObject({
   fencingToken: count.describe(

@@ -1,9 +1,9 @@
 /* The building blocks of the output schemas. */
 import * as z from 'zod';
-import { ERROR_CODES } from '../../model/base/errors.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { type Leadership, VOTER_STATES } from '../../model/consensus/leadership.js';
-import { POLICIES } from '../../model/policies/policy.js';
+import { ERROR_CODES } from '../../model/base/errors.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import { type Leadership, VOTER_STATES } from '../../model/consensus/leadership.ts';
+import { POLICIES } from '../../model/policies/policy.ts';
 
 /** The read-only type of the values that a schema accepts. */
 export type Infer<S extends z.ZodType> = ReadonlyDeep<z.output<S>>;

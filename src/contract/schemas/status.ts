@@ -1,9 +1,9 @@
 /* The results of `status`, `getPeers`, `buckets`, `checkSync` and `verify`. Times are ms since 1970. */
 import * as z from 'zod';
-import { MEMORY_STATES, type MemoryStatus } from '../../model/memory-state.js';
-import { LINK_FAILURE_CAUSES } from '../../model/links/link-failure.js';
-import { namedBucketWarning, placementSummary } from './buckets.js';
-import { connectorStatus } from './connectors.js';
+import { MEMORY_STATES, type MemoryStatus } from '../../model/memory-state.ts';
+import { LINK_FAILURE_CAUSES } from '../../model/links/link-failure.ts';
+import { namedBucketWarning, placementSummary } from './buckets.ts';
+import { connectorStatus } from './connectors.ts';
 import {
   backupStatus,
   code,
@@ -15,7 +15,7 @@ import {
   policy,
   replacedMember,
   writeError,
-} from './shared-reply-fields.js';
+} from './shared-reply-fields.ts';
 
 const text = z.string();
 const number = z.number();

@@ -1,4 +1,4 @@
-import type { BucketPolicy } from './bucket-policy.js';
+import type { BucketPolicy } from './bucket-policy.ts';
 
 /** The options of `createBucket`. */
 export interface CreateBucketOptions {

@@ -1,5 +1,5 @@
-import type { ExplainedWrite } from '../schemas/kv-replies.js';
-import type { KeyExplanation } from './options.js';
+import type { ExplainedWrite } from '../schemas/kv-replies.ts';
+import type { KeyExplanation } from './options.ts';
 
 /** A write that has not been superseded. */
 export interface CurrentWrite extends ExplainedWrite {

@@ -1,6 +1,6 @@
-import type { BucketWarning } from '../schemas/buckets.js';
-import type { NotReady } from '../schemas/status.js';
-import type { BackupStatus, ReplacedMember, WriteError } from '../schemas/shared-reply-fields.js';
+import type { BucketWarning } from '../schemas/buckets.ts';
+import type { NotReady } from '../schemas/status.ts';
+import type { BackupStatus, ReplacedMember, WriteError } from '../schemas/shared-reply-fields.ts';
 
 /** Formats a write error as one line. */
 export function formatWriteError({ code, message, hint }: WriteError): string {

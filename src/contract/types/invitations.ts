@@ -1,4 +1,4 @@
-export type { JoinResult } from '../../model/security/join-result.js';
+export type { JoinResult } from '../../model/security/join-result.ts';
 
 /** The options of `invite`. */
 export interface InviteOptions {

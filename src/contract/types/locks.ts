@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { LockMode, LockInfo } from '../../model/consensus/lock-info.js';
-import type { AbortOption } from './options.js';
+import type { LockMode, LockInfo } from '../../model/consensus/lock-info.ts';
+import type { AbortOption } from './options.ts';
 
 export type { LockInfo, LockMode };
 

@@ -1,7 +1,7 @@
-import type { RumeurError } from '../../model/base/errors.js';
-import type { Database } from '../database.js';
-import type { CacheRule } from './cache.js';
-import type { PeerWaits } from './peer-waits.js';
+import type { RumeurError } from '../../model/base/errors.ts';
+import type { Database } from '../database.ts';
+import type { CacheRule } from './cache.ts';
+import type { PeerWaits } from './peer-waits.ts';
 
 /** The result of `openShared`. */
 export interface SharedDatabase extends Database, PeerWaits {}

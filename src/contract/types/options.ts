@@ -1,10 +1,10 @@
-import type { RumeurError } from '../../model/base/errors.js';
-import type { BucketPolicy } from './bucket-policy.js';
-import type { ExplainedWrite, ReplacedWrite } from '../schemas/kv-replies.js';
-import type { PeerRef } from '../schemas/shared-reply-fields.js';
-import type { IfSet, Json } from './values.js';
+import type { RumeurError } from '../../model/base/errors.ts';
+import type { BucketPolicy } from './bucket-policy.ts';
+import type { ExplainedWrite, ReplacedWrite } from '../schemas/kv-replies.ts';
+import type { PeerRef } from '../schemas/shared-reply-fields.ts';
+import type { IfSet, Json } from './values.ts';
 
-export type * from './values.js';
+export type * from './values.ts';
 
 /** The options of `Peer.open`, in addition to the config. */
 export interface OpenOptions {

@@ -1,4 +1,4 @@
-import type { AbortOption } from './options.js';
+import type { AbortOption } from './options.ts';
 
 /** The options of `whenReady` and `whenSynced`. */
 export interface WaitOptions extends AbortOption {

@@ -1,7 +1,7 @@
 /* The entries of a restore request, and the report in its reply. */
-import type { WriterTotal } from '../../model/write-op.js';
-import type { PolicyName } from '../../model/policies/policy.js';
-import type { ValueLimits } from '../json-validation.js';
+import type { WriterTotal } from '../../model/write-op.ts';
+import type { PolicyName } from '../../model/policies/policy.ts';
+import type { ValueLimits } from '../json-validation.ts';
 
 /** One value of a key. A key with siblings has several entries, oldest first. */
 export interface RestoreEntry {

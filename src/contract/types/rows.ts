@@ -1,6 +1,6 @@
-import type { IndexRange } from '../../model/base/key-range.js';
-import type { MaybePromise } from '../maybe-promise.js';
-import type { KeyValue, MutationResult } from './options.js';
+import type { IndexRange } from '../../model/base/key-range.ts';
+import type { MaybePromise } from '../maybe-promise.ts';
+import type { KeyValue, MutationResult } from './options.ts';
 
 /**
  * A key and its value. If the key has concurrent values, `value` is the latest one. A counter's value is its

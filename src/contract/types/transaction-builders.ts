@@ -6,8 +6,8 @@ import type {
   CommitOptions,
   Json,
   WriteOptions,
-} from './options.js';
-import type { TransactionResult } from './transactions.js';
+} from './options.ts';
+import type { TransactionResult } from './transactions.ts';
 
 /** Selects the bucket of one key in a transaction. It must be a leader bucket. */
 export type TransactionKeyOptions = Pick<BucketOption, 'bucket'>;

@@ -1,5 +1,5 @@
-import type { RumeurError } from '../../model/base/errors.js';
-import type { BucketOption, Json, KeyValue } from './options.js';
+import type { RumeurError } from '../../model/base/errors.ts';
+import type { BucketOption, Json, KeyValue } from './options.ts';
 
 /** The options of `view`. Aborting `signal` closes the view. */
 export interface ViewOptions extends BucketOption {

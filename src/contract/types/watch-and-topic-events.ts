@@ -1,5 +1,5 @@
-import type { PeerRef } from '../schemas/shared-reply-fields.js';
-import type { Row } from './rows.js';
+import type { PeerRef } from '../schemas/shared-reply-fields.ts';
+import type { Row } from './rows.ts';
 
 /** A change to a key, with the version and timestamp of the write that caused it. */
 export interface RowChange extends Pick<

@@ -5,8 +5,8 @@
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
-import { invalidArgument } from '../../model/base/errors.js';
-import { readNextClock } from './cache-store.js';
+import { invalidArgument } from '../../model/base/errors.ts';
+import { readNextClock } from './cache-store.ts';
 
 /** The part of the constructor argument of a handler that Rumeur reads. */
 export interface NextHandlerContext {

@@ -4,15 +4,15 @@ import {
   type NextHandlerContext,
   readBuildOutput,
   stampBuild,
-} from './build-output.js';
+} from './build-output.ts';
 import {
   type CacheStore,
   type NextCacheOptions,
   type NextCacheSource,
   readNextClock,
   type TagDurations,
-} from './cache-store.js';
-import { createStore, isBuilding } from './create-store.js';
+} from './cache-store.ts';
+import { createStore, isBuilding } from './create-store.ts';
 
 interface ReadContext {
   readonly kind: string;

@@ -1,6 +1,6 @@
 /** The storage interface that both Next.js cache handlers use. */
-import type { Database } from '../../contract/database.js';
-import type { Freshness } from './revalidations.js';
+import type { Database } from '../../contract/database.ts';
+import type { Freshness } from './revalidations.ts';
 
 /**
  * Opens the database. A handler calls the function on first use, and again if it has failed.

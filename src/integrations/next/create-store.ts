@@ -5,8 +5,8 @@ import {
   type NextCacheOptions,
   type NextCacheSource,
   readNextClock,
-} from './cache-store.js';
-import { DatabaseStore } from './database-store.js';
+} from './cache-store.ts';
+import { DatabaseStore } from './database-store.ts';
 
 /** The default size of the in-memory cache of Next.js. */
 const MAX_BUILD_CACHE_BYTES = 50 * 1024 * 1024;

@@ -4,13 +4,13 @@ import { hash, randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import { gunzip, gzip } from 'node:zlib';
-import type { Bucket, Database } from '../../contract/database.js';
-import { checkOptionNames, checkString } from '../../contract/key-value-validation.js';
-import { MAX_TTL_MS } from '../../contract/limits.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { checkInteger } from '../arguments.js';
-import { hasCode } from '../stores/has-code.js';
+import type { Bucket, Database } from '../../contract/database.ts';
+import { checkOptionNames, checkString } from '../../contract/key-value-validation.ts';
+import { MAX_TTL_MS } from '../../contract/limits.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import { checkInteger } from '../arguments.ts';
+import { hasCode } from '../stores/has-code.ts';
 import {
   type CachedItem,
   type CacheHit,
@@ -19,9 +19,9 @@ import {
   type NextCacheSource,
   readNextClock,
   type TagDurations,
-} from './cache-store.js';
-import { openBucket, openDatabase } from './open-bucket.js';
-import { DAY_MS, type Freshness, Revalidations } from './revalidations.js';
+} from './cache-store.ts';
+import { openBucket, openDatabase } from './open-bucket.ts';
+import { DAY_MS, type Freshness, Revalidations } from './revalidations.ts';
 
 const DEFAULT_TTL_MS = 7 * DAY_MS;
 /** Long enough for another process to take over a shared peer. */

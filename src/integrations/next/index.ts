@@ -4,6 +4,6 @@
  *
  * @packageDocumentation
  */
-export { createCacheHandler } from './cache-handler.js';
-export type { NextCacheOptions, NextCacheSource } from './cache-store.js';
-export { createUseCacheHandler } from './use-cache-handler.js';
+export { createCacheHandler } from './cache-handler.ts';
+export type { NextCacheOptions, NextCacheSource } from './cache-store.ts';
+export { createUseCacheHandler } from './use-cache-handler.ts';

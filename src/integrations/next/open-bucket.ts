@@ -1,8 +1,8 @@
-import type { Bucket, Database } from '../../contract/database.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { isDatabase } from '../arguments.js';
-import type { NextCacheSource } from './cache-store.js';
-import { pollUntil } from '../../contract/poll-until.js';
+import type { Bucket, Database } from '../../contract/database.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { isDatabase } from '../arguments.ts';
+import type { NextCacheSource } from './cache-store.ts';
+import { pollUntil } from '../../contract/poll-until.ts';
 
 const POLL_MS = 100;
 

@@ -9,9 +9,9 @@
  * and its key holds the effect: `expired`, `stale` or `deadline/<time>`. The later write then covers the earlier.
  */
 import { hash } from 'node:crypto';
-import type { Bucket } from '../../contract/database.js';
-import { MAX_LIST } from '../../contract/limits.js';
-import { hasCode } from '../stores/has-code.js';
+import type { Bucket } from '../../contract/database.ts';
+import { MAX_LIST } from '../../contract/limits.ts';
+import { hasCode } from '../stores/has-code.ts';
 
 /** Next.js serves a `stale` entry while it renders a new one. It never serves an `expired` entry. */
 export type Freshness = 'fresh' | 'stale' | 'expired';

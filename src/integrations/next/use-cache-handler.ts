@@ -1,6 +1,6 @@
 import { buffer } from 'node:stream/consumers';
-import type { NextCacheOptions, NextCacheSource, TagDurations } from './cache-store.js';
-import { createStore } from './create-store.js';
+import type { NextCacheOptions, NextCacheSource, TagDurations } from './cache-store.ts';
+import { createStore } from './create-store.ts';
 
 /** The result of a `'use cache'` function. `timestamp` is in milliseconds; the durations are in seconds. */
 export interface UseCacheEntry {

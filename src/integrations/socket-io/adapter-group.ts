@@ -3,15 +3,15 @@
  * Each server keeps one ephemeral key, and the keys that exist are the servers of the group.
  */
 import { randomBytes } from 'node:crypto';
-import { waitAtMost, whenAborted } from '../../contract/abort.js';
-import { flushBeforeClose } from '../../contract/before-close.js';
-import type { AsyncStream, Bucket, Database } from '../../contract/database.js';
-import { resumeStream } from '../../contract/resume-stream.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { ExpiringMap } from './expiring-map.js';
-import { GroupRequest, type OnResponse } from './group-request.js';
-import { decodeMessage, encodeMessage, type AdapterMessage } from './message.js';
-import { type Frame, FrameReader, FrameWriter } from './frames.js';
+import { waitAtMost, whenAborted } from '../../contract/abort.ts';
+import { flushBeforeClose } from '../../contract/before-close.ts';
+import type { AsyncStream, Bucket, Database } from '../../contract/database.ts';
+import { resumeStream } from '../../contract/resume-stream.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { ExpiringMap } from './expiring-map.ts';
+import { GroupRequest, type OnResponse } from './group-request.ts';
+import { decodeMessage, encodeMessage, type AdapterMessage } from './message.ts';
+import { type Frame, FrameReader, FrameWriter } from './frames.ts';
 
 const TICK_MS = 250;
 /** Every message carries the id of its server, so the id is short. */

@@ -14,9 +14,9 @@ import {
   MessageType,
   type Session,
 } from 'socket.io-adapter';
-import { type AdapterMessage, EVENT_PACKET_TYPE, type EventPacket, JsonEvent } from './message.js';
-import type { Recovery } from './recovery.js';
-import type { AdapterGroup } from './adapter-group.js';
+import { type AdapterMessage, EVENT_PACKET_TYPE, type EventPacket, JsonEvent } from './message.ts';
+import type { Recovery } from './recovery.ts';
+import type { AdapterGroup } from './adapter-group.ts';
 
 /** The parts that the namespaces of one server share. */
 export interface Host {

@@ -5,16 +5,16 @@
  */
 import type { Namespace, Server } from 'socket.io';
 import type { Adapter } from 'socket.io-adapter';
-import { checkOptionNames } from '../../contract/key-value-validation.js';
-import type { Database } from '../../contract/database.js';
-import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
-import { type Host, RumeurAdapter } from './adapter.js';
-import { Recovery } from './recovery.js';
-import { type GroupOptions, type OpenDatabase, AdapterGroup } from './adapter-group.js';
-import { MAX_TIMER_MS } from '../../contract/limits.js';
-import { createOldVersionError } from '../../contract/loading/optional-packages.js';
-import { isDatabase, resolveSource } from '../arguments.js';
-import { createWarner } from '../create-warner.js';
+import { checkOptionNames } from '../../contract/key-value-validation.ts';
+import type { Database } from '../../contract/database.ts';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.ts';
+import { type Host, RumeurAdapter } from './adapter.ts';
+import { Recovery } from './recovery.ts';
+import { type GroupOptions, type OpenDatabase, AdapterGroup } from './adapter-group.ts';
+import { MAX_TIMER_MS } from '../../contract/limits.ts';
+import { createOldVersionError } from '../../contract/loading/optional-packages.ts';
+import { isDatabase, resolveSource } from '../arguments.ts';
+import { createWarner } from '../create-warner.ts';
 
 /** The options of `createAdapter`. */
 export interface AdapterOptions {

@@ -1,5 +1,5 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { AdapterMessage } from './message.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { AdapterMessage } from './message.ts';
 
 /** Handles one response, and returns whether it is the last one from that server. */
 export type OnResponse = (response: AdapterMessage, from: string) => boolean;

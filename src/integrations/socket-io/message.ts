@@ -1,9 +1,9 @@
 /** The messages that Socket.IO servers exchange, and their encoding as one line of text. */
 import { type BroadcastFlags, MessageType, type Session } from 'socket.io-adapter';
-import { type ErrorBody, RumeurError } from '../../model/base/errors.js';
-import { MAX_LINE_LENGTH } from './frames.js';
-import { isBinary, removeTags, tagAsJson, tagExactly } from './tagged-json.js';
-import { hasToJson } from '../../contract/json-validation.js';
+import { type ErrorBody, RumeurError } from '../../model/base/errors.ts';
+import { MAX_LINE_LENGTH } from './frames.ts';
+import { isBinary, removeTags, tagAsJson, tagExactly } from './tagged-json.ts';
+import { hasToJson } from '../../contract/json-validation.ts';
 
 /** A message of socket.io-adapter, or one of the control messages, whose types are strings. */
 export interface AdapterMessage {

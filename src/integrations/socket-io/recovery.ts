@@ -10,9 +10,9 @@
  */
 import type { Socket } from 'socket.io';
 import type { Session } from 'socket.io-adapter';
-import { ExpiringMap } from './expiring-map.js';
-import { decodeMessage, type AdapterMessage, type EventPacket } from './message.js';
-import type { AdapterGroup } from './adapter-group.js';
+import { ExpiringMap } from './expiring-map.ts';
+import { decodeMessage, type AdapterMessage, type EventPacket } from './message.ts';
+import type { AdapterGroup } from './adapter-group.ts';
 
 /** The limit on the packets that a client may have lost before its server noticed the disconnection. */
 const MAX_HISTORY = 256;

@@ -5,7 +5,7 @@
  * `v8.serialize` does not fit: it ignores `toJSON`, throws for a function, and differs between runtimes.
  */
 import { types } from 'node:util';
-import { hasToJson } from '../../contract/json-validation.js';
+import { hasToJson } from '../../contract/json-validation.ts';
 
 type TaggedValue =
   | ['undefined']

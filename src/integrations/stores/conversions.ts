@@ -1,6 +1,6 @@
 /** Converts the ids, lifetimes and callbacks of other libraries to what a database accepts. */
 import { createHash } from 'node:crypto';
-import { MAX_TTL_MS } from '../../contract/limits.js';
+import { MAX_TTL_MS } from '../../contract/limits.ts';
 
 /** A callback in the style of Node.js. */
 export type StoreCallback<T = unknown> = (error: Error | null, result?: T) => void;

@@ -2,9 +2,9 @@
  * Reports which keys of a store change, to a listener that has no way to handle an error. A live view does not fit,
  * because it would keep every value in memory.
  */
-import { type FeedFollower, followFeed } from '../../contract/follow-feed.js';
-import type { FeedItem } from '../../contract/types/options.js';
-import type { ItemStore } from './item-store.js';
+import { type FeedFollower, followFeed } from '../../contract/follow-feed.ts';
+import type { FeedItem } from '../../contract/types/options.ts';
+import type { ItemStore } from './item-store.ts';
 
 type Listener = (event: 'update' | 'remove', key: string) => void;
 

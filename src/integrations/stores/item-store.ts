@@ -4,10 +4,10 @@
  * Applications build these keys from URLs and tokens. A key that the database would reject is stored as its
  * head and a hash. The head keeps it in the range of its prefix, and its value includes the whole key, for listings.
  */
-import { MAX_LIST } from '../../contract/limits.js';
-import { MAX_KEY_BYTES } from '../../model/base/ids.js';
-import { hashId } from './conversions.js';
-import type { StoreBucket } from './store-bucket.js';
+import { MAX_LIST } from '../../contract/limits.ts';
+import { MAX_KEY_BYTES } from '../../model/base/ids.ts';
+import { hashId } from './conversions.ts';
+import type { StoreBucket } from './store-bucket.ts';
 
 /** At three bytes for each character, the head and the hash fit in `MAX_KEY_BYTES`. */
 const MAX_HEAD_LENGTH = 320;

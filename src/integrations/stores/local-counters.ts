@@ -7,17 +7,17 @@
  * reset or a refund in another process unblocks a key at once.
  */
 import QuickLRU from 'quick-lru';
-import { checkOptionNames, checkString } from '../../contract/key-value-validation.js';
-import { MAX_TIMER_MS } from '../../contract/limits.js';
-import { ERROR_TABLE } from '../../model/base/error-table.js';
-import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { checkInteger, type StoreOptions } from '../arguments.js';
-import { createWarner } from '../create-warner.js';
-import { encodeId } from './conversions.js';
-import { PacedQueue } from './paced-queue.js';
-import { type RateLimitUsage, WindowCounters, type WindowEnd } from './window-counters.js';
-import { hasCode } from './has-code.js';
-import type { StoreBucket } from './store-bucket.js';
+import { checkOptionNames, checkString } from '../../contract/key-value-validation.ts';
+import { MAX_TIMER_MS } from '../../contract/limits.ts';
+import { ERROR_TABLE } from '../../model/base/error-table.ts';
+import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { checkInteger, type StoreOptions } from '../arguments.ts';
+import { createWarner } from '../create-warner.ts';
+import { encodeId } from './conversions.ts';
+import { PacedQueue } from './paced-queue.ts';
+import { type RateLimitUsage, WindowCounters, type WindowEnd } from './window-counters.ts';
+import { hasCode } from './has-code.ts';
+import type { StoreBucket } from './store-bucket.ts';
 
 const DEFAULT_SYNC_INTERVAL_MS = 1000;
 /** A process may hold one count for every 20 of the limit, which is 5%. */

@@ -1,4 +1,4 @@
-import type { StoreBucket } from './store-bucket.js';
+import type { StoreBucket } from './store-bucket.ts';
 
 type Closable = Pick<StoreBucket, 'beforeClose'>;
 

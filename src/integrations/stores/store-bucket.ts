@@ -1,15 +1,15 @@
-import { flushBeforeClose } from '../../contract/before-close.js';
-import type { Bucket, WithoutBucket } from '../../contract/database.js';
-import { checkString } from '../../contract/key-value-validation.js';
-import { MAX_LIST } from '../../contract/limits.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { BucketDefaults, KeyChange, KeyRange } from '../../contract/types/options.js';
-import { invalidArgument, toRumeurError } from '../../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { type BucketSource, isDatabase, resolveSource } from '../arguments.js';
-import { createWarner } from '../create-warner.js';
-import { hasCode } from './has-code.js';
-import { repeatOnce, WriteRepeater } from './write-repeater.js';
+import { flushBeforeClose } from '../../contract/before-close.ts';
+import type { Bucket, WithoutBucket } from '../../contract/database.ts';
+import { checkString } from '../../contract/key-value-validation.ts';
+import { MAX_LIST } from '../../contract/limits.ts';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { BucketDefaults, KeyChange, KeyRange } from '../../contract/types/options.ts';
+import { invalidArgument, toRumeurError } from '../../model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import { type BucketSource, isDatabase, resolveSource } from '../arguments.ts';
+import { createWarner } from '../create-warner.ts';
+import { hasCode } from './has-code.ts';
+import { repeatOnce, WriteRepeater } from './write-repeater.ts';
 
 /**
  * The bucket of an adapter, whose database may still be opening. Calls wait for the database, and keep their

@@ -12,15 +12,15 @@
  * `touchAfterMs`. Every request still reads both keys, so that it sees a logout.
  */
 import QuickLRU from 'quick-lru';
-import { checkOptionNames } from '../../contract/key-value-validation.js';
-import { MAX_TTL_MS } from '../../contract/limits.js';
-import { parseExactly } from '../../contract/long-integer.js';
-import type { KeyChange, KeyValue, ReadOptions } from '../../contract/types/options.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { type BucketSource, checkInteger, type StoreOptions } from '../arguments.js';
-import { encodeId, toTtl } from './conversions.js';
-import { hasCode } from './has-code.js';
-import { StoreBucket } from './store-bucket.js';
+import { checkOptionNames } from '../../contract/key-value-validation.ts';
+import { MAX_TTL_MS } from '../../contract/limits.ts';
+import { parseExactly } from '../../contract/long-integer.ts';
+import type { KeyChange, KeyValue, ReadOptions } from '../../contract/types/options.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { type BucketSource, checkInteger, type StoreOptions } from '../arguments.ts';
+import { encodeId, toTtl } from './conversions.ts';
+import { hasCode } from './has-code.ts';
+import { StoreBucket } from './store-bucket.ts';
 
 const DEFAULT_TTL_MS = 86_400_000;
 /** QuickLRU keeps up to twice this number. A session that it forgets during a request is renewed. */

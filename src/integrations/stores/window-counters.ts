@@ -1,11 +1,11 @@
 /** The stored fixed-window counters behind all rate limits. The first request of a key starts its window. */
-import { needsVoters } from '../../contract/retry.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { isBucketName } from '../../model/base/ids.js';
-import { explainNewBucket } from '../../model/placement/bucket-hints.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
-import { hasCode } from './has-code.js';
-import type { StoreBucket } from './store-bucket.js';
+import { needsVoters } from '../../contract/retry.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { isBucketName } from '../../model/base/ids.ts';
+import { explainNewBucket } from '../../model/placement/bucket-hints.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
+import { hasCode } from './has-code.ts';
+import type { StoreBucket } from './store-bucket.ts';
 
 /** When a window ends, if the write starts one. */
 export type WindowEnd = { readonly ttlMs: number } | { readonly expiresAt: number };

@@ -1,4 +1,4 @@
-import { hasCode } from './has-code.js';
+import { hasCode } from './has-code.ts';
 
 interface PendingWrite {
   /** The result of a later call that has replaced or deleted what this write stores. */

@@ -2,9 +2,9 @@
  * Checks peer URLs and host names. This module is separate from `addresses.ts`, so that the client of a
  * single peer does not load it.
  */
-import { stripBrackets } from './host-formats.js';
-import { parsePeerUrl } from './addresses.js';
-import { RumeurError } from './errors.js';
+import { stripBrackets } from './host-formats.ts';
+import { parsePeerUrl } from './addresses.ts';
+import { RumeurError } from './errors.ts';
 
 /** Whether `parsePeerUrl` returns this URL unchanged. */
 export function isCanonicalUrl(url: string): boolean {

@@ -1,4 +1,4 @@
-import { invalidArgument, type RumeurError } from './errors.js';
+import { invalidArgument, type RumeurError } from './errors.ts';
 
 export const MAX_PORT = 65_535;
 

@@ -1,4 +1,4 @@
-import { ERROR_TABLE, type ErrorCode } from './error-table.js';
+import { ERROR_TABLE, type ErrorCode } from './error-table.ts';
 
 export type { ErrorCode };
 

@@ -1,5 +1,5 @@
-import { incrementCount } from './collections.js';
-import { findLargest } from './table-registry.js';
+import { incrementCount } from './collections.ts';
+import { findLargest } from './table-registry.ts';
 
 const GROUP_SEPARATOR = '>';
 

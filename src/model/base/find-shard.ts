@@ -1,5 +1,5 @@
 /** Maps keys to shards. Stored data depends on this mapping, so it must never change. */
-import { avalanche, fnv1a } from './hashes.js';
+import { avalanche, fnv1a } from './hashes.ts';
 
 /**
  * Returns the text between the first `{` and the next `}`, unless it is empty. Redis Cluster has the same

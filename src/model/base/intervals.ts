@@ -1,4 +1,4 @@
-import { lowerBound } from './collections.js';
+import { lowerBound } from './collections.ts';
 
 /**
  * A set of sequence numbers, as a flat list `[lo, hi, lo, hi, ...]` of inclusive intervals. The intervals are

@@ -1,4 +1,4 @@
-import { compareUtf8 } from './compare-utf8.js';
+import { compareUtf8 } from './compare-utf8.ts';
 
 /** A range of keys, ordered by their UTF-8 bytes. Every field is optional. */
 export interface IndexRange {

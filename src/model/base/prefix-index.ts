@@ -1,4 +1,4 @@
-import { incrementCount } from './collections.js';
+import { incrementCount } from './collections.ts';
 
 /**
  * Finds the items whose prefix matches a key. The cost of a lookup depends on the number of distinct prefix

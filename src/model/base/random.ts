@@ -1,4 +1,4 @@
-import { rotateLeft } from './hashes.js';
+import { rotateLeft } from './hashes.ts';
 
 const UINT32_RANGE = 2 ** 32;
 /** The first outputs are discarded, so that similar seeds give unrelated sequences. */

@@ -8,10 +8,10 @@
  * grants nothing: it can only make its calls wait and then fail.
  * Only the first row of a writer has its id. Later rows have `~` and its index among the writers of the token.
  */
-import { RumeurError } from './errors.js';
-import { fnv1a } from './hashes.js';
-import type { WriterId } from './ids.js';
-import { highest, type Intervals, isIntervals, union, within } from './intervals.js';
+import { RumeurError } from './errors.ts';
+import { fnv1a } from './hashes.ts';
+import type { WriterId } from './ids.ts';
+import { highest, type Intervals, isIntervals, union, within } from './intervals.ts';
 
 /** The token of a session that has seen nothing. */
 export const NEW_SESSION_TOKEN = 'new';

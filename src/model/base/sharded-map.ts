@@ -1,4 +1,4 @@
-import { fnv1a } from './hashes.js';
+import { fnv1a } from './hashes.ts';
 
 /** A map is split into shards when it reaches this number of entries. */
 const MAX_UNSHARDED = 2 ** 13;

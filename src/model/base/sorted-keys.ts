@@ -1,6 +1,6 @@
-import { compareUtf8 } from './compare-utf8.js';
-import { lowerBound } from './collections.js';
-import { toKeyBounds, type KeyBounds, type IndexRange } from './key-range.js';
+import { compareUtf8 } from './compare-utf8.ts';
+import { lowerBound } from './collections.ts';
+import { toKeyBounds, type KeyBounds, type IndexRange } from './key-range.ts';
 
 const MAX_BLOCK_KEYS = 512;
 

@@ -1,4 +1,4 @@
-import { getTableKind, type TableKind, type TableName } from './table-definitions.js';
+import { getTableKind, type TableKind, type TableName } from './table-definitions.ts';
 
 /** How full a table is. `size` and `limit` count entries, or bytes if the name ends in `_bytes`. */
 export interface TableUsage {

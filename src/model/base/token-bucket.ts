@@ -1,4 +1,4 @@
-import { getOrCreate } from './collections.js';
+import { getOrCreate } from './collections.ts';
 
 /** The size of a token bucket (`burst`) and its refill rate in tokens per millisecond. */
 export interface Rate {

@@ -1,8 +1,8 @@
-import type { PeerId } from '../base/ids.js';
-import type { StepResult, TransactionCommand } from '../transactions/transaction-types.js';
-import type { IncrementOp, PutOp, TouchOp } from '../write-op.js';
-import type { OpResultRow } from './op-result-row.js';
-import type { LockInfo, LockMode } from './lock-info.js';
+import type { PeerId } from '../base/ids.ts';
+import type { StepResult, TransactionCommand } from '../transactions/transaction-types.ts';
+import type { IncrementOp, PutOp, TouchOp } from '../write-op.ts';
+import type { OpResultRow } from './op-result-row.ts';
+import type { LockInfo, LockMode } from './lock-info.ts';
 
 export type { OpResultRow };
 

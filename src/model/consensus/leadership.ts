@@ -1,4 +1,4 @@
-import type { PeerId } from '../base/ids.js';
+import type { PeerId } from '../base/ids.ts';
 
 /** The Raft role of a peer. A non-voter is always a `follower`. */
 export type Role = 'leader' | 'follower' | 'candidate';

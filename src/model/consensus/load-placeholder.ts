@@ -2,7 +2,7 @@
  * A client takes a lease before it loads a missing value. A leader bucket records that lease in a placeholder
  * entry under the key. See "Load leases" in docs/internals/decisions.md.
  */
-import type { Entry } from '../entry.js';
+import type { Entry } from '../entry.ts';
 
 /** The prefix of such a lease's text. The placeholder stores that text as its first tag. */
 export const PLACEHOLDER_TAG = 'lease:';

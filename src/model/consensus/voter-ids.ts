@@ -2,7 +2,7 @@
  * A voter id starts with the peer id. A store that may have forgotten a vote gets a new one (rule "voter
  * identity" in docs/internals/consensus.md), whose form shows the other voters why.
  */
-import type { PeerId } from '../base/ids.js';
+import type { PeerId } from '../base/ids.ts';
 
 /** A random id contains neither mark. */
 const COPY_MARK = '~';

@@ -5,10 +5,10 @@
  * `rumeur <its config>` one for that peer. The CLI replaces both with what the user would type. A fix lists
  * every step up to a working link, separated by semicolons. The CLI prints each on a line of its own.
  */
-import { describeAbsentPeer, OTHER_START_OVER_HINT, START_OVER_HINT } from '../base/absent-peer-hints.js';
-import { isLoopbackUrl } from '../base/address-checks.js';
-import { DEMO_CLUSTER, STOP_DEMO_HINT } from '../base/demo-cluster.js';
-import { DIAL_FAILURES, type DialFailure } from './dial-failures.js';
+import { describeAbsentPeer, OTHER_START_OVER_HINT, START_OVER_HINT } from '../base/absent-peer-hints.ts';
+import { isLoopbackUrl } from '../base/address-checks.ts';
+import { DEMO_CLUSTER, STOP_DEMO_HINT } from '../base/demo-cluster.ts';
+import { DIAL_FAILURES, type DialFailure } from './dial-failures.ts';
 
 const REFUSALS = [
   'INVITATION_NEEDED',

@@ -1,5 +1,5 @@
 /** Hints that a user can copy to get a missing bucket. test/integration/cli/hints.slow.test.ts applies them. */
-import type { PolicyName } from '../policies/policy.js';
+import type { PolicyName } from '../policies/policy.ts';
 
 /** Two peers that each start alone would both become the only voter, so they must know each other. */
 export const VOTERS_ADVICE =

@@ -9,8 +9,8 @@
  *
  * The serials of deleted buckets form ranges, which the catalog stores instead of one statement for each.
  */
-import type { Random } from '../base/random.js';
-import { POLICIES, type PolicyName } from '../policies/policy.js';
+import type { Random } from '../base/random.ts';
+import { POLICIES, type PolicyName } from '../policies/policy.ts';
 
 const RADIX = 36;
 const SERIES_LENGTH = 9;

@@ -1,9 +1,9 @@
-import type { BucketName } from '../base/ids.js';
-import { parseBucketNumber } from './bucket-ids.js';
-import { DeletedSerials } from './deleted-serials.js';
-import type { BucketDefinition, CatalogStatement, DeletionSummary, ShardLayout } from './statements.js';
-import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names.js';
-import { supersedes } from './supersedes.js';
+import type { BucketName } from '../base/ids.ts';
+import { parseBucketNumber } from './bucket-ids.ts';
+import { DeletedSerials } from './deleted-serials.ts';
+import type { BucketDefinition, CatalogStatement, DeletionSummary, ShardLayout } from './statements.ts';
+import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names.ts';
+import { supersedes } from './supersedes.ts';
 
 const NO_DEFINITIONS: readonly BucketDefinition[] = [];
 

@@ -1,9 +1,9 @@
 /** Relates the buckets of a config file to the catalog. See "Config files" in docs/internals/placement.md. */
-import type { PolicyName } from '../policies/policy.js';
-import { createBucketId } from './bucket-ids.js';
-import type { PlacementView } from './placement-view.js';
-import { DEFAULT_REPLICAS } from './statements.js';
-import { type BucketRef, CONFIG_ID } from './stored-names.js';
+import type { PolicyName } from '../policies/policy.ts';
+import { createBucketId } from './bucket-ids.ts';
+import type { PlacementView } from './placement-view.ts';
+import { DEFAULT_REPLICAS } from './statements.ts';
+import { type BucketRef, CONFIG_ID } from './stored-names.ts';
 
 export interface ConfigBucket {
   readonly policy: PolicyName;

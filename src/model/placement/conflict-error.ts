@@ -1,5 +1,5 @@
-import { RumeurError } from '../base/errors.js';
-import { type BucketRef, toQualifiedName } from './stored-names.js';
+import { RumeurError } from '../base/errors.ts';
+import { type BucketRef, toQualifiedName } from './stored-names.ts';
 
 /** Creates the `BUCKET_CONFLICT` error for several definitions of one name. Its hint is the remedy. */
 export function createConflictError(name: string, definitions: readonly BucketRef[]): RumeurError {

@@ -1,7 +1,7 @@
-import { getOrCreate } from '../base/collections.js';
-import { equal, has, type Intervals, NO_INTERVALS, subtract, union } from '../base/intervals.js';
-import type { BucketNumber } from './bucket-ids.js';
-import type { DeletionSummary } from './statements.js';
+import { getOrCreate } from '../base/collections.ts';
+import { equal, has, type Intervals, NO_INTERVALS, subtract, union } from '../base/intervals.ts';
+import type { BucketNumber } from './bucket-ids.ts';
+import type { DeletionSummary } from './statements.ts';
 
 /**
  * The maximum number of ranges in a summary, which must fit into one value. Further deletions in its page take

@@ -1,6 +1,6 @@
 /** Assigns the shards of a bucket to peers. See "Layout" in docs/internals/placement.md. */
-import type { PeerId } from '../base/ids.js';
-import { Random } from '../base/random.js';
+import type { PeerId } from '../base/ids.ts';
+import { Random } from '../base/random.ts';
 
 export interface ShardCandidate {
   readonly peer: PeerId;

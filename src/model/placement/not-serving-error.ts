@@ -1,7 +1,7 @@
-import { RumeurError } from '../base/errors.js';
-import type { BucketName } from '../base/ids.js';
-import type { Catalog } from './catalog.js';
-import { parseStoredName, toUserName } from './stored-names.js';
+import { RumeurError } from '../base/errors.ts';
+import type { BucketName } from '../base/ids.ts';
+import type { Catalog } from './catalog.ts';
+import { parseStoredName, toUserName } from './stored-names.ts';
 
 /** Creates the error for a call or a watch whose copy has stopped serving since the call started. */
 export function createNotServingError(catalog: Pick<Catalog, 'isDeleted'>, stored: BucketName): RumeurError {

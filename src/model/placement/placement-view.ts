@@ -1,10 +1,10 @@
-import type { BucketName, PeerId } from '../base/ids.js';
-import type { ReadonlyCatalog } from './catalog.js';
-import type { CopyState } from './copy-state.js';
-import type { ShardCandidate } from './layout.js';
-import type { Labels } from './selectors.js';
-import type { BucketDefinition } from './statements.js';
-import type { BucketRef } from './stored-names.js';
+import type { BucketName, PeerId } from '../base/ids.ts';
+import type { ReadonlyCatalog } from './catalog.ts';
+import type { CopyState } from './copy-state.ts';
+import type { ShardCandidate } from './layout.ts';
+import type { Labels } from './selectors.ts';
+import type { BucketDefinition } from './statements.ts';
+import type { BucketRef } from './stored-names.ts';
 
 /** A member that announces a copy of a stored bucket. */
 export interface AnnouncedCopy {

@@ -1,5 +1,5 @@
-import type { BucketName, PeerId } from '../base/ids.js';
-import type { PlacementView } from './placement-view.js';
+import type { BucketName, PeerId } from '../base/ids.ts';
+import type { PlacementView } from './placement-view.ts';
 
 /**
  * Returns the members that count for a write quorum: those that should hold the bucket, and those that still

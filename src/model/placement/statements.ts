@@ -1,12 +1,12 @@
 import * as z from 'zod';
-import { digest128, toHex, utf8 } from '../base/bytes.js';
-import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.js';
-import { type Intervals, isIntervals } from '../base/intervals.js';
-import { tryParseJson } from '../base/is-json.js';
-import { POLICIES } from '../policies/policy.js';
-import { createBucketId, SERIES } from './bucket-ids.js';
-import { MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from './selectors.js';
-import { BUCKET_ID, CONFIG_ID, MAX_SHARDS } from './stored-names.js';
+import { digest128, toHex, utf8 } from '../base/bytes.ts';
+import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.ts';
+import { type Intervals, isIntervals } from '../base/intervals.ts';
+import { tryParseJson } from '../base/is-json.ts';
+import { POLICIES } from '../policies/policy.ts';
+import { createBucketId, SERIES } from './bucket-ids.ts';
+import { MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from './selectors.ts';
+import { BUCKET_ID, CONFIG_ID, MAX_SHARDS } from './stored-names.ts';
 
 export const MAX_REPLICAS = 15;
 export const DEFAULT_REPLICAS = 2;

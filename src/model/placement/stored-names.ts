@@ -11,7 +11,7 @@
  * mix.
  */
 import QuickLRU from 'quick-lru';
-import { type BucketName, CONNECTORS_BUCKET } from '../base/ids.js';
+import { type BucketName, CONNECTORS_BUCKET } from '../base/ids.ts';
 
 /** The id of an unsharded bucket that a config file declares. Its stored name has no suffix. */
 export const CONFIG_ID = 'config';

@@ -1,5 +1,5 @@
-import { DeletedSerials } from './deleted-serials.js';
-import { type CatalogStatement, type DeletionSummary, toCanonicalText } from './statements.js';
+import { DeletedSerials } from './deleted-serials.ts';
+import { type CatalogStatement, type DeletionSummary, toCanonicalText } from './statements.ts';
 
 type RevisedStatement = Extract<CatalogStatement, { revision: number }>;
 

@@ -1,13 +1,13 @@
-import { RumeurError } from '../base/errors.js';
-import { lowerBound } from '../base/collections.js';
-import { type Cell, hasPermanent, isPermanent, findByDot, without } from '../cell.js';
-import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '../entry.js';
-import { atMost, highest, subtract } from '../base/intervals.js';
-import type { PutOp, WriteContext } from '../write-op.js';
-import type { WriteContent, WriterState } from './policy.js';
-import { maxStamp, STAMP_ZERO } from '../timestamp.js';
-import { VersionVector } from '../vector/version-vector.js';
-import { greatestStamp, resolveContext } from './client-causal-context.js';
+import { RumeurError } from '../base/errors.ts';
+import { lowerBound } from '../base/collections.ts';
+import { type Cell, hasPermanent, isPermanent, findByDot, without } from '../cell.ts';
+import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '../entry.ts';
+import { atMost, highest, subtract } from '../base/intervals.ts';
+import type { PutOp, WriteContext } from '../write-op.ts';
+import type { WriteContent, WriterState } from './policy.ts';
+import { maxStamp, STAMP_ZERO } from '../timestamp.ts';
+import { VersionVector } from '../vector/version-vector.ts';
+import { greatestStamp, resolveContext } from './client-causal-context.ts';
 
 /** The maximum number of intervals, over all writer ids, that peers accept in the context of one write. */
 export const MAX_CAUSAL_INTERVALS = 4096;

@@ -6,15 +6,15 @@
  * from the client's context.
  */
 import { Buffer } from 'node:buffer';
-import { digest128, toHex, utf8 } from '../base/bytes.js';
-import { invalidArgument, RumeurError } from '../base/errors.js';
-import { type Cell, findByDot } from '../cell.js';
-import { dotToText } from '../vector/dot.js';
-import type { WriteContext } from '../write-op.js';
-import { type Stamp, STAMP_ZERO, stampFromText, stampToText } from '../timestamp.js';
-import { VersionVector } from '../vector/version-vector.js';
-import { isId, type WriterId } from '../base/ids.js';
-import { type Intervals, isIntervals, pairs } from '../base/intervals.js';
+import { digest128, toHex, utf8 } from '../base/bytes.ts';
+import { invalidArgument, RumeurError } from '../base/errors.ts';
+import { type Cell, findByDot } from '../cell.ts';
+import { dotToText } from '../vector/dot.ts';
+import type { WriteContext } from '../write-op.ts';
+import { type Stamp, STAMP_ZERO, stampFromText, stampToText } from '../timestamp.ts';
+import { VersionVector } from '../vector/version-vector.ts';
+import { isId, type WriterId } from '../base/ids.ts';
+import { type Intervals, isIntervals, pairs } from '../base/intervals.ts';
 
 /**
  * A client's causal context lists the versions of at most this many siblings. If the key has more siblings,

@@ -3,17 +3,17 @@
  * the deleted amount does not return with it, the tombstone lists the totals that it deletes, and readers
  * subtract them. See "Deleted counters" in docs/internals/replication.md.
  */
-import type { WriterId } from '../base/ids.js';
-import type { Cell } from '../cell.js';
-import type { Entry } from '../entry.js';
-import { type DeletedTotalRow, MAX_DELETED_TOTALS_LENGTH, MAX_PINS } from '../entry-metadata.js';
-import { getExpiry, hasValue } from '../ttl.js';
-import { type Dot, isSameDot } from '../vector/dot.js';
-import { VersionVector } from '../vector/version-vector.js';
-import type { WriterTotal } from '../write-op.js';
-import { greatestStamp } from './client-causal-context.js';
-import { continuesTotal, type CounterTotal, listRunningTotals, readTotal } from './counter-total.js';
-import type { WriteContent } from './policy.js';
+import type { WriterId } from '../base/ids.ts';
+import type { Cell } from '../cell.ts';
+import type { Entry } from '../entry.ts';
+import { type DeletedTotalRow, MAX_DELETED_TOTALS_LENGTH, MAX_PINS } from '../entry-metadata.ts';
+import { getExpiry, hasValue } from '../ttl.ts';
+import { type Dot, isSameDot } from '../vector/dot.ts';
+import { VersionVector } from '../vector/version-vector.ts';
+import type { WriterTotal } from '../write-op.ts';
+import { greatestStamp } from './client-causal-context.ts';
+import { continuesTotal, type CounterTotal, listRunningTotals, readTotal } from './counter-total.ts';
+import type { WriteContent } from './policy.ts';
 
 interface DeletedTotal extends WriterTotal {
   readonly row: DeletedTotalRow;

@@ -1,8 +1,8 @@
 /* The stored form of a counter write. See "Sets and counters" in docs/internals/protocol.md. */
-import { isId, type WriterId } from '../base/ids.js';
-import type { Entry } from '../entry.js';
-import type { WriterTotal } from '../write-op.js';
-import { tryParseJson } from '../base/is-json.js';
+import { isId, type WriterId } from '../base/ids.ts';
+import type { Entry } from '../entry.ts';
+import type { WriterTotal } from '../write-op.ts';
+import { tryParseJson } from '../base/is-json.ts';
 
 /** A total, and the point at which its writer id last started again from zero. */
 export interface RunningTotal extends WriterTotal {

@@ -1,12 +1,12 @@
-import type { WriterId } from '../base/ids.js';
-import { type Cell, LARGE_CELL_ENTRIES } from '../cell.js';
-import { type Entry, compareWrites } from '../entry.js';
-import { hasValue, findLastExpiry } from '../ttl.js';
-import { RumeurError } from '../base/errors.js';
-import { getOrCreate } from '../base/collections.js';
-import { highest } from '../base/intervals.js';
-import { buildMeta } from '../entry-metadata.js';
-import { type IncrementOp, type PutOp, resolveIncrement, type WriterTotal } from '../write-op.js';
+import type { WriterId } from '../base/ids.ts';
+import { type Cell, LARGE_CELL_ENTRIES } from '../cell.ts';
+import { type Entry, compareWrites } from '../entry.ts';
+import { hasValue, findLastExpiry } from '../ttl.ts';
+import { RumeurError } from '../base/errors.ts';
+import { getOrCreate } from '../base/collections.ts';
+import { highest } from '../base/intervals.ts';
+import { buildMeta } from '../entry-metadata.ts';
+import { type IncrementOp, type PutOp, resolveIncrement, type WriterTotal } from '../write-op.ts';
 import {
   BASIC_CAPABILITIES,
   type WriteContent,
@@ -14,22 +14,22 @@ import {
   type WriterState,
   asPut,
   rejectContext,
-} from './policy.js';
-import { VersionVector } from '../vector/version-vector.js';
+} from './policy.ts';
+import { VersionVector } from '../vector/version-vector.ts';
 import {
   createAdmit,
   buildContent,
   contextWithoutOwn,
   includesContext,
   rewriteCausalEntry,
-} from './causal-merge.js';
-import { greatestStamp } from './client-causal-context.js';
+} from './causal-merge.ts';
+import { greatestStamp } from './client-causal-context.ts';
 import {
   listDeletedTotals,
   preparePinnedCopy,
   readDeletedTotals,
   subtractDeleted,
-} from './counter-deletes.js';
+} from './counter-deletes.ts';
 import {
   continuesTotal,
   type CounterTotal,
@@ -41,7 +41,7 @@ import {
   RESTORE_WRITER,
   type RunningTotal,
   ZERO,
-} from './counter-total.js';
+} from './counter-total.ts';
 
 /** A restore can offset this many current totals, and as many from its backup, within `MAX_TOTAL_LENGTH`. */
 export const MAX_RESET_TOTALS = 100;

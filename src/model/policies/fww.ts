@@ -1,6 +1,6 @@
-import { RumeurError } from '../base/errors.js';
-import { compareEntries } from '../entry.js';
-import { BASIC_CAPABILITIES, type Policy, asPut, rejectContext } from './policy.js';
+import { RumeurError } from '../base/errors.ts';
+import { compareEntries } from '../entry.ts';
+import { BASIC_CAPABILITIES, type Policy, asPut, rejectContext } from './policy.ts';
 
 /** A first-writer-wins register CRDT. The oldest write wins, and a key cannot be overwritten or deleted. */
 export const fww: Policy = {

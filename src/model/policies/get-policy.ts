@@ -1,10 +1,10 @@
-import type { Policy, PolicyName } from './policy.js';
-import { counter } from './counter.js';
-import { fww } from './fww.js';
-import { lww } from './lww.js';
-import { set } from './set.js';
-import { siblings } from './siblings.js';
-import { leader } from './leader.js';
+import type { Policy, PolicyName } from './policy.ts';
+import { counter } from './counter.ts';
+import { fww } from './fww.ts';
+import { lww } from './lww.ts';
+import { set } from './set.ts';
+import { siblings } from './siblings.ts';
+import { leader } from './leader.ts';
 
 const ALL: Readonly<Record<PolicyName, Policy>> = { lww, fww, siblings, counter, set, leader };
 

@@ -1,7 +1,7 @@
-import type { Policy } from './policy.js';
-import type { Stamp } from '../timestamp.js';
-import { lww } from './lww.js';
-import { RumeurError } from '../base/errors.js';
+import type { Policy } from './policy.ts';
+import type { Stamp } from '../timestamp.ts';
+import { lww } from './lww.ts';
+import { RumeurError } from '../base/errors.ts';
 
 /** The prefix of the bucket's internal keys, which store its voters, leader and locks. */
 export const RESERVED_PREFIX = '\u0000';

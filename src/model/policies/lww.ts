@@ -4,14 +4,14 @@ import {
   toVersionRef,
   getVersion,
   type Version,
-} from '../renewals-and-invalidations.js';
-import type { Cell } from '../cell.js';
-import { isSameDot } from '../vector/dot.js';
-import { compareEntries, compareWrites, type Entry } from '../entry.js';
-import { buildMeta, type EntryMeta, type Owner } from '../entry-metadata.js';
-import { createRecreationError, EPHEMERAL_EXPIRY, isDeletable, rankRecreation } from '../ephemeral-keys.js';
-import { hasValue } from '../ttl.js';
-import type { InvalidateOp, PutOp, TouchOp } from '../write-op.js';
+} from '../renewals-and-invalidations.ts';
+import type { Cell } from '../cell.ts';
+import { isSameDot } from '../vector/dot.ts';
+import { compareEntries, compareWrites, type Entry } from '../entry.ts';
+import { buildMeta, type EntryMeta, type Owner } from '../entry-metadata.ts';
+import { createRecreationError, EPHEMERAL_EXPIRY, isDeletable, rankRecreation } from '../ephemeral-keys.ts';
+import { hasValue } from '../ttl.ts';
+import type { InvalidateOp, PutOp, TouchOp } from '../write-op.ts';
 import {
   BASIC_CAPABILITIES,
   type WriteContent,
@@ -19,8 +19,8 @@ import {
   type WriterState,
   asPut,
   rejectContext,
-} from './policy.js';
-import { createAdmit } from './causal-merge.js';
+} from './policy.ts';
+import { createAdmit } from './causal-merge.ts';
 
 const admitByPrecedence = createAdmit(supersedesByPrecedence);
 

@@ -1,11 +1,11 @@
-import type { WriterId } from '../base/ids.js';
-import type { Cell } from '../cell.js';
-import type { Entry, UnsealedEntry } from '../entry.js';
-import type { EntryMeta } from '../entry-metadata.js';
-import type { LocalOp, PutOp } from '../write-op.js';
-import type { Stamp } from '../timestamp.js';
-import type { VersionVector } from '../vector/version-vector.js';
-import { RumeurError } from '../base/errors.js';
+import type { WriterId } from '../base/ids.ts';
+import type { Cell } from '../cell.ts';
+import type { Entry, UnsealedEntry } from '../entry.ts';
+import type { EntryMeta } from '../entry-metadata.ts';
+import type { LocalOp, PutOp } from '../write-op.ts';
+import type { Stamp } from '../timestamp.ts';
+import type { VersionVector } from '../vector/version-vector.ts';
+import { RumeurError } from '../base/errors.ts';
 
 /** The conflict policies that a bucket can be configured with. Each is implemented in its own module. */
 export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;

@@ -1,12 +1,12 @@
-import { RumeurError } from '../base/errors.js';
-import { BASIC_CAPABILITIES, type Policy, asPut } from './policy.js';
+import { RumeurError } from '../base/errors.ts';
+import { BASIC_CAPABILITIES, type Policy, asPut } from './policy.ts';
 import {
   createAdmit,
   hasTooManySiblings,
   prepareCausalWrite,
   rewriteCausalEntry,
   supersedesCausally,
-} from './causal-merge.js';
+} from './causal-merge.ts';
 
 /**
  * Separates the set's key from the member in a store key. A member may contain this character, but the set's

@@ -1,11 +1,11 @@
-import { BASIC_CAPABILITIES, type Policy, asPut } from './policy.js';
+import { BASIC_CAPABILITIES, type Policy, asPut } from './policy.ts';
 import {
   createAdmit,
   hasTooManySiblings,
   prepareCausalWrite,
   rewriteCausalEntry,
   supersedesCausally,
-} from './causal-merge.js';
+} from './causal-merge.ts';
 
 /**
  * A multi-value register CRDT. It keeps all concurrent writes, including deletes, until a later write lists

@@ -1,6 +1,6 @@
-import { getOrCreate } from '../base/collections.js';
-import type { Cell } from '../cell.js';
-import type { Entry } from '../entry.js';
+import { getOrCreate } from '../base/collections.ts';
+import type { Cell } from '../cell.ts';
+import type { Entry } from '../entry.ts';
 
 const isFromBackup = ({ meta }: Entry): boolean => meta?.fromBackup === true;
 

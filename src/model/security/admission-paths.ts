@@ -1,6 +1,6 @@
 /** Finds the chains of admissions with which a peer proves its membership to another peer or to a client. */
-import type { RecordOf } from './signed-record.js';
-import type { TrustState } from './trust-state.js';
+import type { RecordOf } from './signed-record.ts';
+import type { TrustState } from './trust-state.ts';
 
 /** Returns the admissions of a shortest chain from one of `starts` to `goal`, or `undefined` if there is none. */
 export function findAdmissionPath(

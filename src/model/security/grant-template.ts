@@ -2,8 +2,8 @@
  * The grants of `security.jwt`, in which `{sub}` stands for the subject of a token. The rules in this file
  * ensure that no subject gets the keys of another, whatever names the users of the application choose.
  */
-import { escapeSubject, PLAIN_CHARACTERS } from './escape-subject.js';
-import { EVERYWHERE, parseGrant } from './grant.js';
+import { escapeSubject, PLAIN_CHARACTERS } from './escape-subject.ts';
+import { EVERYWHERE, parseGrant } from './grant.ts';
 
 const PLACEHOLDER = '{sub}';
 /** A character of an escaped subject. */

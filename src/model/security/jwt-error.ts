@@ -1,5 +1,5 @@
-import { RumeurError } from '../base/errors.js';
-import { SUBJECT_RULE } from './grant-template.js';
+import { RumeurError } from '../base/errors.ts';
+import { SUBJECT_RULE } from './grant-template.ts';
 
 /** The message and the hint for each `details.reason`. They never quote the token. */
 const REFUSALS = {

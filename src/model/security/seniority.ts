@@ -1,7 +1,7 @@
 /** Orders rival evictions. See "Seniority" in docs/internals/security.md. */
-import { getOrCreate } from '../base/collections.js';
-import type { RecordOf } from './signed-record.js';
-import type { ClusterRoot } from './trust-statement-schemas.js';
+import { getOrCreate } from '../base/collections.ts';
+import type { RecordOf } from './signed-record.ts';
+import type { ClusterRoot } from './trust-statement-schemas.ts';
 
 type AdmissionsBy = ReadonlyMap<string, readonly RecordOf<'admit'>[]>;
 

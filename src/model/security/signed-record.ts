@@ -1,4 +1,4 @@
-import type { StatementOf, TrustStatement } from './trust-statement-schemas.js';
+import type { StatementOf, TrustStatement } from './trust-statement-schemas.ts';
 
 /** A statement with a valid signature. Its signer is not necessarily trusted. */
 export interface SignedRecord<S extends TrustStatement = TrustStatement> {

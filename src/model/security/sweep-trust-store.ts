@@ -1,10 +1,10 @@
 /** Reclaims the records of ended tokens. "Security records" in docs/internals/ageing.md explains the rules. */
-import { getOrCreate } from '../base/collections.js';
-import type { RecordOf, SignedRecord } from './signed-record.js';
-import { getTokenSerial, type TokenTable } from './token-table.js';
-import type { TrustState } from './trust-state.js';
-import type { StatementOf } from './trust-statement-schemas.js';
-import type { TrustStore } from './trust-store.js';
+import { getOrCreate } from '../base/collections.ts';
+import type { RecordOf, SignedRecord } from './signed-record.ts';
+import { getTokenSerial, type TokenTable } from './token-table.ts';
+import type { TrustState } from './trust-state.ts';
+import type { StatementOf } from './trust-statement-schemas.ts';
+import type { TrustStore } from './trust-store.ts';
 
 const SWEEPS_PER_RETENTION = 16;
 const MAX_SWEEP_INTERVAL_MS = 600_000;

@@ -1,6 +1,6 @@
-import { getOrCreate } from '../base/collections.js';
-import type { RecordOf } from './signed-record.js';
-import type { StatementOf } from './trust-statement-schemas.js';
+import { getOrCreate } from '../base/collections.ts';
+import type { RecordOf } from './signed-record.ts';
+import type { StatementOf } from './trust-statement-schemas.ts';
 
 interface Purge {
   readonly record: RecordOf<'purge'>;

@@ -1,10 +1,10 @@
-import { getOrCreate } from '../base/collections.js';
-import type { Labels } from '../placement/selectors.js';
-import { computeDigest } from './key-fingerprint.js';
-import { findOldestRoot, groupBySeniority, isSenior } from './seniority.js';
-import { hasKind, type RecordOf, type SignedRecord } from './signed-record.js';
-import { TokenTable } from './token-table.js';
-import type { ClusterRoot, StatementOf, TrustStatement } from './trust-statement-schemas.js';
+import { getOrCreate } from '../base/collections.ts';
+import type { Labels } from '../placement/selectors.ts';
+import { computeDigest } from './key-fingerprint.ts';
+import { findOldestRoot, groupBySeniority, isSenior } from './seniority.ts';
+import { hasKind, type RecordOf, type SignedRecord } from './signed-record.ts';
+import { TokenTable } from './token-table.ts';
+import type { ClusterRoot, StatementOf, TrustStatement } from './trust-statement-schemas.ts';
 
 type Admission = RecordOf<'admit'>;
 type Eviction = RecordOf<'evict'>;

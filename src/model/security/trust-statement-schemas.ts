@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { isId } from '../base/ids.js';
-import { isCanonicalUrl } from '../base/address-checks.js';
-import { LABEL_WORD } from '../placement/selectors.js';
-import { DIGEST } from './key-fingerprint.js';
+import { isId } from '../base/ids.ts';
+import { isCanonicalUrl } from '../base/address-checks.ts';
+import { LABEL_WORD } from '../placement/selectors.ts';
+import { DIGEST } from './key-fingerprint.ts';
 
 const digest = z.string().regex(DIGEST);
 /** A display name. It appears in logs and terminals, so control characters are not allowed. */

@@ -1,8 +1,8 @@
-import { invalidArgument, RumeurError } from '../base/errors.js';
-import { computeDigest, computeFingerprint, type Signer } from './key-fingerprint.js';
-import type { SignedRecord } from './signed-record.js';
-import { TrustState } from './trust-state.js';
-import { readRecord, type TrustStatement } from './trust-statement-schemas.js';
+import { invalidArgument, RumeurError } from '../base/errors.ts';
+import { computeDigest, computeFingerprint, type Signer } from './key-fingerprint.ts';
+import type { SignedRecord } from './signed-record.ts';
+import { TrustState } from './trust-state.ts';
+import { readRecord, type TrustStatement } from './trust-statement-schemas.ts';
 
 /** The number of tokens that are neither expired nor revoked. No other kind of record counts against it. */
 export const MAX_TOKENS = 20_000;

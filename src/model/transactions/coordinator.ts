@@ -1,9 +1,9 @@
 /* The coordinator of two-phase commit. The rules in comments are those of docs/internals/transactions.md. */
-import { RumeurError } from '../base/errors.js';
-import type { BucketName } from '../base/ids.js';
-import type { OpResultRow } from '../consensus/op-result-row.js';
-import { hashText } from '../idempotency-record-keys.js';
-import { toUserName } from '../placement/stored-names.js';
+import { RumeurError } from '../base/errors.ts';
+import type { BucketName } from '../base/ids.ts';
+import type { OpResultRow } from '../consensus/op-result-row.ts';
+import { hashText } from '../idempotency-record-keys.ts';
+import { toUserName } from '../placement/stored-names.ts';
 import {
   type InBucket,
   MAX_TRANSACTION_BUCKETS,
@@ -18,7 +18,7 @@ import {
   type TransactionPlan,
   type TransactionStep,
   type TransactionVerdict,
-} from './transaction-types.js';
+} from './transaction-types.ts';
 
 /** How many times the coordinator sends its decision before it leaves the transaction to recovery. */
 const MAX_DECIDE_ATTEMPTS = 3;

@@ -2,10 +2,10 @@
  * The partners of a leader bucket are the other buckets of the transactions that it has prepared. A backup
  * must take a bucket and its partners at one consistent cut. See "Backups" in docs/internals/transactions.md.
  */
-import type { BucketName } from '../base/ids.js';
-import type { Cell } from '../cell.js';
-import { isStoredName } from '../placement/stored-names.js';
-import { RESERVED_PREFIX } from '../policies/leader.js';
+import type { BucketName } from '../base/ids.ts';
+import type { Cell } from '../cell.ts';
+import { isStoredName } from '../placement/stored-names.ts';
+import { RESERVED_PREFIX } from '../policies/leader.ts';
 
 /** The reserved key that lists the stored names of the partners. */
 export const PARTNERS_KEY = `${RESERVED_PREFIX}partners`;

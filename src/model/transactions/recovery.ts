@@ -1,6 +1,6 @@
-import { RumeurError } from '../base/errors.js';
-import type { BucketName } from '../base/ids.js';
-import { type PendingTransaction, type StepMachine, type StepReply, toSteps } from './transaction-types.js';
+import { RumeurError } from '../base/errors.ts';
+import type { BucketName } from '../base/ids.ts';
+import { type PendingTransaction, type StepMachine, type StepReply, toSteps } from './transaction-types.ts';
 
 /**
  * Tries once to remove an overdue record from its bucket (rule "recovery" in docs/internals/transactions.md).

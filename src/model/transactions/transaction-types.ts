@@ -1,7 +1,7 @@
 /* The requests and commands of transactions. docs/internals/transactions.md explains the protocol. */
-import type { RumeurError } from '../base/errors.js';
-import type { BucketName } from '../base/ids.js';
-import type { OpResultRow } from '../consensus/op-result-row.js';
+import type { RumeurError } from '../base/errors.ts';
+import type { BucketName } from '../base/ids.ts';
+import type { OpResultRow } from '../consensus/op-result-row.ts';
 
 /** The protocol's limit on checks, and separately on ops. The `txn` operation also limits their sum. */
 export const MAX_TRANSACTION_ITEMS = 1000;

@@ -1,4 +1,4 @@
-import type { WriterId } from '../base/ids.js';
+import type { WriterId } from '../base/ids.ts';
 
 /**
  * The permanent id of one write in a bucket. It is the message id of the broadcast: peers use it to detect

@@ -6,9 +6,9 @@
  * that changed.
  */
 import { Buffer } from 'node:buffer';
-import { digest128, digestToHex } from '../base/bytes.js';
-import type { WriterId } from '../base/ids.js';
-import { count, equal, type Intervals, NO_INTERVALS, overlaps } from '../base/intervals.js';
+import { digest128, digestToHex } from '../base/bytes.ts';
+import type { WriterId } from '../base/ids.ts';
+import { count, equal, type Intervals, NO_INTERVALS, overlaps } from '../base/intervals.ts';
 
 const SHARDS = 128;
 

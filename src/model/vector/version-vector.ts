@@ -1,9 +1,9 @@
-import { getOrCreate } from '../base/collections.js';
-import * as intervals from '../base/intervals.js';
-import { digest128, utf8 } from '../base/bytes.js';
-import type { WriterId } from '../base/ids.js';
-import type { Dot } from './dot.js';
-import { type Intervals, NO_INTERVALS } from '../base/intervals.js';
+import { getOrCreate } from '../base/collections.ts';
+import * as intervals from '../base/intervals.ts';
+import { digest128, utf8 } from '../base/bytes.ts';
+import type { WriterId } from '../base/ids.ts';
+import type { Dot } from './dot.ts';
+import { type Intervals, NO_INTERVALS } from '../base/intervals.ts';
 import {
   countVersions,
   type DifferenceVisitor,
@@ -12,7 +12,7 @@ import {
   type Shard,
   ShardedRows,
   visitDifferences,
-} from './sharded-rows.js';
+} from './sharded-rows.ts';
 
 /**
  * Above this many writer ids, a vector counts as large. Large vectors are sharded in memory, and are stored

@@ -1,11 +1,11 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { RumeurError } from '../../model/base/errors.js';
-import { type ListenAddress, HttpMux, type HttpMuxOptions } from './http-mux.js';
-import { createOriginCheck, type OriginCheckOptions, type RequestCheckResult } from './origin-check.js';
-import { PEERS_PATH, ATTACHED_PREFIX } from '../url-paths.js';
-import { normalizeTarget } from './request-target.js';
-import { runInRequestOrder } from './run-in-request-order.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { type ListenAddress, HttpMux, type HttpMuxOptions } from './http-mux.ts';
+import { createOriginCheck, type OriginCheckOptions, type RequestCheckResult } from './origin-check.ts';
+import { PEERS_PATH, ATTACHED_PREFIX } from '../url-paths.ts';
+import { normalizeTarget } from './request-target.ts';
+import { runInRequestOrder } from './run-in-request-order.ts';
 
 export interface AttachedHttpServerOptions extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {
   /** Whether to serve requests even without a `connectionFilter`. */

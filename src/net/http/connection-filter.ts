@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { RequestCheckResult } from './origin-check.js';
+import type { RequestCheckResult } from './origin-check.ts';
 
 /** Screens the connections and requests of a secure peer. It replaces the plain origin check. */
 export interface ConnectionFilter {

@@ -6,15 +6,15 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { toRumeurError, type ErrorBody, type RumeurError } from '../../model/base/errors.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import type { RequestCheckResult } from './origin-check.js';
-import { hasBody } from './has-body.js';
-import { lingerAfterResponse } from './linger-after-response.js';
-import { CLIENTS_PATH, MEMBERSHIP_PATH, PEERS_PATH, ATTACHED_PREFIX, TLS_UPGRADE } from '../url-paths.js';
-import type { SecureChannelProvider } from '../secure-channel-provider.js';
-import type { ConnectionFilter } from './connection-filter.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
+import { toRumeurError, type ErrorBody, type RumeurError } from '../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import type { RequestCheckResult } from './origin-check.ts';
+import { hasBody } from './has-body.ts';
+import { lingerAfterResponse } from './linger-after-response.ts';
+import { CLIENTS_PATH, MEMBERSHIP_PATH, PEERS_PATH, ATTACHED_PREFIX, TLS_UPGRADE } from '../url-paths.ts';
+import type { SecureChannelProvider } from '../secure-channel-provider.ts';
+import type { ConnectionFilter } from './connection-filter.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
 
 export interface HttpMuxOptions {
   /** Checks a request before any handler sees it. */

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { ConnectionFilter } from './connection-filter.js';
-import { hasBody } from './has-body.js';
+import type { ConnectionFilter } from './connection-filter.ts';
+import { hasBody } from './has-body.ts';
 
 /** The maximum number of bytes to read and discard from an unwanted request body. */
 const MAX_DISCARDED_BYTES = 64 * 2 ** 20;

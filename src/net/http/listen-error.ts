@@ -1,4 +1,4 @@
-import { RumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.ts';
 
 export const FIRST_UNPRIVILEGED_PORT = 1024;
 const RESERVED_PORT_HINT =

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { hasBody } from './has-body.js';
+import { hasBody } from './has-body.ts';
 
 const BODY_INTERVAL_MS = 30_000;
 /** About a quarter of what the thinnest supported link carries in one interval. */

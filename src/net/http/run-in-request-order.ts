@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { getOrCreate } from '../../model/base/collections.js';
-import type { ConnectionFilter } from './connection-filter.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { ConnectionFilter } from './connection-filter.ts';
 
 /** The maximum number of requests that may queue on one connection behind the current request. */
 const MAX_PIPELINED_REQUESTS = 100;

@@ -1,15 +1,15 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { type ErrorBody, toRumeurError } from '../../model/base/errors.js';
-import { type ListenAddress, HttpMux, type HttpMuxOptions, isPeerRequest } from './http-mux.js';
-import { createOriginCheck, MAX_HEADERS, type OriginCheckOptions } from './origin-check.js';
-import { listenError } from './listen-error.js';
-import { normalizeTarget } from './request-target.js';
-import { requireBodyProgress } from './require-body-progress.js';
-import { IdleConnections } from '../idle-connections.js';
-import { runInRequestOrder } from './run-in-request-order.js';
-import type { ConnectionFilter } from './connection-filter.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
+import { type ErrorBody, toRumeurError } from '../../model/base/errors.ts';
+import { type ListenAddress, HttpMux, type HttpMuxOptions, isPeerRequest } from './http-mux.ts';
+import { createOriginCheck, MAX_HEADERS, type OriginCheckOptions } from './origin-check.ts';
+import { listenError } from './listen-error.ts';
+import { normalizeTarget } from './request-target.ts';
+import { requireBodyProgress } from './require-body-progress.ts';
+import { IdleConnections } from '../idle-connections.ts';
+import { runInRequestOrder } from './run-in-request-order.ts';
+import type { ConnectionFilter } from './connection-filter.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
 
 export interface StandaloneHttpServerOptions
   extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {

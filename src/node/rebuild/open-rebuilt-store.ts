@@ -11,33 +11,33 @@ import {
   INCONSISTENT_WARNING,
   listMissing,
   TRUST_SECTION,
-} from '../../backup/format/header.js';
-import { readBackup, readHeader, verifyBackup } from '../../backup/format/read-backup.js';
-import { openSource, type Source } from '../../backup/targets/locations.js';
-import type { Config } from '../../config/config.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.js';
-import type { Generation } from '../../protocol/generation.js';
-import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
-import type { StoredState } from '../../replica/state/store-interface.js';
-import { processHeap } from '../../runtime/js-heap.js';
-import { createLoadCheck } from '../../runtime/memory-monitor.js';
-import type { StoreOpener } from '../../runtime/store-opener.js';
-import { getNewPeerMarkerPath } from '../../services/status/catch-up-state.js';
-import { toDiskError } from '../../storage/disk-errors.js';
-import { discardPartialRestore, setRestoreMarker } from '../../storage/restore-marker.js';
-import type { ReadableStore, Store } from '../../storage/store-types.js';
-import type { SecurityModule } from '../security-module.js';
-import { probeSeeds } from './probe-seeds.js';
+} from '../../backup/format/header.ts';
+import { readBackup, readHeader, verifyBackup } from '../../backup/format/read-backup.ts';
+import { openSource, type Source } from '../../backup/targets/locations.ts';
+import type { Config } from '../../config/config.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.ts';
+import type { Generation } from '../../protocol/generation.ts';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
+import type { StoredState } from '../../replica/state/store-interface.ts';
+import { processHeap } from '../../runtime/js-heap.ts';
+import { createLoadCheck } from '../../runtime/memory-monitor.ts';
+import type { StoreOpener } from '../../runtime/store-opener.ts';
+import { getNewPeerMarkerPath } from '../../services/status/catch-up-state.ts';
+import { toDiskError } from '../../storage/disk-errors.ts';
+import { discardPartialRestore, setRestoreMarker } from '../../storage/restore-marker.ts';
+import type { ReadableStore, Store } from '../../storage/store-types.ts';
+import type { SecurityModule } from '../security-module.ts';
+import { probeSeeds } from './probe-seeds.ts';
 import {
   buildCatalogBatch,
   consumeChunk,
   buildFinalBatch,
   EMPTY_BATCH,
   toGenerationId,
-} from './restore-batches.js';
-import { readTrustSection, restoreTrust } from './restore-trust.js';
-import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
+} from './restore-batches.ts';
+import { readTrustSection, restoreTrust } from './restore-trust.ts';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
 /** Loading pauses while more than this many bytes wait for the disk. */
 const MAX_BACKLOG_BYTES = 4 * 2 ** 20;

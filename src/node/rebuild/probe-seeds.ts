@@ -1,14 +1,14 @@
-import { type Config, getDialTimeoutMs } from '../../config/config.js';
-import { parseDnsEntry } from '../../config/dns-peers.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { type DialOptions, dialPeer } from '../../net/dial-peer.js';
-import { resolvePeers } from '../../net/resolve-dns-peers.js';
-import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
-import { decodeMessage } from '../../protocol/codec.js';
-import type { Generation } from '../../protocol/generation.js';
-import { MAX_MESSAGE_BYTES } from '../../protocol/limits.js';
-import type { Hello } from '../../protocol/messages.js';
-import { reportsData } from '../../replica/overlay/generation-check.js';
+import { type Config, getDialTimeoutMs } from '../../config/config.ts';
+import { parseDnsEntry } from '../../config/dns-peers.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { type DialOptions, dialPeer } from '../../net/dial-peer.ts';
+import { resolvePeers } from '../../net/resolve-dns-peers.ts';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.ts';
+import { decodeMessage } from '../../protocol/codec.ts';
+import type { Generation } from '../../protocol/generation.ts';
+import { MAX_MESSAGE_BYTES } from '../../protocol/limits.ts';
+import type { Hello } from '../../protocol/messages.ts';
+import { reportsData } from '../../replica/overlay/generation-check.ts';
 
 /** Returns the generations of the seeds and configured voters that respond and have data of this cluster. */
 export async function probeSeeds(

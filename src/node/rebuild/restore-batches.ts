@@ -3,17 +3,17 @@
  * result depends only on the backup. Peers that load the same backup therefore have nothing to exchange.
  */
 import { hash } from 'node:crypto';
-import { type BackupBucket, type BackupHeader, findDefinition } from '../../backup/format/header.js';
-import type { BackupChunk } from '../../backup/format/read-backup.js';
-import { CATALOG_BUCKET, type WriterId } from '../../model/base/ids.js';
-import { highest } from '../../model/base/intervals.js';
-import { type Cell, EMPTY_CELL, getCellKey } from '../../model/cell.js';
-import { sealEntry } from '../../model/entry.js';
-import { toCatalogEntry } from '../../model/placement/statements.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
-import { createStamp } from '../../model/timestamp.js';
-import type { Generation } from '../../protocol/generation.js';
-import type { StoreBatch, VectorRow } from '../../replica/state/store-interface.js';
+import { type BackupBucket, type BackupHeader, findDefinition } from '../../backup/format/header.ts';
+import type { BackupChunk } from '../../backup/format/read-backup.ts';
+import { CATALOG_BUCKET, type WriterId } from '../../model/base/ids.ts';
+import { highest } from '../../model/base/intervals.ts';
+import { type Cell, EMPTY_CELL, getCellKey } from '../../model/cell.ts';
+import { sealEntry } from '../../model/entry.ts';
+import { toCatalogEntry } from '../../model/placement/statements.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
+import { createStamp } from '../../model/timestamp.ts';
+import type { Generation } from '../../protocol/generation.ts';
+import type { StoreBatch, VectorRow } from '../../replica/state/store-interface.ts';
 
 export const EMPTY_BATCH: StoreBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };
 

@@ -1,12 +1,12 @@
 import * as z from 'zod';
-import { createInvalidError } from '../../backup/format/blocks.js';
-import { type BackupHeader, PRIVATE_KEY_SECTION, TRUST_SECTION } from '../../backup/format/header.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { failFastList, hasUnreleasedFormat, parseAs } from '../../model/security/trust-statement-schemas.js';
-import { TrustState } from '../../model/security/trust-state.js';
-import { TrustStore } from '../../model/security/trust-store.js';
-import type { Keyring } from '../../security/keyring.js';
-import { KeyPair } from '../../security/key-pair.js';
+import { createInvalidError } from '../../backup/format/blocks.ts';
+import { type BackupHeader, PRIVATE_KEY_SECTION, TRUST_SECTION } from '../../backup/format/header.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { failFastList, hasUnreleasedFormat, parseAs } from '../../model/security/trust-statement-schemas.ts';
+import { TrustState } from '../../model/security/trust-state.ts';
+import { TrustStore } from '../../model/security/trust-store.ts';
+import type { Keyring } from '../../security/keyring.ts';
+import { KeyPair } from '../../security/key-pair.ts';
 
 const TRUST = z.object({ self: z.string(), records: failFastList(z.string()) });
 

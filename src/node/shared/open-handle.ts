@@ -6,25 +6,25 @@
  * clients therefore lives on `globalThis`, and a client may come from another copy.
  */
 import process from 'node:process';
-import { getCopyRule } from '../../config/copy-rule.js';
-import { CallGuard } from '../../client/call-guard.js';
-import { Lifetime } from '../../client/lifetime.js';
-import { checkOptions } from '../../client/connect-options.js';
-import type { ConfigInput } from '../../config/config.js';
-import type { Invoker } from '../../contract/invoker.js';
-import { getOrCreate, incrementCount } from '../../model/base/collections.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { VERSION } from '../../model/base/package-version.js';
-import { createDatabase } from '../../client/create-database.js';
-import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/open-shared-options.js';
-import { openSharedClient, type SharedClient, type SharedClientOptions } from './shared-client.js';
-import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from './shared-config.js';
-import { SharedDirectory } from './shared-directory.js';
-import { checkOptionNames } from '../../contract/key-value-validation.js';
-import { parseCacheRules } from '../../client/cache/cache-rules.js';
-import type { EmbeddedConfig } from '../embedded-config.js';
-import { createPeerWaits } from '../create-peer-waits.js';
-import { checkDataDir } from '../../storage/open-store.js';
+import { getCopyRule } from '../../config/copy-rule.ts';
+import { CallGuard } from '../../client/call-guard.ts';
+import { Lifetime } from '../../client/lifetime.ts';
+import { checkOptions } from '../../client/connect-options.ts';
+import type { ConfigInput } from '../../config/config.ts';
+import type { Invoker } from '../../contract/invoker.ts';
+import { getOrCreate, incrementCount } from '../../model/base/collections.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { VERSION } from '../../model/base/package-version.ts';
+import { createDatabase } from '../../client/create-database.ts';
+import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/open-shared-options.ts';
+import { openSharedClient, type SharedClient, type SharedClientOptions } from './shared-client.ts';
+import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from './shared-config.ts';
+import { SharedDirectory } from './shared-directory.ts';
+import { checkOptionNames } from '../../contract/key-value-validation.ts';
+import { parseCacheRules } from '../../client/cache/cache-rules.ts';
+import type { EmbeddedConfig } from '../embedded-config.ts';
+import { createPeerWaits } from '../create-peer-waits.ts';
+import { checkDataDir } from '../../storage/open-store.ts';
 
 /** Two versions of the package share a peer as two processes do. */
 const CLIENTS = Symbol.for(`rumeur.sharedClients@${VERSION}`);

@@ -1,8 +1,8 @@
-import { traceCalls } from '../../client/call-tracing.js';
-import { checkNoCallback } from '../../client/refuse-callbacks.js';
-import type { ConfigInput } from '../../config/config.js';
-import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/open-shared-options.js';
-import { checkRuntime } from '../check-runtime.js';
+import { traceCalls } from '../../client/call-tracing.ts';
+import { checkNoCallback } from '../../client/refuse-callbacks.ts';
+import type { ConfigInput } from '../../config/config.ts';
+import type { OpenSharedOptions, SharedDatabase } from '../../contract/types/open-shared-options.ts';
+import { checkRuntime } from '../check-runtime.ts';
 
 /**
  * Opens one peer for all processes of a host that use the same data directory, such as the workers of PM2 or
@@ -34,6 +34,6 @@ export async function openShared(
 ): Promise<SharedDatabase> {
   checkRuntime();
   checkNoCallback('openShared', [config, options, ...rest]);
-  const { openHandle } = await import('./open-handle.js');
+  const { openHandle } = await import('./open-handle.ts');
   return traceCalls(await openHandle(config, options));
 }

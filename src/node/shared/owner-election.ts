@@ -6,14 +6,14 @@
  * never write to one store. Call `join` once, and `leave` afterwards, even if `join` fails.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { EmbeddedConfig } from '../embedded-config.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
-import { PeerNode } from '../peer-node.js';
-import { SharedPeerOwner, watchOwner } from './shared-peer-owner.js';
-import { digestConfig, findMismatch } from './shared-config.js';
-import { type OwnerRecord, SharedDirectory } from './shared-directory.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
+import type { EmbeddedConfig } from '../embedded-config.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { DirectoryLock } from '../../storage/lock/directory-lock.ts';
+import { PeerNode } from '../peer-node.ts';
+import { SharedPeerOwner, watchOwner } from './shared-peer-owner.ts';
+import { digestConfig, findMismatch } from './shared-config.ts';
+import { type OwnerRecord, SharedDirectory } from './shared-directory.ts';
+import { getBackoffMs } from '../../model/base/backoff.ts';
 
 /** How often a process asks an owner that is starting or stopping. */
 const POLL_MS = 25;

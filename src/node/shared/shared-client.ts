@@ -3,19 +3,19 @@
  * the same path, so a process behaves the same before and after it takes over.
  */
 import { io } from 'socket.io-client';
-import type { OwnCopyHint } from '../../client/cluster/cluster-invoker.js';
-import { createRemoteClient, type RemoteClient } from '../../client/cluster/remote-client.js';
-import { Connection } from '../../client/connection.js';
-import { EphemeralKeys } from '../../client/ephemeral-keys.js';
-import { NODE_PLATFORM } from '../../client/platform/node-platform.js';
-import type { PlainSession } from '../../client/sessions/plain-session.js';
-import type { EmbeddedConfig } from '../embedded-config.js';
-import type { Invoker } from '../../contract/invoker.js';
-import { OwnerElection, type OwnerElectionOptions } from './owner-election.js';
-import { OWNER_HOST, SECRET_HEADER } from './shared-peer-owner.js';
-import type { OwnerRecord } from './shared-directory.js';
-import { addCache } from '../../client/cache/add-cache.js';
-import type { ParsedCacheRule } from '../../client/cache/cache-rules.js';
+import type { OwnCopyHint } from '../../client/cluster/cluster-invoker.ts';
+import { createRemoteClient, type RemoteClient } from '../../client/cluster/remote-client.ts';
+import { Connection } from '../../client/connection.ts';
+import { EphemeralKeys } from '../../client/ephemeral-keys.ts';
+import { NODE_PLATFORM } from '../../client/platform/node-platform.ts';
+import type { PlainSession } from '../../client/sessions/plain-session.ts';
+import type { EmbeddedConfig } from '../embedded-config.ts';
+import type { Invoker } from '../../contract/invoker.ts';
+import { OwnerElection, type OwnerElectionOptions } from './owner-election.ts';
+import { OWNER_HOST, SECRET_HEADER } from './shared-peer-owner.ts';
+import type { OwnerRecord } from './shared-directory.ts';
+import { addCache } from '../../client/cache/add-cache.ts';
+import type { ParsedCacheRule } from '../../client/cache/cache-rules.ts';
 
 const OUTAGE_HINT =
   'nothing was executed. Check the process that last logged "shared-owner", or raise "timeoutMs" in openShared()';

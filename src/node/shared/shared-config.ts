@@ -1,12 +1,12 @@
 /** Decides which configs several processes can share, and whether two processes have the same one. */
-import { configError } from '../../config/config-errors.js';
-import { type ConfigInput, parseConfig } from '../../config/config.js';
-import { addPortDefault } from '../../config/load-config.js';
-import { isSink } from '../../contract/connectors/definition.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { isRecord } from '../../model/base/is-json.js';
-import { hashText } from '../../model/idempotency-record-keys.js';
-import { type EmbeddedConfig, loadEmbeddedConfig } from '../embedded-config.js';
+import { configError } from '../../config/config-errors.ts';
+import { type ConfigInput, parseConfig } from '../../config/config.ts';
+import { addPortDefault } from '../../config/load-config.ts';
+import { isSink } from '../../contract/connectors/definition.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { isRecord } from '../../model/base/is-json.ts';
+import { hashText } from '../../model/idempotency-record-keys.ts';
+import { type EmbeddedConfig, loadEmbeddedConfig } from '../embedded-config.ts';
 
 /** A hash of each field of a config, by its dotted path. The values themselves may be secret. */
 export type ConfigDigest = Readonly<Record<string, string>>;

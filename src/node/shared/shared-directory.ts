@@ -5,12 +5,12 @@
 import { constants, open, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { waitAtMost } from '../../contract/abort.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { getErrorCode } from '../../storage/disk-errors.js';
-import { type DirectoryLock, lockDirectory } from '../../storage/lock/directory-lock.js';
-import { directoryError, makeDirectory } from '../../storage/open-store.js';
-import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
+import { waitAtMost } from '../../contract/abort.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { getErrorCode } from '../../storage/disk-errors.ts';
+import { type DirectoryLock, lockDirectory } from '../../storage/lock/directory-lock.ts';
+import { directoryError, makeDirectory } from '../../storage/open-store.ts';
+import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.ts';
 
 /** A release also deletes files, and a disk that hangs must not keep `close` from ending. */
 const MAX_RELEASE_MS = 2_000;

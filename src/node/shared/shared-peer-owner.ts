@@ -10,12 +10,12 @@ import { once } from 'node:events';
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import process from 'node:process';
-import type { EmbeddedConfig } from '../embedded-config.js';
-import { pollUntil } from '../../contract/poll-until.js';
-import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
-import { PeerNode } from '../peer-node.js';
-import { digestConfig } from './shared-config.js';
-import type { OwnerRecord, SharedDirectory } from './shared-directory.js';
+import type { EmbeddedConfig } from '../embedded-config.ts';
+import { pollUntil } from '../../contract/poll-until.ts';
+import type { DirectoryLock } from '../../storage/lock/directory-lock.ts';
+import { PeerNode } from '../peer-node.ts';
+import { digestConfig } from './shared-config.ts';
+import type { OwnerRecord, SharedDirectory } from './shared-directory.ts';
 
 export const OWNER_HOST = '127.0.0.1';
 export const SECRET_HEADER = 'rumeur-secret';

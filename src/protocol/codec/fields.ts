@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { MAX_TEXT_BYTES, MAX_ELEMENTS, MAX_VALUE_BYTES } from '../limits.js';
-import { MAX_UINT32 } from './encoding-bounds.js';
+import { MAX_TEXT_BYTES, MAX_ELEMENTS, MAX_VALUE_BYTES } from '../limits.ts';
+import { MAX_UINT32 } from './encoding-bounds.ts';
 import {
   type BucketName,
   isId,
@@ -8,7 +8,7 @@ import {
   type PeerId,
   type PeerSessionId,
   MAX_KEY_BYTES,
-} from '../../model/base/ids.js';
+} from '../../model/base/ids.ts';
 import {
   type Intervals,
   highest,
@@ -17,12 +17,12 @@ import {
   toSmallInteger,
   trim,
   upTo,
-} from '../../model/base/intervals.js';
-import { COPY_STATES, type CopyState } from '../../model/placement/copy-state.js';
-import { isStoredName } from '../../model/placement/stored-names.js';
-import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
-import { internId } from '../../model/base/intern-id.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
+} from '../../model/base/intervals.ts';
+import { COPY_STATES, type CopyState } from '../../model/placement/copy-state.ts';
+import { isStoredName } from '../../model/placement/stored-names.ts';
+import { type Stamp, STAMP_ZERO } from '../../model/timestamp.ts';
+import { internId } from '../../model/base/intern-id.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
 
 /**
  * Thrown for a message that violates the protocol. The receiver closes the link, and gives the error message

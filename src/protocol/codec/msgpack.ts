@@ -1,8 +1,8 @@
 import { Encoder } from '@msgpack/msgpack';
 import { Buffer, isUtf8 } from 'node:buffer';
-import { type Field, MalformedMessage, FieldReader, trimAbsent } from './fields.js';
-import { MAX_DEPTH, MAX_ELEMENTS } from '../limits.js';
-import { MAX_UINT32 } from './encoding-bounds.js';
+import { type Field, MalformedMessage, FieldReader, trimAbsent } from './fields.ts';
+import { MAX_DEPTH, MAX_ELEMENTS } from '../limits.ts';
+import { MAX_UINT32 } from './encoding-bounds.ts';
 
 /** The first byte of each format, named as in the MessagePack specification. */
 const TAG = {

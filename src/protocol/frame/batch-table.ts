@@ -3,10 +3,10 @@
  * then one row for each group of consecutive writes in the same batch. A frame without batches has no table.
  */
 import type { Buffer } from 'node:buffer';
-import type { BatchRange } from '../../model/atomic-batch.js';
-import { lowerBound } from '../../model/base/collections.js';
-import type { Entry } from '../../model/entry.js';
-import { malformed } from './layout.js';
+import type { BatchRange } from '../../model/atomic-batch.ts';
+import { lowerBound } from '../../model/base/collections.ts';
+import type { Entry } from '../../model/entry.ts';
+import { malformed } from './layout.ts';
 
 const COUNT_BYTES = 4;
 const RUN_BYTES = 12;

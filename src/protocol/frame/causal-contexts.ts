@@ -1,6 +1,6 @@
-import type { WriterId } from '../../model/base/ids.js';
-import { isContextTooLarge } from '../../model/policies/causal-merge.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { WriterId } from '../../model/base/ids.ts';
+import { isContextTooLarge } from '../../model/policies/causal-merge.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
 import {
   checked,
   type Field,
@@ -9,9 +9,9 @@ import {
   vectorField,
   withWriterIds,
   MalformedMessage,
-} from '../codec/fields.js';
-import { pack, unpackList } from '../codec/msgpack.js';
-import { MAX_OPERATIONS } from '../limits.js';
+} from '../codec/fields.ts';
+import { pack, unpackList } from '../codec/msgpack.ts';
+import { MAX_OPERATIONS } from '../limits.ts';
 
 const NONE = new Uint8Array(0);
 

@@ -1,11 +1,11 @@
 import { Buffer } from 'node:buffer';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import type { EntryMeta } from '../../model/entry-metadata.js';
-import { isBinaryText, type StoredValue, toValueBytes } from '../../model/base/stored-value.js';
-import type { Stamp } from '../../model/timestamp.js';
-import type { Entry } from '../../model/entry.js';
-import { findBatchRuns, measureBatchTable, writeBatchTable } from './batch-table.js';
-import { packContexts } from './causal-contexts.js';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import type { EntryMeta } from '../../model/entry-metadata.ts';
+import { isBinaryText, type StoredValue, toValueBytes } from '../../model/base/stored-value.ts';
+import type { Stamp } from '../../model/timestamp.ts';
+import type { Entry } from '../../model/entry.ts';
+import { findBatchRuns, measureBatchTable, writeBatchTable } from './batch-table.ts';
+import { packContexts } from './causal-contexts.ts';
 import {
   BUCKET_LENGTH_OFFSET,
   CHECKSUM_OFFSET,
@@ -30,8 +30,8 @@ import {
   ROW_STAMP_OFFSET,
   VALUES_AT_OFFSET,
   WRITER_ID_OFFSET,
-} from './layout.js';
-import { packMetas } from './entry-metadata-codec.js';
+} from './layout.ts';
+import { packMetas } from './entry-metadata-codec.ts';
 
 const LITTLE_ENDIAN = true;
 

@@ -1,15 +1,15 @@
-import { isId } from '../../model/base/ids.js';
-import { isIntervals } from '../../model/base/intervals.js';
-import { MAX_CAUSES } from '../../model/causal-dependencies.js';
+import { isId } from '../../model/base/ids.ts';
+import { isIntervals } from '../../model/base/intervals.ts';
+import { MAX_CAUSES } from '../../model/causal-dependencies.ts';
 import {
   type EntryMeta,
   formatMeta,
   MAX_DELETED_TOTALS_LENGTH,
   MAX_PINS,
   MAX_META_LENGTH,
-} from '../../model/entry-metadata.js';
-import { stampFromText } from '../../model/timestamp.js';
-import { malformed } from './layout.js';
+} from '../../model/entry-metadata.ts';
+import { stampFromText } from '../../model/timestamp.ts';
+import { malformed } from './layout.ts';
 
 /*
  * The metadata section of a frame is a JSON array with one element for each write: an object, `null` for a

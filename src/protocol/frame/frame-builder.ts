@@ -1,11 +1,11 @@
-import { isSameBatch } from '../../model/atomic-batch.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import type { Entry } from '../../model/entry.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { estimateSize } from '../atomic-batch-size.js';
-import { TARGET_FRAME_BYTES } from '../limits.js';
-import { Frame, FrameEntry } from './frame.js';
-import { FRAME_SPAN } from './layout.js';
+import { isSameBatch } from '../../model/atomic-batch.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import type { Entry } from '../../model/entry.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { estimateSize } from '../atomic-batch-size.ts';
+import { TARGET_FRAME_BYTES } from '../limits.ts';
+import { Frame, FrameEntry } from './frame.ts';
+import { FRAME_SPAN } from './layout.ts';
 
 /** A stored frame of this size never needs to be split. */
 const SMALL_FRAME_BYTES = 2048;

@@ -1,18 +1,18 @@
 import { Buffer } from 'node:buffer';
-import { lowerBound } from '../../model/base/collections.js';
-import type { BatchRange } from '../../model/atomic-batch.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { computeChecksum } from '../../model/entry-checksum.js';
-import type { Entry } from '../../model/entry.js';
-import type { Intervals } from '../../model/base/intervals.js';
-import type { EntryMeta } from '../../model/entry-metadata.js';
-import { BINARY_MARK, toValueText } from '../../model/base/stored-value.js';
-import type { Stamp } from '../../model/timestamp.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_OPERATIONS } from '../limits.js';
-import { type BatchRun, findBatch, readBatchTable } from './batch-table.js';
-import { unpackContexts } from './causal-contexts.js';
-import { encodeFrame, findExtras, type FrameColumns, type PackedValues, packValues } from './encode.js';
+import { lowerBound } from '../../model/base/collections.ts';
+import type { BatchRange } from '../../model/atomic-batch.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { computeChecksum } from '../../model/entry-checksum.ts';
+import type { Entry } from '../../model/entry.ts';
+import type { Intervals } from '../../model/base/intervals.ts';
+import type { EntryMeta } from '../../model/entry-metadata.ts';
+import { BINARY_MARK, toValueText } from '../../model/base/stored-value.ts';
+import type { Stamp } from '../../model/timestamp.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { MAX_OPERATIONS } from '../limits.ts';
+import { type BatchRun, findBatch, readBatchTable } from './batch-table.ts';
+import { unpackContexts } from './causal-contexts.ts';
+import { encodeFrame, findExtras, type FrameColumns, type PackedValues, packValues } from './encode.ts';
 import {
   COUNT_OFFSET,
   FIRST_STAMP_OFFSET,
@@ -33,11 +33,11 @@ import {
   ROW_BYTES,
   ROW_CHECKSUM_OFFSET,
   VALUES_AT_OFFSET,
-} from './layout.js';
-import { type ListedStamps, readSeqOffsets, readStamps, type SeqOffsets } from './listed-rows.js';
-import { parseKeys } from './parse-keys.js';
-import { unpackMetas } from './entry-metadata-codec.js';
-import { findContexts, findKeys, findRowsEnd, readBucket, readWriterId } from './header-sections.js';
+} from './layout.ts';
+import { type ListedStamps, readSeqOffsets, readStamps, type SeqOffsets } from './listed-rows.ts';
+import { parseKeys } from './parse-keys.ts';
+import { unpackMetas } from './entry-metadata-codec.ts';
+import { findContexts, findKeys, findRowsEnd, readBucket, readWriterId } from './header-sections.ts';
 
 /** Reads the bytes of a frame that is no longer in memory. */
 export interface FrameSource {

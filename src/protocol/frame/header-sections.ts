@@ -1,8 +1,8 @@
 /* Locates the sections of a frame's header that have no fixed offset, and reads its names. */
 import type { Buffer } from 'node:buffer';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { internId } from '../../model/base/intern-id.js';
-import { measureBatchTable } from './batch-table.js';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { internId } from '../../model/base/intern-id.ts';
+import { measureBatchTable } from './batch-table.ts';
 import {
   BUCKET_LENGTH_OFFSET,
   COUNT_OFFSET,
@@ -16,7 +16,7 @@ import {
   META_PREFIX,
   ROW_BYTES,
   WRITER_ID_OFFSET,
-} from './layout.js';
+} from './layout.ts';
 
 const hasFlag = (header: Buffer, flag: number): boolean => ((header[FLAGS_OFFSET] as number) & flag) !== 0;
 

@@ -1,7 +1,7 @@
 import type { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import { toSmallInteger } from '../../model/base/intervals.js';
-import { MalformedMessage } from '../codec/fields.js';
+import { toSmallInteger } from '../../model/base/intervals.ts';
+import { MalformedMessage } from '../codec/fields.ts';
 
 /* The byte layout of a frame. docs/internals/protocol.md has the full table. */
 

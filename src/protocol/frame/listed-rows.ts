@@ -3,7 +3,7 @@
  * and past writers leave many short frames, so each list takes its smallest form.
  */
 import type { Buffer } from 'node:buffer';
-import { FIRST_STAMP_OFFSET, LISTED_ROW_BYTES, readUint32, ROW_STAMP_OFFSET } from './layout.js';
+import { FIRST_STAMP_OFFSET, LISTED_ROW_BYTES, readUint32, ROW_STAMP_OFFSET } from './layout.ts';
 
 /** For fewer elements, a plain array takes less memory. */
 const MIN_TYPED_ARRAY_LENGTH = 16;

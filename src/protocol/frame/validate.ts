@@ -1,11 +1,11 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { type BucketName, isId, MAX_KEY_BYTES } from '../../model/base/ids.js';
-import { isStoredName } from '../../model/placement/stored-names.js';
-import { MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
-import { MAX_UTF8_EXPANSION } from '../codec/encoding-bounds.js';
-import type { Frame } from './frame.js';
-import { malformed } from './layout.js';
-import { validateMetas } from './entry-metadata-codec.js';
+import { type BucketName, isId, MAX_KEY_BYTES } from '../../model/base/ids.ts';
+import { isStoredName } from '../../model/placement/stored-names.ts';
+import { MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.ts';
+import { MAX_UTF8_EXPANSION } from '../codec/encoding-bounds.ts';
+import type { Frame } from './frame.ts';
+import { malformed } from './layout.ts';
+import { validateMetas } from './entry-metadata-codec.ts';
 
 const MAX_UINT64 = 2n ** 64n - 1n;
 

@@ -1,14 +1,14 @@
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn.js';
-import type { StoreBatch } from '../state/store-interface.js';
-import { DigestExchange } from './digest-exchange.js';
-import { PullScheduler } from './pull-scheduler.js';
-import { DeltaPull } from './delta-pull.js';
-import { DigestRounds } from './digest-rounds.js';
-import { DeltaSource } from './delta-source.js';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { MessageHandlers, EventListeners, Component } from '../core/component.ts';
+import type { Turn } from '../core/turn.ts';
+import type { StoreBatch } from '../state/store-interface.ts';
+import { DigestExchange } from './digest-exchange.ts';
+import { PullScheduler } from './pull-scheduler.ts';
+import { DeltaPull } from './delta-pull.ts';
+import { DigestRounds } from './digest-rounds.ts';
+import { DeltaSource } from './delta-source.ts';
 
 /**
  * The anti-entropy component. It compares version vectors with the neighbours, fetches the writes that this

@@ -1,13 +1,13 @@
 import TinyQueue from 'tinyqueue';
-import type { WriterId } from '../../model/base/ids.js';
-import { without } from '../../model/cell.js';
-import { compareWrites, type Entry, sealEntry } from '../../model/entry.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { estimateSize } from '../../protocol/atomic-batch-size.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { CellChange } from '../state/store-interface.js';
-import { MissingEntries } from './missing-entries.js';
+import type { WriterId } from '../../model/base/ids.ts';
+import { without } from '../../model/cell.ts';
+import { compareWrites, type Entry, sealEntry } from '../../model/entry.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { estimateSize } from '../../protocol/atomic-batch-size.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { CellChange } from '../state/store-interface.ts';
+import { MissingEntries } from './missing-entries.ts';
 
 /** The approximate memory of a kept entry beyond its encoded size, in bytes. */
 const KEPT_ENTRY_OVERHEAD = 150;

@@ -1,17 +1,17 @@
-import { equalBytes } from '../../model/base/bytes.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { type Rate, TokenBuckets } from '../../model/base/token-bucket.js';
-import { countBucketIntervals, type VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_SENT_INTERVALS, PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
-import { type Link, mayBeNew } from '../../protocol/link-state.js';
-import type { BucketDigest, Digest, SameMessage, Vectors } from '../../protocol/messages.js';
-import { type BucketState, hasUncoveredDeletes, isPurgedAheadOfVector } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, gossipLinks, type ReplicaCore } from '../core/replica-core.js';
-import { checkRemoteVector, findMissingDots } from '../sync/remote-vectors.js';
-import type { Turn } from '../core/turn.js';
-import type { PullScheduler } from './pull-scheduler.js';
-import type { DigestRounds } from './digest-rounds.js';
-import { differsInTtlValues } from './ttl-digest.js';
+import { equalBytes } from '../../model/base/bytes.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { type Rate, TokenBuckets } from '../../model/base/token-bucket.ts';
+import { countBucketIntervals, type VersionVector } from '../../model/vector/version-vector.ts';
+import { MAX_SENT_INTERVALS, PUSH_WINDOW_BYTES } from '../../protocol/limits.ts';
+import { type Link, mayBeNew } from '../../protocol/link-state.ts';
+import type { BucketDigest, Digest, SameMessage, Vectors } from '../../protocol/messages.ts';
+import { type BucketState, hasUncoveredDeletes, isPurgedAheadOfVector } from '../core/bucket-state.ts';
+import { activeLinks, getSharedBucket, gossipLinks, type ReplicaCore } from '../core/replica-core.ts';
+import { checkRemoteVector, findMissingDots } from '../sync/remote-vectors.ts';
+import type { Turn } from '../core/turn.ts';
+import type { PullScheduler } from './pull-scheduler.ts';
+import type { DigestRounds } from './digest-rounds.ts';
+import { differsInTtlValues } from './ttl-digest.ts';
 
 /**
  * How long to wait before requesting missing writes in a delta. They may already be on their way in a push.

@@ -1,10 +1,10 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketDigest, Vectors } from '../../protocol/messages.js';
-import type { DigestCallback } from '../core/component-events.js';
-import { activeLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { buildTtlDigest } from './ttl-digest.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketDigest, Vectors } from '../../protocol/messages.ts';
+import type { DigestCallback } from '../core/component-events.ts';
+import { activeLinks, type ReplicaCore, buildDigest } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { buildTtlDigest } from './ttl-digest.ts';
 
 /** The minimum interval between two rounds that send a digest to every neighbour. */
 const MIN_INTERVAL_MS = 20;

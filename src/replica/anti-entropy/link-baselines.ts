@@ -1,11 +1,11 @@
-import { without } from '../../model/cell.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_EXACT_INTERVALS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { CellChange } from '../state/store-interface.js';
+import { without } from '../../model/cell.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { MAX_EXACT_INTERVALS } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { CellChange } from '../state/store-interface.ts';
 
 /** A lagging neighbour sends its request after one round trip. */
 const BASELINE_MS = 3_000;

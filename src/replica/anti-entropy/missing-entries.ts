@@ -1,12 +1,12 @@
 import TinyQueue from 'tinyqueue';
-import type { WriterId } from '../../model/base/ids.js';
-import { atMost, highest, type Intervals, subtract } from '../../model/base/intervals.js';
-import { compareWrites, type Entry } from '../../model/entry.js';
-import type { Policy } from '../../model/policies/policy.js';
-import type { Stamp } from '../../model/timestamp.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { DotOrder, StoreView } from '../state/store-interface.js';
+import type { WriterId } from '../../model/base/ids.ts';
+import { atMost, highest, type Intervals, subtract } from '../../model/base/intervals.ts';
+import { compareWrites, type Entry } from '../../model/entry.ts';
+import type { Policy } from '../../model/policies/policy.ts';
+import type { Stamp } from '../../model/timestamp.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { DotOrder, StoreView } from '../state/store-interface.ts';
 
 /** The next entry of one writer, and the entries that follow it. */
 interface WriterCursor {

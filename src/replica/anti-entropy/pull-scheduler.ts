@@ -1,19 +1,19 @@
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { isCrossZone, type Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import { findMissingDots } from '../sync/remote-vectors.js';
-import { isReplicationPaused } from '../core/memory-pressure.js';
-import { findYieldReason } from '../sync/sync-fairness.js';
-import type { Turn } from '../core/turn.js';
-import type { DeltaPull } from './delta-pull.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { isCrossZone, type Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import { findMissingDots } from '../sync/remote-vectors.ts';
+import { isReplicationPaused } from '../core/memory-pressure.ts';
+import { findYieldReason } from '../sync/sync-fairness.ts';
+import type { Turn } from '../core/turn.ts';
+import type { DeltaPull } from './delta-pull.ts';
 import {
   type AwaitedPeer,
   findCurrentPeer,
   isOutdatedNeighbour,
   logSyncWait,
-} from '../sync/outdated-neighbours.js';
+} from '../sync/outdated-neighbours.ts';
 
 /**
  * How often to check whether a running delta or repair session must be interrupted so that this peer can sync

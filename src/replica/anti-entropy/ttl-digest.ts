@@ -1,10 +1,10 @@
-import { equalBytes } from '../../model/base/bytes.js';
-import { MIN_RETENTION_MS } from '../../model/ttl.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Digest } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { ClockReading } from '../core/clock-offset.js';
-import { toCutoff } from '../state/ttl-hash.js';
+import { equalBytes } from '../../model/base/bytes.ts';
+import { MIN_RETENTION_MS } from '../../model/ttl.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Digest } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { ClockReading } from '../core/clock-offset.ts';
+import { toCutoff } from '../state/ttl-hash.ts';
 
 const EMPTY_HASH = new Uint8Array(16);
 

@@ -1,10 +1,10 @@
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn.js';
-import { LazyPush } from './lazy-push.js';
-import type { BroadcastStrategy } from './plumtree.js';
-import { GraftRequester } from './graft-requester.js';
-import { EagerPush } from './eager-push.js';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { MessageHandlers, EventListeners, Component } from '../core/component.ts';
+import type { Turn } from '../core/turn.ts';
+import { LazyPush } from './lazy-push.ts';
+import type { BroadcastStrategy } from './plumtree.ts';
+import { GraftRequester } from './graft-requester.ts';
+import { EagerPush } from './eager-push.ts';
 
 /**
  * The component that spreads new writes to all peers. It combines Plumtree's eager push, lazy push and

@@ -1,6 +1,6 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../core/bucket-state.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BucketState } from '../core/bucket-state.ts';
 
 /** The versions of some writes, in several buckets. */
 export type DotsByBucket = Map<BucketState, VersionVector>;

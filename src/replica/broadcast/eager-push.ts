@@ -1,16 +1,16 @@
-import { omitIncompleteBatches } from '../../model/atomic-batch.js';
-import type { Entry } from '../../model/entry.js';
-import { equal, fromAscending, has, type Intervals, subtract, union } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { type BroadcastStrategy, toTreeId } from './plumtree.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { BatchRun } from '../../protocol/frame/batch-table.js';
-import { checkStampsRise, validateFrame } from '../../protocol/frame/validate.js';
-import { Frame } from '../../protocol/frame/frame.js';
-import { collectEntries, splitIntoFrames } from '../../protocol/frame/frame-builder.js';
-import { EAGER_VALUE_BYTES, MAX_HOPS } from '../../protocol/limits.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
-import type { Push } from '../../protocol/messages.js';
+import { omitIncompleteBatches } from '../../model/atomic-batch.ts';
+import type { Entry } from '../../model/entry.ts';
+import { equal, fromAscending, has, type Intervals, subtract, union } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { type BroadcastStrategy, toTreeId } from './plumtree.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import type { BatchRun } from '../../protocol/frame/batch-table.ts';
+import { checkStampsRise, validateFrame } from '../../protocol/frame/validate.ts';
+import { Frame } from '../../protocol/frame/frame.ts';
+import { collectEntries, splitIntoFrames } from '../../protocol/frame/frame-builder.ts';
+import { EAGER_VALUE_BYTES, MAX_HOPS } from '../../protocol/limits.ts';
+import { canPush, type Link } from '../../protocol/link-state.ts';
+import type { Push } from '../../protocol/messages.ts';
 import {
   countBytes,
   countWrites,
@@ -19,18 +19,18 @@ import {
   listFrames,
   listSeqs,
   type PushFrames,
-} from '../../protocol/push-message-codec.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { checkVectorGrowth, isFragmented, enforceWriterLimit } from '../state/vector-limits.js';
-import { carriesWrites, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import { applyRemoteFrame, applyRemoteWrite } from '../sync/apply-remote.js';
-import { remoteHas, addRemoteDots, mergeRemoteVector } from '../sync/remote-vectors.js';
-import { isReplicationPaused } from '../core/memory-pressure.js';
-import type { Turn } from '../core/turn.js';
-import type { LazyPush } from './lazy-push.js';
-import type { GraftRequester } from './graft-requester.js';
-import { isInOwnZone, isZoneRouted, listZoneTargets } from './zone-routes.js';
-import { isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
+} from '../../protocol/push-message-codec.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { checkVectorGrowth, isFragmented, enforceWriterLimit } from '../state/vector-limits.ts';
+import { carriesWrites, getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import { applyRemoteFrame, applyRemoteWrite } from '../sync/apply-remote.ts';
+import { remoteHas, addRemoteDots, mergeRemoteVector } from '../sync/remote-vectors.ts';
+import { isReplicationPaused } from '../core/memory-pressure.ts';
+import type { Turn } from '../core/turn.ts';
+import type { LazyPush } from './lazy-push.ts';
+import type { GraftRequester } from './graft-requester.ts';
+import { isInOwnZone, isZoneRouted, listZoneTargets } from './zone-routes.ts';
+import { isOutdatedNeighbour } from '../sync/outdated-neighbours.ts';
 
 interface PushedWrites {
   readonly frames: PushFrames;

@@ -1,23 +1,23 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { WriterId } from '../../model/base/ids.js';
-import { type Rate, TokenBuckets } from '../../model/base/token-bucket.js';
-import type { Entry } from '../../model/entry.js';
-import { highest, type Intervals, pairs } from '../../model/base/intervals.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { type BroadcastStrategy, toTreeId } from './plumtree.js';
-import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
-import { Frame } from '../../protocol/frame/frame.js';
-import { splitIntoFrames } from '../../protocol/frame/frame-builder.js';
-import { MAX_EXACT_INTERVALS, TARGET_FRAME_BYTES } from '../../protocol/limits.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
-import type { Graft, Prune } from '../../protocol/messages.js';
-import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push-message-codec.js';
-import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import { addRemoteDots } from '../sync/remote-vectors.js';
-import type { Turn } from '../core/turn.js';
-import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { WriterId } from '../../model/base/ids.ts';
+import { type Rate, TokenBuckets } from '../../model/base/token-bucket.ts';
+import type { Entry } from '../../model/entry.ts';
+import { highest, type Intervals, pairs } from '../../model/base/intervals.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { type BroadcastStrategy, toTreeId } from './plumtree.ts';
+import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.ts';
+import { Frame } from '../../protocol/frame/frame.ts';
+import { splitIntoFrames } from '../../protocol/frame/frame-builder.ts';
+import { MAX_EXACT_INTERVALS, TARGET_FRAME_BYTES } from '../../protocol/limits.ts';
+import { canPush, type Link } from '../../protocol/link-state.ts';
+import type { Graft, Prune } from '../../protocol/messages.ts';
+import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push-message-codec.ts';
+import type { Component, EventListeners, MessageHandlers } from '../core/component.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import { addRemoteDots } from '../sync/remote-vectors.ts';
+import type { Turn } from '../core/turn.ts';
+import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.ts';
 
 /**
  * After a stall, a neighbour requests all that it has missed, which must not delay new writes. The burst is

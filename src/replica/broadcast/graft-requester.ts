@@ -1,25 +1,25 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { WriterId } from '../../model/base/ids.js';
-import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
-import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
-import { getProgressAt, isCrossZone, type Link } from '../../protocol/link-state.js';
-import type { Have } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { WriterId } from '../../model/base/ids.ts';
+import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.ts';
+import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { MAX_GRAFT_DOTS } from '../../protocol/limits.ts';
+import { getProgressAt, isCrossZone, type Link } from '../../protocol/link-state.ts';
+import type { Have } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
 import {
   activeLinks,
   carriesWrites,
   getSharedBucket,
   isFullMesh,
   type ReplicaCore,
-} from '../core/replica-core.js';
-import { hasTooManyGaps, mergeRemoteVector } from '../sync/remote-vectors.js';
-import { isReplicationPaused } from '../core/memory-pressure.js';
-import { findOverWriterLimit } from '../state/vector-limits.js';
-import type { Turn } from '../core/turn.js';
-import { type BroadcastStrategy, toTreeId } from './plumtree.js';
-import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
+} from '../core/replica-core.ts';
+import { hasTooManyGaps, mergeRemoteVector } from '../sync/remote-vectors.ts';
+import { isReplicationPaused } from '../core/memory-pressure.ts';
+import { findOverWriterLimit } from '../state/vector-limits.ts';
+import type { Turn } from '../core/turn.ts';
+import { type BroadcastStrategy, toTreeId } from './plumtree.ts';
+import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.ts';
 
 /**
  * How long to wait, in addition to one round trip, before requesting a write that a neighbour has announced.

@@ -1,15 +1,15 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import type { Intervals } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
-import type { Have } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, carriesWrites, MAX_LINKS_FACTOR, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { remoteHas } from '../sync/remote-vectors.js';
-import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
-import { isZoneRouted } from './zone-routes.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import type { Intervals } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { canPush, type Link } from '../../protocol/link-state.ts';
+import type { Have } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { activeLinks, carriesWrites, MAX_LINKS_FACTOR, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { remoteHas } from '../sync/remote-vectors.ts';
+import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.ts';
+import { isZoneRouted } from './zone-routes.ts';
 
 /** Prunes and urgent announcements wait for this share of the interval, so that several share a message. */
 const URGENT_SHARE = 0.1;

@@ -1,7 +1,7 @@
 import QuickLRU from 'quick-lru';
-import type { BucketName, LinkId, WriterId } from '../../model/base/ids.js';
-import { getOrCreate, incrementCount } from '../../model/base/collections.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
+import type { BucketName, LinkId, WriterId } from '../../model/base/ids.ts';
+import { getOrCreate, incrementCount } from '../../model/base/collections.ts';
+import type { PlacementView } from '../../model/placement/placement-view.ts';
 
 export type TreeId = string;
 

@@ -2,10 +2,10 @@
  * Makes a write cross into each other zone once. The writer sends it to one gateway per zone, which sends
  * it to its zone. Plumtree handles all other links. See "Zones" in docs/internals/placement.md.
  */
-import { canPush, isCrossZone, type Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import { canPush, isCrossZone, type Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 
 /** A gateway in use is pinged at this interval, so that a slow or dead one is soon replaced. */
 const GATEWAY_PING_MS = 1_000;

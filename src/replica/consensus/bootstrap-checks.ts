@@ -4,15 +4,15 @@
  * docs/internals/consensus.md). Each check returns the reason why the bootstrap must wait, which the status
  * shows, or `undefined` if there is none.
  */
-import type { PeerId } from '../../model/base/ids.js';
-import type { KnownAddress } from '../../protocol/address-book.js';
-import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
-import type { BootstrapReply } from '../../protocol/messages.js';
-import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { GroupContext, VoterCandidate } from './group-context.js';
-import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.js';
-import { describeAbsentVoter } from '../../model/base/absent-peer-hints.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { KnownAddress } from '../../protocol/address-book.ts';
+import { isEvicted, isSuccessor } from '../../protocol/member-records.ts';
+import type { BootstrapReply } from '../../protocol/messages.ts';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { GroupContext, VoterCandidate } from './group-context.ts';
+import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.ts';
+import { describeAbsentVoter } from '../../model/base/absent-peer-hints.ts';
 
 const STILL_CONNECTING = 'this peer is still connecting to other peers';
 

@@ -1,16 +1,16 @@
-import type { PeerId } from '../../model/base/ids.js';
-import { MAX_MEMBERS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BootstrapQuery, BootstrapReply } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import { MAX_MEMBERS } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BootstrapQuery, BootstrapReply } from '../../protocol/messages.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 import {
   checkHoldersAnswered,
   checkSeedsKnown,
   describeDistantHolder,
   listSeedPeers,
-} from './bootstrap-checks.js';
-import type { GroupContext } from './group-context.js';
+} from './bootstrap-checks.ts';
+import type { GroupContext } from './group-context.ts';
 
 /** The first retry is quick, because peers that start together close their duplicate links. */
 const MIN_RETRY_MS = 10;

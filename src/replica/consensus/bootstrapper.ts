@@ -1,28 +1,28 @@
-import type { WriterId, PeerId } from '../../model/base/ids.js';
-import { highest } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { VoterHello } from '../../protocol/messages.js';
-import { clearRemoteVector } from '../sync/remote-vectors.js';
-import type { Turn } from '../core/turn.js';
-import { getClockOffset } from '../core/clock-offset.js';
-import { checkHoldersMet, checkSeedsMet, checkNeighboursReady } from './bootstrap-checks.js';
-import { BootstrapPoll } from './bootstrap-poll.js';
-import type { GroupContext } from './group-context.js';
-import { chooseBaseIndex } from './raft-log.js';
-import { createRecovery, findConflict, formatGroupId, getBaseIndex } from './recoveries.js';
-import { LEADER_KEY } from './system-keys.js';
+import type { WriterId, PeerId } from '../../model/base/ids.ts';
+import { highest } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { VoterHello } from '../../protocol/messages.ts';
+import { clearRemoteVector } from '../sync/remote-vectors.ts';
+import type { Turn } from '../core/turn.ts';
+import { getClockOffset } from '../core/clock-offset.ts';
+import { checkHoldersMet, checkSeedsMet, checkNeighboursReady } from './bootstrap-checks.ts';
+import { BootstrapPoll } from './bootstrap-poll.ts';
+import type { GroupContext } from './group-context.ts';
+import { chooseBaseIndex } from './raft-log.ts';
+import { createRecovery, findConflict, formatGroupId, getBaseIndex } from './recoveries.ts';
+import { LEADER_KEY } from './system-keys.ts';
 import {
   resolveVoterUrl,
   selectInitialHolder,
   selectListedVoters,
   selectVoters,
   sortVoters,
-} from './voter-selection.js';
-import { formatBucketSetting, VOTERS_ADVICE } from '../../model/placement/bucket-hints.js';
-import { CONFIG_ID, parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+} from './voter-selection.ts';
+import { formatBucketSetting, VOTERS_ADVICE } from '../../model/placement/bucket-hints.ts';
+import { CONFIG_ID, parseStoredName, toUserName } from '../../model/placement/stored-names.ts';
 
 /**
  * The allowed numbers of voters when the config lists none. In that case, this peer and its seed peers are

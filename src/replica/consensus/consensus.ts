@@ -1,28 +1,28 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { StoredState } from '../state/store-interface.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn.js';
-import type { BootstrapQuery, GroupHeartbeat, HeartbeatAcks, Heartbeats } from '../../protocol/messages.js';
-import { buildPollReply } from './bootstrap-poll.js';
-import { HeartbeatOutbox } from './heartbeat-outbox.js';
-import { RaftGroup } from './raft-group.js';
-import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-context.js';
-import { RaftLog } from './raft-log.js';
-import { findLargest } from '../../model/base/table-registry.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { StoredState } from '../state/store-interface.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.ts';
+import type { Turn } from '../core/turn.ts';
+import type { BootstrapQuery, GroupHeartbeat, HeartbeatAcks, Heartbeats } from '../../protocol/messages.ts';
+import { buildPollReply } from './bootstrap-poll.ts';
+import { HeartbeatOutbox } from './heartbeat-outbox.ts';
+import { RaftGroup } from './raft-group.ts';
+import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-context.ts';
+import { RaftLog } from './raft-log.ts';
+import { findLargest } from '../../model/base/table-registry.ts';
 import {
   MAX_LOCKS,
   MAX_PENDING_REQUESTS,
   MAX_PENDING_BYTES,
   MAX_PENDING_TRANSACTIONS,
   MAX_PREPARED_BYTES,
-} from './limits.js';
-import { createNotServingError } from '../../model/placement/not-serving-error.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { StoredRaftLog } from '../core/raft-hard-state.js';
+} from './limits.ts';
+import { createNotServingError } from '../../model/placement/not-serving-error.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { StoredRaftLog } from '../core/raft-hard-state.ts';
 
 /** What the groups use from other components. */
 type Dependencies = Pick<GroupContext, 'flood' | 'isSuspect' | 'areMembersKnown'>;

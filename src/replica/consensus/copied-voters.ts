@@ -3,12 +3,12 @@
  * replaces the former id. If too many voters are copies to elect a leader, they hold a unanimous election
  * instead, whose winner recovers the quorum (rule "copied voters" in docs/internals/consensus.md).
  */
-import { toOriginalVoterId } from '../../model/consensus/voter-ids.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import { activeLinks } from '../core/replica-core.js';
-import { findMissingDots } from '../sync/remote-vectors.js';
-import { canElect, type GroupContext } from './group-context.js';
-import type { VoterSets } from './raft-log.js';
+import { toOriginalVoterId } from '../../model/consensus/voter-ids.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import { activeLinks } from '../core/replica-core.ts';
+import { findMissingDots } from '../sync/remote-vectors.ts';
+import { canElect, type GroupContext } from './group-context.ts';
+import type { VoterSets } from './raft-log.ts';
 
 /** Returns the current identity of a connected voter, if it runs on its store or on a copy of that store. */
 export function findVoterOrCopy({ peers }: GroupContext, voter: Voter): Voter | undefined {

@@ -1,12 +1,12 @@
-import type { Leadership } from '../../model/consensus/leadership.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { RequestVote, Vote } from '../../protocol/messages.js';
-import { canStore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { findRecoveringVoters, hasFetchedAll } from './copied-voters.js';
-import { getResponseTimeoutMs, type GroupContext } from './group-context.js';
-import { isMajority, type VoterSets, listVoters } from './raft-log.js';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { RequestVote, Vote } from '../../protocol/messages.ts';
+import { canStore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { findRecoveringVoters, hasFetchedAll } from './copied-voters.ts';
+import { getResponseTimeoutMs, type GroupContext } from './group-context.ts';
+import { isMajority, type VoterSets, listVoters } from './raft-log.ts';
 
 /**
  * The delay before a pre-vote that need not wait for a leader, in election timeouts. It can be short, because a

@@ -1,15 +1,15 @@
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { checkBucket } from '../../protocol/frame/validate.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import type { Link } from '../../protocol/link-state.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { Append, GroupHeartbeat } from '../../protocol/messages.js';
-import { mergeRemoteVector } from '../sync/remote-vectors.js';
-import { isReplicationPaused } from '../core/memory-pressure.js';
-import type { Turn } from '../core/turn.js';
-import { ACK_INTERVAL_TIMEOUTS, MAX_TRANSACTION_BYTES, weighFrames } from './limits.js';
-import type { GroupContext } from './group-context.js';
-import type { LeaderRecord } from './system-keys.js';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { checkBucket } from '../../protocol/frame/validate.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import type { Append, GroupHeartbeat } from '../../protocol/messages.ts';
+import { mergeRemoteVector } from '../sync/remote-vectors.ts';
+import { isReplicationPaused } from '../core/memory-pressure.ts';
+import type { Turn } from '../core/turn.ts';
+import { ACK_INTERVAL_TIMEOUTS, MAX_TRANSACTION_BYTES, weighFrames } from './limits.ts';
+import type { GroupContext } from './group-context.ts';
+import type { LeaderRecord } from './system-keys.ts';
 
 /** A correct leader stays well below this, because it pauses once it has exceeded `MAX_UNCOMMITTED_BYTES`. */
 const MAX_BUFFERED_BYTES = 4 * MAX_TRANSACTION_BYTES;

@@ -1,15 +1,15 @@
-import { MAX_RTT_MS } from '../../model/base/supported-links.js';
+import { MAX_RTT_MS } from '../../model/base/supported-links.ts';
 import QuickLRU from 'quick-lru';
-import type { PeerId } from '../../model/base/ids.js';
-import { MAX_VOTERS } from '../../protocol/limits.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Flood } from '../sync/flood.js';
-import type { HeartbeatOutbox } from './heartbeat-outbox.js';
-import { isMajority, listVoters, type RaftLog } from './raft-log.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { VoterHello } from '../../protocol/messages.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import { MAX_VOTERS } from '../../protocol/limits.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Flood } from '../sync/flood.ts';
+import type { HeartbeatOutbox } from './heartbeat-outbox.ts';
+import { isMajority, listVoters, type RaftLog } from './raft-log.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { VoterHello } from '../../protocol/messages.ts';
+import type { BucketDefinition } from '../../model/placement/statements.ts';
 
 /** The settings of a leader bucket. See docs/reference/config.md. */
 export interface ConsensusOptions {

@@ -1,7 +1,7 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { GroupHeartbeat } from '../../protocol/messages.js';
-import type { Turn } from '../core/turn.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { GroupHeartbeat } from '../../protocol/messages.ts';
+import type { Turn } from '../core/turn.ts';
 
 /**
  * Collects the heartbeats of all idle leaders during one turn, and sends one message on each link. See

@@ -1,15 +1,15 @@
-import { encodeMessage } from '../../protocol/codec.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
-import type { AppendAck } from '../../protocol/messages.js';
-import { canStore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { ACK_INTERVAL_TIMEOUTS, weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.js';
-import { PendingState } from './proposals/pending-state.js';
-import { getResponseTimeoutMs, type GroupContext } from './group-context.js';
-import { type VoterSets, getQuorumValue, isMajority, listVoters } from './raft-log.js';
-import { LEADER_KEY, type LeaderRecord, VOTERS_KEY } from './system-keys.js';
+import { encodeMessage } from '../../protocol/codec.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.ts';
+import type { AppendAck } from '../../protocol/messages.ts';
+import { canStore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { ACK_INTERVAL_TIMEOUTS, weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.ts';
+import { PendingState } from './proposals/pending-state.ts';
+import { getResponseTimeoutMs, type GroupContext } from './group-context.ts';
+import { type VoterSets, getQuorumValue, isMajority, listVoters } from './raft-log.ts';
+import { LEADER_KEY, type LeaderRecord, VOTERS_KEY } from './system-keys.ts';
 
 /**
  * After a commit, the leader waits this long for the next append, which would carry the new commit index to

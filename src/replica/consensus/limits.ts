@@ -1,8 +1,8 @@
-import type { Frame } from '../../protocol/frame/frame.js';
+import type { Frame } from '../../protocol/frame/frame.ts';
 import { Buffer } from 'node:buffer';
-import { RumeurError } from '../../model/base/errors.js';
-import type { Entry } from '../../model/entry.js';
-import { formatMeta } from '../../model/entry-metadata.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Entry } from '../../model/entry.ts';
+import { formatMeta } from '../../model/entry-metadata.ts';
 
 /**
  * The leader pauses new proposals while this many bytes are uncommitted. The limit is small because

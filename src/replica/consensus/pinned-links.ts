@@ -1,7 +1,7 @@
-import type { PeerId } from '../../model/base/ids.js';
-import { isSuccessor } from '../../protocol/member-records.js';
-import type { Turn } from '../core/turn.js';
-import type { GroupContext, VoterCandidate } from './group-context.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import { isSuccessor } from '../../protocol/member-records.ts';
+import type { Turn } from '../core/turn.ts';
+import type { GroupContext, VoterCandidate } from './group-context.ts';
 
 /** How long a link stays pinned after a request. Longer than the retry interval of a waiting lock request. */
 const PIN_MS = 60_000;

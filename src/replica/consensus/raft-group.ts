@@ -1,9 +1,9 @@
-import type { PeerId } from '../../model/base/ids.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { Intervals } from '../../model/base/intervals.js';
-import { describeEvenVoters, type Leadership, type Role } from '../../model/consensus/leadership.js';
-import type { Link } from '../../protocol/link-state.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Intervals } from '../../model/base/intervals.ts';
+import { describeEvenVoters, type Leadership, type Role } from '../../model/consensus/leadership.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
 import type {
   AppendAck,
   RequestVote,
@@ -12,29 +12,29 @@ import type {
   GroupHeartbeat,
   Vote,
   VoterHello,
-} from '../../protocol/messages.js';
-import { MIN_PAUSE_MS } from '../core/pause-detector.js';
-import type { Turn } from '../core/turn.js';
-import { type PendingProposal, ProposalQueue } from './proposals/proposal-queue.js';
-import { Election, PRE_VOTE_DELAY_TIMEOUTS } from './election.js';
-import { Follower } from './follower.js';
-import { Bootstrapper } from './bootstrapper.js';
-import type { GroupContext } from './group-context.js';
-import { Leader } from './leader.js';
-import { type VoterSets, listVoters } from './raft-log.js';
-import type { LockUsage } from './proposals/lock-table.js';
-import { ProposalHandler } from './proposals/proposal-handler.js';
-import { ReadBarrier } from './read-barrier.js';
-import type { LeaderRecord } from './system-keys.js';
-import { QuorumRecovery, recoverCopies } from './quorum-recovery.js';
-import { mustYield } from './rival-groups.js';
-import { buildLeadership, createNotLeaderError } from './status.js';
-import { isStillLeader } from './voter-health.js';
-import { awaitsVote, hasVacancy, listAssigned, reportProgress } from './voter-maintenance.js';
-import { PinnedLinks } from './pinned-links.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
-import { describeRecord, readLastRecordIndex, readRecords } from './transactions/records.js';
+} from '../../protocol/messages.ts';
+import { MIN_PAUSE_MS } from '../core/pause-detector.ts';
+import type { Turn } from '../core/turn.ts';
+import { type PendingProposal, ProposalQueue } from './proposals/proposal-queue.ts';
+import { Election, PRE_VOTE_DELAY_TIMEOUTS } from './election.ts';
+import { Follower } from './follower.ts';
+import { Bootstrapper } from './bootstrapper.ts';
+import type { GroupContext } from './group-context.ts';
+import { Leader } from './leader.ts';
+import { type VoterSets, listVoters } from './raft-log.ts';
+import type { LockUsage } from './proposals/lock-table.ts';
+import { ProposalHandler } from './proposals/proposal-handler.ts';
+import { ReadBarrier } from './read-barrier.ts';
+import type { LeaderRecord } from './system-keys.ts';
+import { QuorumRecovery, recoverCopies } from './quorum-recovery.ts';
+import { mustYield } from './rival-groups.ts';
+import { buildLeadership, createNotLeaderError } from './status.ts';
+import { isStillLeader } from './voter-health.ts';
+import { awaitsVote, hasVacancy, listAssigned, reportProgress } from './voter-maintenance.ts';
+import { PinnedLinks } from './pinned-links.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { PendingTransaction } from '../../model/transactions/transaction-types.ts';
+import { describeRecord, readLastRecordIndex, readRecords } from './transactions/records.ts';
 
 /**
  * The largest term increase that this peer accepts in one message. No real peer misses this many elections.

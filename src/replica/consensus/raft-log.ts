@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import type { Voter, BootstrapConfig } from '../../protocol/bootstrap-config.js';
-import type { PeerId, WriterId } from '../../model/base/ids.js';
+import type { Voter, BootstrapConfig } from '../../protocol/bootstrap-config.ts';
+import type { PeerId, WriterId } from '../../model/base/ids.ts';
 import {
   equal,
   has,
@@ -9,19 +9,19 @@ import {
   NO_INTERVALS,
   prefix,
   subtract,
-} from '../../model/base/intervals.js';
-import { toYieldedVoterId } from '../../model/consensus/voter-ids.js';
-import { endsTransaction } from '../../model/policies/leader.js';
-import { Frame } from '../../protocol/frame/frame.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import { addRemoteDots } from '../sync/remote-vectors.js';
-import { EMPTY_HARD_STATE, type HardState, type StoredRaftLog } from '../core/raft-hard-state.js';
-import type { Turn } from '../core/turn.js';
-import { findSkippedIndexes, getBaseIndex } from './recoveries.js';
-import { LEADER_KEY, parseVoters, type LeaderRecord, parseLeaderRecord, VOTERS_KEY } from './system-keys.js';
-import type { RequestVote, RepairStart } from '../../protocol/messages.js';
+} from '../../model/base/intervals.ts';
+import { toYieldedVoterId } from '../../model/consensus/voter-ids.ts';
+import { endsTransaction } from '../../model/policies/leader.ts';
+import { Frame } from '../../protocol/frame/frame.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import { addRemoteDots } from '../sync/remote-vectors.ts';
+import { EMPTY_HARD_STATE, type HardState, type StoredRaftLog } from '../core/raft-hard-state.ts';
+import type { Turn } from '../core/turn.ts';
+import { findSkippedIndexes, getBaseIndex } from './recoveries.ts';
+import { LEADER_KEY, parseVoters, type LeaderRecord, parseLeaderRecord, VOTERS_KEY } from './system-keys.ts';
+import type { RequestVote, RepairStart } from '../../protocol/messages.ts';
 
 /**
  * The committed voter set, followed by any voter sets that are not committed yet. A decision needs a majority

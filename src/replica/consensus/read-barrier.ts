@@ -1,10 +1,10 @@
-import type { RumeurError } from '../../model/base/errors.js';
-import { highest } from '../../model/base/intervals.js';
-import { activeLinks } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { MAX_PENDING_REQUESTS } from './limits.js';
-import type { GroupContext } from './group-context.js';
-import { createCatchingUpError } from '../../model/placement/not-serving-error.js';
+import type { RumeurError } from '../../model/base/errors.ts';
+import { highest } from '../../model/base/intervals.ts';
+import { activeLinks } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { MAX_PENDING_REQUESTS } from './limits.ts';
+import type { GroupContext } from './group-context.ts';
+import { createCatchingUpError } from '../../model/placement/not-serving-error.ts';
 
 /** How long to wait before fetching missing writes. They are usually already on their way. */
 const FETCH_DELAY_MS = 100;

@@ -2,11 +2,11 @@
  * The recoveries of a bootstrap config. Each one keeps the log up to some index, and continues it at a much
  * higher base index. Any write with an index between the two is lost.
  */
-import type { WriterId } from '../../model/base/ids.js';
-import { add, NO_INTERVALS } from '../../model/base/intervals.js';
-import type { BootstrapConfig } from '../../protocol/bootstrap-config.js';
-import { MAX_RECOVERIES } from '../../protocol/limits.js';
-import type { SkippedIndexes } from '../core/bucket-state.js';
+import type { WriterId } from '../../model/base/ids.ts';
+import { add, NO_INTERVALS } from '../../model/base/intervals.ts';
+import type { BootstrapConfig } from '../../protocol/bootstrap-config.ts';
+import { MAX_RECOVERIES } from '../../protocol/limits.ts';
+import type { SkippedIndexes } from '../core/bucket-state.ts';
 
 type Recovery = BootstrapConfig['recoveries'][number];
 

@@ -2,13 +2,13 @@
  * Peers that start apart bootstrap two groups. Once they meet, both would keep granting the same locks, so the
  * voters of one group give up their votes (rule "one group" in docs/internals/consensus.md).
  */
-import { toOriginalVoterId } from '../../model/consensus/voter-ids.js';
-import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
-import type { BootstrapConfig } from '../../protocol/bootstrap-config.js';
-import type { VoterHello } from '../../protocol/messages.js';
-import { findVoterOrCopy } from './copied-voters.js';
-import type { GroupContext } from './group-context.js';
-import { getBaseIndex } from './recoveries.js';
+import { toOriginalVoterId } from '../../model/consensus/voter-ids.ts';
+import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.ts';
+import type { BootstrapConfig } from '../../protocol/bootstrap-config.ts';
+import type { VoterHello } from '../../protocol/messages.ts';
+import { findVoterOrCopy } from './copied-voters.ts';
+import type { GroupContext } from './group-context.ts';
+import { getBaseIndex } from './recoveries.ts';
 
 /** Whether this peer is a voter, and the sender votes in another group that outranks its own. */
 export function mustYield(context: GroupContext, hello: VoterHello): boolean {

@@ -1,18 +1,18 @@
-import { RumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.ts';
 import {
   describeEvenVoters,
   type Leadership,
   type Role,
   type VoterInfo,
-} from '../../model/consensus/leadership.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import { hasYielded } from '../../model/consensus/voter-ids.js';
-import { findVoterOrCopy } from './copied-voters.js';
-import { canElect, type GroupContext } from './group-context.js';
-import type { LeaderRecord } from './system-keys.js';
-import { countFailureTolerance, describeMissingVoters, getVoterState } from './voter-health.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { findPeerUrl } from '../core/peer-addresses.js';
+} from '../../model/consensus/leadership.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import { hasYielded } from '../../model/consensus/voter-ids.ts';
+import { findVoterOrCopy } from './copied-voters.ts';
+import { canElect, type GroupContext } from './group-context.ts';
+import type { LeaderRecord } from './system-keys.ts';
+import { countFailureTolerance, describeMissingVoters, getVoterState } from './voter-health.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { findPeerUrl } from '../core/peer-addresses.ts';
 
 const IN_MEMORY_VOTER_WARNING =
   'this voter keeps its data in memory: after a restart it has a new peer id and cannot vote';

@@ -1,12 +1,12 @@
 import * as z from 'zod';
-import { isId, type PeerId } from '../../model/base/ids.js';
-import type { Entry } from '../../model/entry.js';
-import { RESERVED_PREFIX } from '../../model/policies/leader.js';
-import type { LockCommand } from '../../model/consensus/leader-command-types.js';
-import { boundedList, createLockModeSchema } from '../../protocol/forwarded-command-codec.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import { MAX_VOTERS } from '../../protocol/limits.js';
-import { MAX_LOCK_HOLDERS } from './limits.js';
+import { isId, type PeerId } from '../../model/base/ids.ts';
+import type { Entry } from '../../model/entry.ts';
+import { RESERVED_PREFIX } from '../../model/policies/leader.ts';
+import type { LockCommand } from '../../model/consensus/leader-command-types.ts';
+import { boundedList, createLockModeSchema } from '../../protocol/forwarded-command-codec.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import { MAX_VOTERS } from '../../protocol/limits.ts';
+import { MAX_LOCK_HOLDERS } from './limits.ts';
 
 /* A leader bucket stores its metadata as ordinary JSON writes, under reserved keys that users cannot see. */
 

@@ -2,14 +2,14 @@
  * Works out the health of a bucket's voters from what this peer observes, and gives advice to the operator.
  * The results appear in the status, probes, metrics and error hints. They never affect elections or commits.
  */
-import type { PeerId } from '../../model/base/ids.js';
-import type { VoterInfo, VoterState } from '../../model/consensus/leadership.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import { activeLinks, isHeardByNeighbour } from '../core/replica-core.js';
-import { seemsReplaced } from '../core/peer-addresses.js';
-import type { GroupContext } from './group-context.js';
-import { countQuorum } from './raft-log.js';
-import type { LeaderRecord } from './system-keys.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { VoterInfo, VoterState } from '../../model/consensus/leadership.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import { activeLinks, isHeardByNeighbour } from '../core/replica-core.ts';
+import { seemsReplaced } from '../core/peer-addresses.ts';
+import type { GroupContext } from './group-context.ts';
+import { countQuorum } from './raft-log.ts';
+import type { LeaderRecord } from './system-keys.ts';
 
 /** Returns the state of a voter as this peer sees it. */
 export function getVoterState(context: GroupContext, voter: Voter): VoterState {

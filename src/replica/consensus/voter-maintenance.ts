@@ -2,17 +2,17 @@
  * The voter changes that a leader starts without an operator. They use joint consensus like any other change,
  * so a wrong decision cannot lose a write. The rules named below are in docs/internals/consensus.md.
  */
-import { hasYielded, toOriginalVoterId } from '../../model/consensus/voter-ids.js';
-import { count, type Intervals, NO_INTERVALS, prefix } from '../../model/base/intervals.js';
-import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import type { Turn } from '../core/turn.js';
-import type { GroupContext } from './group-context.js';
-import type { Leader } from './leader.js';
-import { isMajority } from './raft-log.js';
-import { sortVoters } from './voter-selection.js';
-import type { PeerId } from '../../model/base/ids.js';
-import type { CopyState } from '../../model/placement/copy-state.js';
+import { hasYielded, toOriginalVoterId } from '../../model/consensus/voter-ids.ts';
+import { count, type Intervals, NO_INTERVALS, prefix } from '../../model/base/intervals.ts';
+import { isEvicted, isSuccessor } from '../../protocol/member-records.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import type { Turn } from '../core/turn.ts';
+import type { GroupContext } from './group-context.ts';
+import type { Leader } from './leader.ts';
+import { isMajority } from './raft-log.ts';
+import { sortVoters } from './voter-selection.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { CopyState } from '../../model/placement/copy-state.ts';
 
 /** A voter counts as up to date if it lags by at most this many writes. */
 const MAX_VOTER_LAG = 10_000;

@@ -1,12 +1,12 @@
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import { MAX_VOTERS } from '../../protocol/limits.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { isAbsent, listUnmetHolders } from './bootstrap-checks.js';
-import type { GroupContext, VoterCandidate } from './group-context.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { resolvePeerId } from '../core/peer-addresses.js';
-import { describeAbsentVoter } from '../../model/base/absent-peer-hints.js';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import { MAX_VOTERS } from '../../protocol/limits.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { isAbsent, listUnmetHolders } from './bootstrap-checks.ts';
+import type { GroupContext, VoterCandidate } from './group-context.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import { resolvePeerId } from '../core/peer-addresses.ts';
+import { describeAbsentVoter } from '../../model/base/absent-peer-hints.ts';
 
 const toSortKey = ({ name, peer }: VoterCandidate): string => `${name} ${peer}`;
 

@@ -1,8 +1,8 @@
 /** Converts the changed state of buckets to the rows of a `StoreBatch`. */
-import { getOrCreate } from '../../model/base/collections.js';
-import type { WriterId } from '../../model/base/ids.js';
-import type { DroppedRow, RemovalChange, SyncTargetRow, VectorRow } from '../state/store-interface.js';
-import type { BucketState } from './bucket-state.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { WriterId } from '../../model/base/ids.ts';
+import type { DroppedRow, RemovalChange, SyncTargetRow, VectorRow } from '../state/store-interface.ts';
+import type { BucketState } from './bucket-state.ts';
 
 export function markChanged(
   changed: Map<BucketState, Set<WriterId>>,

@@ -5,10 +5,10 @@
  * The functions change only the in-memory state. The caller persists the change in the same turn. It must not
  * call them from an event listener, because the component that emitted the event may still use the bucket.
  */
-import type { CopyState } from '../../model/placement/copy-state.js';
-import type { BucketState } from './bucket-state.js';
-import type { ReplicaCore } from './replica-core.js';
-import type { Turn } from './turn.js';
+import type { CopyState } from '../../model/placement/copy-state.ts';
+import type { BucketState } from './bucket-state.ts';
+import type { ReplicaCore } from './replica-core.ts';
+import type { Turn } from './turn.ts';
 
 /** Starts to replicate a bucket. The caller creates it with `openBucket`, and sets its `copy` first. */
 export function addBucket(core: ReplicaCore, turn: Turn, bucket: BucketState): void {

@@ -1,17 +1,17 @@
-import type { BucketName, LinkId, PeerId, WriterId } from '../../model/base/ids.js';
-import type { Intervals } from '../../model/base/intervals.js';
-import type { SetHash } from '../../model/state-hash.js';
-import type { CopyState } from '../../model/placement/copy-state.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
-import type { Policy, PolicyName } from '../../model/policies/policy.js';
-import { RecentWriters, VersionVector } from '../../model/vector/version-vector.js';
-import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
-import type { StoredBucket, SyncTarget } from '../state/store-interface.js';
-import { ConflictIndex } from '../state/conflict-index.js';
-import { RemovalHistory } from '../state/removal-history.js';
-import type { PurgeRecord } from '../sync/purge-record.js';
-import { type ActiveSync, PeerBackoff } from '../sync/sync-fairness.js';
-import { RangeHashTree } from '../state/range-hash-tree.js';
+import type { BucketName, LinkId, PeerId, WriterId } from '../../model/base/ids.ts';
+import type { Intervals } from '../../model/base/intervals.ts';
+import type { SetHash } from '../../model/state-hash.ts';
+import type { CopyState } from '../../model/placement/copy-state.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
+import type { Policy, PolicyName } from '../../model/policies/policy.ts';
+import { RecentWriters, VersionVector } from '../../model/vector/version-vector.ts';
+import { type Stamp, STAMP_ZERO } from '../../model/timestamp.ts';
+import type { StoredBucket, SyncTarget } from '../state/store-interface.ts';
+import { ConflictIndex } from '../state/conflict-index.ts';
+import { RemovalHistory } from '../state/removal-history.ts';
+import type { PurgeRecord } from '../sync/purge-record.ts';
+import { type ActiveSync, PeerBackoff } from '../sync/sync-fairness.ts';
+import { RangeHashTree } from '../state/range-hash-tree.ts';
 
 /**
  * Writes that this peer has postponed because their timestamps are too far in the future (rule "deferred

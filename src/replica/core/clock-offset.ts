@@ -1,8 +1,8 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { createStamp } from '../../model/timestamp.js';
-import { isExhausted } from './hybrid-clock.js';
-import { activeLinks, type ReplicaCore } from './replica-core.js';
-import type { Turn } from './turn.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { createStamp } from '../../model/timestamp.ts';
+import { isExhausted } from './hybrid-clock.ts';
+import { activeLinks, type ReplicaCore } from './replica-core.ts';
+import type { Turn } from './turn.ts';
 
 /** The monotonic clock and the wall clock, read at the same moment. */
 export type ClockReading = Pick<Turn, 'now' | 'wall'>;

@@ -1,8 +1,8 @@
-import type { PeerId } from '../../model/base/ids.js';
-import type { Cell } from '../../model/cell.js';
-import type { Entry } from '../../model/entry.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { Entry } from '../../model/entry.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
 import type {
   AckRequest,
   AckResponse,
@@ -10,13 +10,13 @@ import type {
   IdleWriter,
   RepairStart,
   Vectors,
-} from '../../protocol/messages.js';
-import type { BucketState } from './bucket-state.js';
-import type { RepairReport } from './repair-result.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
-import type { Frame } from '../../protocol/frame/frame.js';
+} from '../../protocol/messages.ts';
+import type { BucketState } from './bucket-state.ts';
+import type { RepairReport } from './repair-result.ts';
+import type { Voter } from '../../protocol/bootstrap-config.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
 
-import type { LocalWrite } from './inputs-and-effects.js';
+import type { LocalWrite } from './inputs-and-effects.ts';
 
 /**
  * Receives the vectors of a neighbour that differ from those in the digest, or `undefined` if either peer has

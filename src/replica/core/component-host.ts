@@ -1,10 +1,10 @@
-import { getOrCreate, incrementCount } from '../../model/base/collections.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { PeerMessage } from '../../protocol/messages.js';
-import type { ReplicaEvent } from './component-events.js';
-import type { Component } from './component.js';
-import type { ReplicaInput } from './inputs-and-effects.js';
-import type { Turn } from './turn.js';
+import { getOrCreate, incrementCount } from '../../model/base/collections.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { PeerMessage } from '../../protocol/messages.ts';
+import type { ReplicaEvent } from './component-events.ts';
+import type { Component } from './component.ts';
+import type { ReplicaInput } from './inputs-and-effects.ts';
+import type { Turn } from './turn.ts';
 
 interface Slot {
   readonly component: Component;

@@ -1,9 +1,9 @@
-import type { Link } from '../../protocol/link-state.js';
-import type { PeerMessage } from '../../protocol/messages.js';
-import type { ReplicaEvent, ReplicaEventOf } from './component-events.js';
-import type { ReplicaInput, RequestOutcome } from './inputs-and-effects.js';
-import type { Turn } from './turn.js';
-import { RumeurError } from '../../model/base/errors.js';
+import type { Link } from '../../protocol/link-state.ts';
+import type { PeerMessage } from '../../protocol/messages.ts';
+import type { ReplicaEvent, ReplicaEventOf } from './component-events.ts';
+import type { ReplicaInput, RequestOutcome } from './inputs-and-effects.ts';
+import type { Turn } from './turn.ts';
+import { RumeurError } from '../../model/base/errors.ts';
 
 /**
  * Handles a received message.

@@ -1,11 +1,11 @@
-import type { Policy } from '../../model/policies/policy.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { type Cell, isPermanent } from '../../model/cell.js';
-import type { Entry } from '../../model/entry.js';
-import { isPermanentChecksum, isTombstoneChecksum } from '../../model/entry-checksum.js';
-import { hasValue } from '../../model/ttl.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import type { CellUpdate, ChangeList, ChangeSource, Effects } from './inputs-and-effects.js';
+import type { Policy } from '../../model/policies/policy.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { type Cell, isPermanent } from '../../model/cell.ts';
+import type { Entry } from '../../model/entry.ts';
+import { isPermanentChecksum, isTombstoneChecksum } from '../../model/entry-checksum.ts';
+import { hasValue } from '../../model/ttl.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import type { CellUpdate, ChangeList, ChangeSource, Effects } from './inputs-and-effects.ts';
 
 /**
  * Consecutive writes of one frame, each of which became the only entry of its key. The `CellUpdate`

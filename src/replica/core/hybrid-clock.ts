@@ -1,4 +1,4 @@
-import { type Stamp, createStamp, MAX_COUNTER, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
+import { type Stamp, createStamp, MAX_COUNTER, STAMP_ZERO, stampMillis } from '../../model/timestamp.ts';
 
 /**
  * The amount by which this peer's last timestamp may exceed the clock drift limit. With a larger excess, this

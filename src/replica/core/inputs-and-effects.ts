@@ -1,28 +1,28 @@
-import type { RumeurError } from '../../model/base/errors.js';
-import type { BucketName, LinkId, PeerId, PeerSessionId } from '../../model/base/ids.js';
-import type { Cell } from '../../model/cell.js';
-import type { Entry } from '../../model/entry.js';
-import type { RawLocalOp } from '../../model/write-op.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Quorum } from '../../model/quorum.js';
-import type { StoreBatch } from '../state/store-interface.js';
-import type { VerifyResult } from './repair-result.js';
-import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
-import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
+import type { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName, LinkId, PeerId, PeerSessionId } from '../../model/base/ids.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { Entry } from '../../model/entry.ts';
+import type { RawLocalOp } from '../../model/write-op.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Quorum } from '../../model/quorum.ts';
+import type { StoreBatch } from '../state/store-interface.ts';
+import type { VerifyResult } from './repair-result.ts';
+import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.ts';
+import type { QuorumRecoveryResult } from '../../model/consensus/leadership.ts';
 import type {
   NamedPeer,
   TracedWrite,
   Vectors,
   StatusResponse,
   StatusRequest,
-} from '../../protocol/messages.js';
-import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
-import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
-import type { CopyState } from '../../model/placement/copy-state.js';
-import type { MemoryState } from '../../model/memory-state.js';
-import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
-import type { DialFailure } from '../../model/links/dial-failures.js';
+} from '../../protocol/messages.ts';
+import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.ts';
+import type { BucketChange, CopyChange } from '../../model/placement/placement-view.ts';
+import type { BucketDefinition } from '../../model/placement/statements.ts';
+import type { CopyState } from '../../model/placement/copy-state.ts';
+import type { MemoryState } from '../../model/memory-state.ts';
+import type { PendingTransaction } from '../../model/transactions/transaction-types.ts';
+import type { DialFailure } from '../../model/links/dial-failures.ts';
 
 /** One or more local operations in one commit. Either all of `ops` are applied or none. */
 export interface LocalWrite {

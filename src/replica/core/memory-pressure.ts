@@ -1,10 +1,10 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { Cell } from '../../model/cell.js';
-import { MEMORY_EFFECTS, MEMORY_HINT, type MemoryState } from '../../model/memory-state.js';
-import { CATALOG_BUCKET, TRUST_BUCKET } from '../../model/base/ids.js';
-import type { BucketState } from './bucket-state.js';
-import { activeLinks, type ReplicaCore } from './replica-core.js';
-import type { InputHandlers, Component } from './component.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Cell } from '../../model/cell.ts';
+import { MEMORY_EFFECTS, MEMORY_HINT, type MemoryState } from '../../model/memory-state.ts';
+import { CATALOG_BUCKET, TRUST_BUCKET } from '../../model/base/ids.ts';
+import type { BucketState } from './bucket-state.ts';
+import { activeLinks, type ReplicaCore } from './replica-core.ts';
+import type { InputHandlers, Component } from './component.ts';
 
 /**
  * Reacts to memory pressure, which the runtime measures and reports in a `ReplicaInput` of kind `memory`.

@@ -1,13 +1,13 @@
 /** Reads and replaces the writer id of this peer. See "Writer ids" in docs/internals/replication.md. */
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { highest, prefix } from '../../model/base/intervals.js';
-import { parseStoredName } from '../../model/placement/stored-names.js';
-import type { IdleWriter } from '../../protocol/messages.js';
-import type { LastSeqs } from '../state/store-interface.js';
-import { buildsOnOwnWrites } from '../state/writer-history.js';
-import type { BucketState } from './bucket-state.js';
-import type { LocalWrite } from './inputs-and-effects.js';
-import type { ReplicaCore } from './replica-core.js';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { highest, prefix } from '../../model/base/intervals.ts';
+import { parseStoredName } from '../../model/placement/stored-names.ts';
+import type { IdleWriter } from '../../protocol/messages.ts';
+import type { LastSeqs } from '../state/store-interface.ts';
+import { buildsOnOwnWrites } from '../state/writer-history.ts';
+import type { BucketState } from './bucket-state.ts';
+import type { LocalWrite } from './inputs-and-effects.ts';
+import type { ReplicaCore } from './replica-core.ts';
 
 /** Makes the next local write in a bucket follow all earlier writes of the writer id. */
 export function resumeSeq({ writerId, writerHistory }: ReplicaCore, bucket: BucketState): void {

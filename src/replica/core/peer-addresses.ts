@@ -2,13 +2,13 @@
  * An address does not identify a peer. Peers behind one router have the same source address, and peers on
  * different machines may advertise the same loopback or private address.
  */
-import { isCanonicalUrl, isLoopbackUrl } from '../../model/base/address-checks.js';
-import { isId, type PeerId } from '../../model/base/ids.js';
-import type { AddressRecord, KnownAddress } from '../../protocol/address-book.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { MemberRecord } from '../../protocol/member-records.js';
-import { isReachableFrom } from './remote-host.js';
-import { activeLinks, findLink, isHeardByNeighbour, type ReplicaCore } from './replica-core.js';
+import { isCanonicalUrl, isLoopbackUrl } from '../../model/base/address-checks.ts';
+import { isId, type PeerId } from '../../model/base/ids.ts';
+import type { AddressRecord, KnownAddress } from '../../protocol/address-book.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { MemberRecord } from '../../protocol/member-records.ts';
+import { isReachableFrom } from './remote-host.ts';
+import { activeLinks, findLink, isHeardByNeighbour, type ReplicaCore } from './replica-core.ts';
 
 /** Returns the address of a neighbour, unless it may lead to another peer. */
 export function findLinkUrl(core: ReplicaCore, link: Link): string | null {

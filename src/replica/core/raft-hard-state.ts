@@ -1,5 +1,5 @@
-import type { BucketName } from '../../model/base/ids.js';
-import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.ts';
 
 /**
  * The Raft state of a leader bucket that must survive a crash. It is stored as JSON, so the field names

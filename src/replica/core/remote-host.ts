@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
-import { isLoopbackHost, isLoopbackUrl } from '../../model/base/address-checks.js';
-import type { Link } from '../../protocol/link-state.js';
+import { isLoopbackHost, isLoopbackUrl } from '../../model/base/address-checks.ts';
+import type { Link } from '../../protocol/link-state.ts';
 
 const PORT_SUFFIX = / port \d+$/;
 const IPV4_MAPPED_PREFIX = /^::ffff:/;

@@ -1,5 +1,5 @@
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import type { Dot } from '../../model/vector/dot.js';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import type { Dot } from '../../model/vector/dot.ts';
 
 /**
  * The purpose of a repair session:

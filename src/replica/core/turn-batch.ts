@@ -1,6 +1,6 @@
-import type { BucketName } from '../../model/base/ids.js';
-import type { CellChange, StoreBatch } from '../state/store-interface.js';
-import type { UncommittedCells } from './uncommitted-cells.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { CellChange, StoreBatch } from '../state/store-interface.ts';
+import type { UncommittedCells } from './uncommitted-cells.ts';
 
 const NONE: readonly never[] = [];
 

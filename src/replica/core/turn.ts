@@ -1,27 +1,27 @@
-import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
+import { withoutShadowed } from '../../model/renewals-and-invalidations.ts';
 import {
   type BucketName,
   isSystemBucket,
   type LinkId,
   type WriterId,
   type PeerId,
-} from '../../model/base/ids.js';
-import { type Cell, hasPermanent, findByDot, LARGE_CELL_ENTRIES, without } from '../../model/cell.js';
-import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';
-import { isPermanentChecksum } from '../../model/entry-checksum.js';
-import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import { isDeletable } from '../../model/ephemeral-keys.js';
-import type { Intervals } from '../../model/base/intervals.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { encodeMessage } from '../../protocol/codec.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { MemberRecord } from '../../protocol/member-records.js';
-import type { PeerMessage } from '../../protocol/messages.js';
-import { isPatchable, mapVectors, type VectorMessage } from '../../protocol/vector-patches.js';
-import type { CopyChange } from '../../model/placement/placement-view.js';
-import type { Stamp } from '../../model/timestamp.js';
+} from '../../model/base/ids.ts';
+import { type Cell, hasPermanent, findByDot, LARGE_CELL_ENTRIES, without } from '../../model/cell.ts';
+import { compareEntries, type Entry, isSameWrite } from '../../model/entry.ts';
+import { isPermanentChecksum } from '../../model/entry-checksum.ts';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
+import { isDeletable } from '../../model/ephemeral-keys.ts';
+import type { Intervals } from '../../model/base/intervals.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { encodeMessage } from '../../protocol/codec.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import { PUSH_WINDOW_BYTES } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { MemberRecord } from '../../protocol/member-records.ts';
+import type { PeerMessage } from '../../protocol/messages.ts';
+import { isPatchable, mapVectors, type VectorMessage } from '../../protocol/vector-patches.ts';
+import type { CopyChange } from '../../model/placement/placement-view.ts';
+import type { Stamp } from '../../model/timestamp.ts';
 import {
   type CopyRow,
   type StoreBatch,
@@ -29,16 +29,16 @@ import {
   type SyncTarget,
   type VectorMerge,
   wipesBucket,
-} from '../state/store-interface.js';
-import type { RemovalHistory } from '../state/removal-history.js';
-import { countEntry, countFrameWrite } from '../state/write-totals.js';
-import type { BucketState } from './bucket-state.js';
-import { hasValue } from '../../model/ttl.js';
-import { changesAggregate, FrameUpdate, isChange, isUpdateOfSameKey } from './frame-update.js';
-import { TurnBatch } from './turn-batch.js';
-import { UncommittedCells } from './uncommitted-cells.js';
-import type { ReplicaCounters } from './replica-core.js';
-import type { ReplicaEvent } from './component-events.js';
+} from '../state/store-interface.ts';
+import type { RemovalHistory } from '../state/removal-history.ts';
+import { countEntry, countFrameWrite } from '../state/write-totals.ts';
+import type { BucketState } from './bucket-state.ts';
+import { hasValue } from '../../model/ttl.ts';
+import { changesAggregate, FrameUpdate, isChange, isUpdateOfSameKey } from './frame-update.ts';
+import { TurnBatch } from './turn-batch.ts';
+import { UncommittedCells } from './uncommitted-cells.ts';
+import type { ReplicaCounters } from './replica-core.ts';
+import type { ReplicaEvent } from './component-events.ts';
 import type {
   CellUpdate,
   Delivery,
@@ -48,16 +48,16 @@ import type {
   ChangeSource,
   Effects,
   WriteOutcome,
-} from './inputs-and-effects.js';
-import type { RaftLogChange } from './raft-hard-state.js';
+} from './inputs-and-effects.ts';
+import type { RaftLogChange } from './raft-hard-state.ts';
 import {
   buildVectorRows,
   markChanged,
   takeRemovalChange,
   toDroppedRow,
   toSyncTargetRow,
-} from './batch-rows.js';
-import { splitVectors } from '../../protocol/vector-parts.js';
+} from './batch-rows.ts';
+import { splitVectors } from '../../protocol/vector-parts.ts';
 
 /**
  * The maximum number of messages queued on a link while the two peers agree on the base vectors for patches.

@@ -1,7 +1,7 @@
-import type { BucketName } from '../../model/base/ids.js';
-import type { Cell } from '../../model/cell.js';
-import type { CellChange } from '../state/store-interface.js';
-import type { FrameUpdate } from './frame-update.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { CellChange } from '../state/store-interface.ts';
+import type { FrameUpdate } from './frame-update.ts';
 
 type MutableChange = Omit<CellChange, 'after'> & { after: Cell };
 

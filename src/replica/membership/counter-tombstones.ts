@@ -1,13 +1,13 @@
 /* Decides how long a counter keeps its tombstone. See "Deleted counters" in docs/internals/replication.md. */
-import type { Entry } from '../../model/entry.js';
-import { findSurvivors, listPins } from '../../model/policies/counter-deletes.js';
-import { stampMillis } from '../../model/timestamp.js';
-import { isSameDot } from '../../model/vector/dot.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { readClusterTime } from '../core/clock-offset.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { MemberTable } from './member-table.js';
+import type { Entry } from '../../model/entry.ts';
+import { findSurvivors, listPins } from '../../model/policies/counter-deletes.ts';
+import { stampMillis } from '../../model/timestamp.ts';
+import { isSameDot } from '../../model/vector/dot.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { readClusterTime } from '../core/clock-offset.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { MemberTable } from './member-table.ts';
 
 /**
  * Returns whether readers need the deleted totals of this tombstone, now or for an increment that may still

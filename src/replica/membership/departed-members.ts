@@ -1,6 +1,6 @@
-import type { PeerId } from '../../model/base/ids.js';
-import { createStamp, type Stamp } from '../../model/timestamp.js';
-import type { Link } from '../../protocol/link-state.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import { createStamp, type Stamp } from '../../model/timestamp.ts';
+import type { Link } from '../../protocol/link-state.ts';
 import {
   getLatestStamp,
   isBanned,
@@ -9,12 +9,12 @@ import {
   maxStamp,
   type MemberRecord,
   type MemberVersion,
-} from '../../protocol/member-records.js';
-import { getClockOffset, listClockOffsets } from '../core/clock-offset.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { mayReturn } from '../sync/outdated-neighbours.js';
-import type { MemberTable } from './member-table.js';
+} from '../../protocol/member-records.ts';
+import { getClockOffset, listClockOffsets } from '../core/clock-offset.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { mayReturn } from '../sync/outdated-neighbours.ts';
+import type { MemberTable } from './member-table.ts';
 
 /** A record expires when it has not changed for this many periods of `evictAfterMs`. */
 export const EXPIRY_PERIODS = 4;

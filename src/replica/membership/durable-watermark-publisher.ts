@@ -1,11 +1,11 @@
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { formatLabels } from '../../model/placement/selectors.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { nextStamp, type Stamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
-import { countBucketIntervals, type VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import { TokenBucket, type Rate } from '../../model/base/token-bucket.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { formatLabels } from '../../model/placement/selectors.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { nextStamp, type Stamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.ts';
+import { countBucketIntervals, type VersionVector } from '../../model/vector/version-vector.ts';
+import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.ts';
 import {
   createOmittedVector,
   isEvicted,
@@ -15,12 +15,12 @@ import {
   type MemberRecord,
   NO_STATUS_STAMPS,
   pickStatusStamps,
-} from '../../protocol/member-records.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
-import { ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './member-table.js';
-import type { MembershipSync } from './membership-sync.js';
-import type { Turn } from '../core/turn.js';
+} from '../../protocol/member-records.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { actsAsMember, type ReplicaCore } from '../core/replica-core.ts';
+import { ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './member-table.ts';
+import type { MembershipSync } from './membership-sync.ts';
+import type { Turn } from '../core/turn.ts';
 
 /**
  * Approximate encoded sizes in bytes. `RECORD_BYTES` is the size of a member record without its version

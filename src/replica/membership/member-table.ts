@@ -12,20 +12,20 @@ import {
   clampDownStamp,
   mergeStatusStamps,
   NO_STATUS_STAMPS,
-} from '../../protocol/member-records.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import { readHash128, SetHash } from '../../model/state-hash.js';
-import { nextStamp, type Stamp, STAMP_ZERO, createStamp } from '../../model/timestamp.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import { getClockOffset } from '../core/clock-offset.js';
-import { type ReplicaCore, findLink } from '../core/replica-core.js';
-import { MembershipLog } from './membership-log.js';
-import type { Turn } from '../core/turn.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.js';
-import { RowPool } from './row-pool.js';
-import { resolvePeerId } from '../core/peer-addresses.js';
+} from '../../protocol/member-records.ts';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import { readHash128, SetHash } from '../../model/state-hash.ts';
+import { nextStamp, type Stamp, STAMP_ZERO, createStamp } from '../../model/timestamp.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { getClockOffset } from '../core/clock-offset.ts';
+import { type ReplicaCore, findLink } from '../core/replica-core.ts';
+import { MembershipLog } from './membership-log.ts';
+import type { Turn } from '../core/turn.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.ts';
+import { RowPool } from './row-pool.ts';
+import { resolvePeerId } from '../core/peer-addresses.ts';
 
 export const MAX_KEPT_MEMBERS = 1024;
 /**

@@ -1,10 +1,10 @@
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
-import type { Link } from '../../protocol/link-state.js';
-import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import type { Turn } from '../core/turn.js';
-import { describeAbsentPeer } from '../../model/base/absent-peer-hints.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import { STAMP_ZERO, stampMillis } from '../../model/timestamp.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.ts';
+import type { Turn } from '../core/turn.ts';
+import { describeAbsentPeer } from '../../model/base/absent-peer-hints.ts';
 
 /** Logs membership changes, and throttles repeated warnings. */
 export class MembershipLog {

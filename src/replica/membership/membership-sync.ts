@@ -1,19 +1,19 @@
-import { TokenBucket } from '../../model/base/token-bucket.js';
-import type { LinkId, PeerId } from '../../model/base/ids.js';
-import { MAX_MEMBERS, TARGET_PART_INTERVALS } from '../../protocol/limits.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
+import { TokenBucket } from '../../model/base/token-bucket.ts';
+import type { LinkId, PeerId } from '../../model/base/ids.ts';
+import { MAX_MEMBERS, TARGET_PART_INTERVALS } from '../../protocol/limits.ts';
+import { canPush, type Link } from '../../protocol/link-state.ts';
 import {
   hasNewerStamps,
   type MemberVersion,
   type MemberRecord,
   toMemberVersion,
-} from '../../protocol/member-records.js';
-import type { MembersMessage, RosterMessage } from '../../protocol/messages.js';
-import { activeLinks, gossipLinks, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
-import type { MemberTable } from './member-table.js';
-import type { DepartedMembers } from './departed-members.js';
-import type { Turn } from '../core/turn.js';
-import { measureVector } from '../../protocol/vector-parts.js';
+} from '../../protocol/member-records.ts';
+import type { MembersMessage, RosterMessage } from '../../protocol/messages.ts';
+import { activeLinks, gossipLinks, isOnDemand, type ReplicaCore } from '../core/replica-core.ts';
+import type { MemberTable } from './member-table.ts';
+import type { DepartedMembers } from './departed-members.ts';
+import type { Turn } from '../core/turn.ts';
+import { measureVector } from '../../protocol/vector-parts.ts';
 
 /**
  * The minimum interval between requests to the same neighbour. Without it, two peers that reject each other's

@@ -1,23 +1,23 @@
-import type { PeerId } from '../../model/base/ids.js';
-import { createStamp } from '../../model/timestamp.js';
-import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import { getClockOffset } from '../core/clock-offset.js';
-import type { ReplicaCore } from '../core/replica-core.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import { createStamp } from '../../model/timestamp.ts';
+import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.ts';
+import { getClockOffset } from '../core/clock-offset.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
 import {
   type MessageHandlers,
   type InputHandlers,
   type EventListeners,
   type Component,
   withReply,
-} from '../core/component.js';
-import type { Turn } from '../core/turn.js';
-import { DepartedMembers } from './departed-members.js';
-import { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
-import { evict, ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './member-table.js';
-import { MembershipSync } from './membership-sync.js';
-import { ReplacedMembers } from './replaced-members.js';
-import { Retirement } from './retirement.js';
-import { TombstoneCollector } from './tombstone-collector.js';
+} from '../core/component.ts';
+import type { Turn } from '../core/turn.ts';
+import { DepartedMembers } from './departed-members.ts';
+import { DurableWatermarkPublisher } from './durable-watermark-publisher.ts';
+import { evict, ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './member-table.ts';
+import { MembershipSync } from './membership-sync.ts';
+import { ReplacedMembers } from './replaced-members.ts';
+import { Retirement } from './retirement.ts';
+import { TombstoneCollector } from './tombstone-collector.ts';
 
 /** The maximum interval between checks for stale announcements. */
 const CHECK_MS = 60_000;

@@ -1,11 +1,11 @@
-import type { PeerId } from '../../model/base/ids.js';
-import type { Stamp } from '../../model/timestamp.js';
-import { isSuccessor } from '../../protocol/member-records.js';
-import type { Hello } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { MemberTable } from './member-table.js';
-import type { MembershipSync } from './membership-sync.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { Stamp } from '../../model/timestamp.ts';
+import { isSuccessor } from '../../protocol/member-records.ts';
+import type { Hello } from '../../protocol/messages.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { MemberTable } from './member-table.ts';
+import type { MembershipSync } from './membership-sync.ts';
 
 /**
  * Evicts a member when a neighbour with another id has taken over its name and address, as a peer does after

@@ -1,9 +1,9 @@
-import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { createEmptyRecord, type MemberTable } from './member-table.js';
-import type { MembershipSync } from './membership-sync.js';
+import { isEvicted, type MemberRecord } from '../../protocol/member-records.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { createEmptyRecord, type MemberTable } from './member-table.ts';
+import type { MembershipSync } from './membership-sync.ts';
 
 /** Lets a peer end its own membership. See "Decommissioning" in docs/internals/replication.md. */
 export class Retirement {

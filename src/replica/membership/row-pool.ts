@@ -1,8 +1,8 @@
-import { toHex } from '../../model/base/bytes.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { hashShard, type Shard } from '../../model/vector/sharded-rows.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { MemberRecord } from '../../protocol/member-records.js';
+import { toHex } from '../../model/base/bytes.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { hashShard, type Shard } from '../../model/vector/sharded-rows.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { MemberRecord } from '../../protocol/member-records.ts';
 
 /** The list of shards of a large vector takes about as much memory as this many intervals. */
 const SHARD_LIST_INTERVALS = 16;

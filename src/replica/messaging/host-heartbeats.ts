@@ -1,15 +1,15 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { LinkId, PeerSessionId } from '../../model/base/ids.js';
-import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.js';
-import { getHostPeer, HOST_HEARTBEAT_MS } from '../../model/ephemeral-keys.js';
-import { encodeMessage } from '../../protocol/codec.js';
-import { MAX_HOPS, MAX_SENDERS } from '../../protocol/limits.js';
-import { type Link, tryAdmitControl } from '../../protocol/link-state.js';
-import type { HostHeartbeat, TransientHeader } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { EventListeners, MessageHandlers, InputHandlers, Component } from '../core/component.js';
-import type { Turn } from '../core/turn.js';
-import type { Flood } from '../sync/flood.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { LinkId, PeerSessionId } from '../../model/base/ids.ts';
+import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.ts';
+import { getHostPeer, HOST_HEARTBEAT_MS } from '../../model/ephemeral-keys.ts';
+import { encodeMessage } from '../../protocol/codec.ts';
+import { MAX_HOPS, MAX_SENDERS } from '../../protocol/limits.ts';
+import { type Link, tryAdmitControl } from '../../protocol/link-state.ts';
+import type { HostHeartbeat, TransientHeader } from '../../protocol/messages.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { EventListeners, MessageHandlers, InputHandlers, Component } from '../core/component.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Flood } from '../sync/flood.ts';
 
 /**
  * With a partial view, a peer relays heartbeats in batches, at most this often. Otherwise it would handle about

@@ -1,13 +1,13 @@
-import { isJson } from '../../model/base/is-json.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Topic } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { MessageHandlers, InputHandlers, Component, EventListeners } from '../core/component.js';
-import type { Turn } from '../core/turn.js';
-import { TopicGaps } from './topic-gaps.js';
-import { TopicQueue } from './topic-queue.js';
-import type { Flood } from '../sync/flood.js';
+import { isJson } from '../../model/base/is-json.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Topic } from '../../protocol/messages.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { MessageHandlers, InputHandlers, Component, EventListeners } from '../core/component.ts';
+import type { Turn } from '../core/turn.ts';
+import { TopicGaps } from './topic-gaps.ts';
+import { TopicQueue } from './topic-queue.ts';
+import type { Flood } from '../sync/flood.ts';
 
 /**
  * Delivers topic messages to the current subscribers on all peers, at most once and without storing them. The

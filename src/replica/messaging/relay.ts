@@ -1,8 +1,8 @@
-import { CATALOG_BUCKET, type PeerId } from '../../model/base/ids.js';
-import { isClosedAsUnused, type Link } from '../../protocol/link-state.js';
-import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import { CATALOG_BUCKET, type PeerId } from '../../model/base/ids.ts';
+import { isClosedAsUnused, type Link } from '../../protocol/link-state.ts';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 
 /** How long a link stays pinned after its last use, in milliseconds. */
 const PIN_MS = 600_000;

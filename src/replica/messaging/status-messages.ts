@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
-import { TokenBuckets } from '../../model/base/token-bucket.js';
-import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
-import type { Flood } from '../sync/flood.js';
+import { TokenBuckets } from '../../model/base/token-bucket.ts';
+import { MAX_SUMMARY_BYTES } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { MessageHandlers, InputHandlers, Component } from '../core/component.ts';
+import type { Flood } from '../sync/flood.ts';
 
 /**
  * Limits the status requests of one link that this peer answers, because it builds a summary for each, and a

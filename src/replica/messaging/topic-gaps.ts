@@ -1,11 +1,11 @@
 import QuickLRU from 'quick-lru';
-import type { PeerSessionId } from '../../model/base/ids.js';
-import { MAX_SENDERS } from '../../protocol/limits.js';
-import type { Topic, TopicSeqs } from '../../protocol/messages.js';
-import { gossipLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { measureMessage } from './topic-queue.js';
+import type { PeerSessionId } from '../../model/base/ids.ts';
+import { MAX_SENDERS } from '../../protocol/limits.ts';
+import type { Topic, TopicSeqs } from '../../protocol/messages.ts';
+import { gossipLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { measureMessage } from './topic-queue.ts';
 
 /** How long a missing message may take on another path, after the last message of its publisher. */
 const GRACE_MS = 2_000;

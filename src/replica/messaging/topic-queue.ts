@@ -1,11 +1,11 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { Fifo } from '../../model/base/collections.js';
-import { ACK_EVERY_BYTES, PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
-import type { Topic } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Flood } from '../sync/flood.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { Fifo } from '../../model/base/collections.ts';
+import { ACK_EVERY_BYTES, PUSH_WINDOW_BYTES } from '../../protocol/limits.ts';
+import { canPush, type Link } from '../../protocol/link-state.ts';
+import type { Topic } from '../../protocol/messages.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Flood } from '../sync/flood.ts';
 
 const MAX_QUEUED_MESSAGE_BYTES = 64 * 2 ** 20;
 /** The memory of a queued message, besides its topic and its payload. */

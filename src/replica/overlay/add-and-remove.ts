@@ -1,10 +1,10 @@
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { isId, type PeerId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import { findLinkUrl, resolvePeerId } from '../core/peer-addresses.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { RefusedPeer } from './refused-peers.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { isId, type PeerId } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { findLinkUrl, resolvePeerId } from '../core/peer-addresses.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { RefusedPeer } from './refused-peers.ts';
 
 /**
  * @param target an address, or the id of a removed peer

@@ -6,12 +6,12 @@
  * else. A listener that accepted the link would spread the address of the dialler in its own cluster.
  */
 import { crc32 } from 'node:zlib';
-import type { PeerId } from '../../model/base/ids.js';
-import { MAX_KNOWN_PEER_HASHES } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Hello } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import { reportsData } from './generation-check.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import { MAX_KNOWN_PEER_HASHES } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Hello } from '../../protocol/messages.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import { reportsData } from './generation-check.ts';
 
 interface KnownPeer {
   readonly peer: PeerId;

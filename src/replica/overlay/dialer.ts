@@ -1,13 +1,13 @@
-import { isCanonicalUrl } from '../../model/base/address-checks.js';
-import { getBackoffMs } from '../../model/base/backoff.js';
-import { explainLinkFailure, type LinkFailure } from '../../model/links/link-failure.js';
-import type { KnownAddress } from '../../protocol/address-book.js';
-import type { Link } from '../../protocol/link-state.js';
-import { isDown } from '../../protocol/member-records.js';
-import { activeLinks, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Liveness } from './failure-detector.js';
-import type { PartialView } from './partial-view.js';
+import { isCanonicalUrl } from '../../model/base/address-checks.ts';
+import { getBackoffMs } from '../../model/base/backoff.ts';
+import { explainLinkFailure, type LinkFailure } from '../../model/links/link-failure.ts';
+import type { KnownAddress } from '../../protocol/address-book.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { isDown } from '../../protocol/member-records.ts';
+import { activeLinks, type ReplicaCore, linkedPeers } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Liveness } from './failure-detector.ts';
+import type { PartialView } from './partial-view.ts';
 
 /** The maximum number of concurrent dials. */
 const MAX_DIALS = 16;

@@ -1,15 +1,15 @@
-import { isCanonicalUrl } from '../../model/base/address-checks.js';
-import type { KnownAddress } from '../../protocol/address-book.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { MAX_ADDRESSES } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import { isEvicted } from '../../protocol/member-records.js';
-import type { PeerAddress, Hello } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore, findLink, linkedPeers } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { isReachableFrom } from '../core/remote-host.js';
-import type { Liveness } from './failure-detector.js';
-import type { PartialView } from './partial-view.js';
+import { isCanonicalUrl } from '../../model/base/address-checks.ts';
+import type { KnownAddress } from '../../protocol/address-book.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import { MAX_ADDRESSES } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { isEvicted } from '../../protocol/member-records.ts';
+import type { PeerAddress, Hello } from '../../protocol/messages.ts';
+import { activeLinks, type ReplicaCore, findLink, linkedPeers } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { isReachableFrom } from '../core/remote-host.ts';
+import type { Liveness } from './failure-detector.ts';
+import type { PartialView } from './partial-view.ts';
 
 /**
  * The number of addresses sent to a new neighbour in a partial view. That is enough for the neighbour to open

@@ -1,11 +1,11 @@
-import type { LinkId, PeerId } from '../../model/base/ids.js';
-import { type Rate, TokenBuckets } from '../../model/base/token-bucket.js';
-import type { Stamp } from '../../model/timestamp.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Probe, Probed } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Heartbeat } from './heartbeat.js';
+import type { LinkId, PeerId } from '../../model/base/ids.ts';
+import { type Rate, TokenBuckets } from '../../model/base/token-bucket.ts';
+import type { Stamp } from '../../model/timestamp.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Probe, Probed } from '../../protocol/messages.ts';
+import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Heartbeat } from './heartbeat.ts';
 
 /**
  * The number of neighbours that are asked whether a suspect is alive (SWIM uses 1 to 3). If all three have a

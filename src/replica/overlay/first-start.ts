@@ -1,11 +1,11 @@
-import type { KnownAddress } from '../../protocol/address-book.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.js';
-import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { isInView } from './link-eviction-policy.js';
-import type { PartialView } from './partial-view.js';
+import type { KnownAddress } from '../../protocol/address-book.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.ts';
+import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.ts';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { isInView } from './link-eviction-policy.ts';
+import type { PartialView } from './partial-view.ts';
 
 /** A cluster is new if this many hops along the seeds lead only to new peers. */
 const MAX_NEW_HOPS = 8;

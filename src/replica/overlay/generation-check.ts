@@ -1,11 +1,11 @@
-import { equalBytes } from '../../model/base/bytes.js';
-import { isSystemBucket } from '../../model/base/ids.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Generation } from '../../protocol/generation.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Hello } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import { equalBytes } from '../../model/base/bytes.ts';
+import { isSystemBucket } from '../../model/base/ids.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Generation } from '../../protocol/generation.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Hello } from '../../protocol/messages.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 
 const hasData = ({ buckets }: ReplicaCore): boolean =>
   [...buckets.values()].some(({ name, vector }) => !isSystemBucket(name) && vector.size > 0);

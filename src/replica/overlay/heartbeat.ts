@@ -1,10 +1,10 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { LinkId } from '../../model/base/ids.js';
-import type { Link, PendingPing } from '../../protocol/link-state.js';
-import type { Hello, Ping, Pong } from '../../protocol/messages.js';
-import { getClockOffset } from '../core/clock-offset.js';
-import { findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { LinkId } from '../../model/base/ids.ts';
+import type { Link, PendingPing } from '../../protocol/link-state.ts';
+import type { Hello, Ping, Pong } from '../../protocol/messages.ts';
+import { getClockOffset } from '../core/clock-offset.ts';
+import { findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 
 /**
  * The maximum time between two pings, as a multiple of the ping interval. Even a busy link needs pings to

@@ -1,15 +1,15 @@
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { isTrusted } from '../../protocol/authenticated-peer-identity.js';
-import { checkHello, type Link } from '../../protocol/link-state.js';
-import type { Hello } from '../../protocol/messages.js';
-import { activeLinks, gossipLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { describeCluster, findUnrelatedCluster } from './cluster-check.js';
-import type { RefusedPeers } from './refused-peers.js';
-import type { GenerationCheck } from './generation-check.js';
-import type { PartialView } from './partial-view.js';
-import { mayShare } from '../sync/bucket-sharing.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { isTrusted } from '../../protocol/authenticated-peer-identity.ts';
+import { checkHello, type Link } from '../../protocol/link-state.ts';
+import type { Hello } from '../../protocol/messages.ts';
+import { activeLinks, gossipLinks, type ReplicaCore, buildDigest } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { describeCluster, findUnrelatedCluster } from './cluster-check.ts';
+import type { RefusedPeers } from './refused-peers.ts';
+import type { GenerationCheck } from './generation-check.ts';
+import type { PartialView } from './partial-view.ts';
+import { mayShare } from '../sync/bucket-sharing.ts';
 
 /** The reason for rejecting a link. */
 export interface LinkRejection {

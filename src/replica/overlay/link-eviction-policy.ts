@@ -1,7 +1,7 @@
-import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import { CALL_PROTECTION_MS, type Link } from '../../protocol/link-state.js';
-import type { Hello } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/replica-core.js';
+import { TokenBucket, type Rate } from '../../model/base/token-bucket.ts';
+import { CALL_PROTECTION_MS, type Link } from '../../protocol/link-state.ts';
+import type { Hello } from '../../protocol/messages.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
 
 /**
  * How long a link counts as new. When a link must be closed to make room, new links are chosen last. The

@@ -1,41 +1,41 @@
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import type { PinnedPeer } from '../../protocol/address-book.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import type { PinnedPeer } from '../../protocol/address-book.ts';
 import QuickLRU from 'quick-lru';
-import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import { type LinkId, type PeerId, type BucketName } from '../../model/base/ids.js';
-import { isCanonicalUrl } from '../../model/base/address-checks.js';
-import type { FailedLink, LinkFailure } from '../../model/links/link-failure.js';
-import { hasCarriedCall, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { Goodbye, Hello } from '../../protocol/messages.js';
+import { TokenBucket, type Rate } from '../../model/base/token-bucket.ts';
+import { type LinkId, type PeerId, type BucketName } from '../../model/base/ids.ts';
+import { isCanonicalUrl } from '../../model/base/address-checks.ts';
+import type { FailedLink, LinkFailure } from '../../model/links/link-failure.ts';
+import { hasCarriedCall, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import type { Goodbye, Hello } from '../../protocol/messages.ts';
 import {
   type MessageHandlers,
   type InputHandlers,
   type EventListeners,
   type Component,
   withReply,
-} from '../core/component.js';
-import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js';
-import { addToView, Dialer, explainLastFailure, isFailureRepeated } from './dialer.js';
-import { Discovery, toAddresses } from './discovery.js';
-import { FirstStart } from './first-start.js';
-import { GenerationCheck } from './generation-check.js';
-import { HelloExchange, createDuplicateIdError } from './hello-exchange.js';
-import { getRemoteHost, isReachableFrom } from '../core/remote-host.js';
-import { RefusedPeers } from './refused-peers.js';
-import { markIncompatible } from './version-refusal.js';
-import { Shuffles } from './shuffles.js';
-import { RingLinks } from './ring-links.js';
-import { SuccessorCheck } from './successor-check.js';
-import { Heartbeat } from './heartbeat.js';
-import { FailureDetector } from './failure-detector.js';
-import { PartialView } from './partial-view.js';
-import type { Turn } from '../core/turn.js';
-import { addPeer, removePeer } from './add-and-remove.js';
-import { UnlinkedProbes } from './unlinked-probes.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { isPresumedInSync } from '../sync/remote-vectors.js';
+} from '../core/component.ts';
+import type { ReplicaInput } from '../core/inputs-and-effects.ts';
+import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.ts';
+import { addToView, Dialer, explainLastFailure, isFailureRepeated } from './dialer.ts';
+import { Discovery, toAddresses } from './discovery.ts';
+import { FirstStart } from './first-start.ts';
+import { GenerationCheck } from './generation-check.ts';
+import { HelloExchange, createDuplicateIdError } from './hello-exchange.ts';
+import { getRemoteHost, isReachableFrom } from '../core/remote-host.ts';
+import { RefusedPeers } from './refused-peers.ts';
+import { markIncompatible } from './version-refusal.ts';
+import { Shuffles } from './shuffles.ts';
+import { RingLinks } from './ring-links.ts';
+import { SuccessorCheck } from './successor-check.ts';
+import { Heartbeat } from './heartbeat.ts';
+import { FailureDetector } from './failure-detector.ts';
+import { PartialView } from './partial-view.ts';
+import type { Turn } from '../core/turn.ts';
+import { addPeer, removePeer } from './add-and-remove.ts';
+import { UnlinkedProbes } from './unlinked-probes.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { isPresumedInSync } from '../sync/remote-vectors.ts';
 
 /** The time limit for the handshake of a new link. */
 const HELLO_TIMEOUT_MS = 5_000;

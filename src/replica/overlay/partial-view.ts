@@ -1,9 +1,9 @@
-import type { Link } from '../../protocol/link-state.js';
-import type { Hello } from '../../protocol/messages.js';
-import type { SampleLimit } from '../../protocol/address-book.js';
-import { activeLinks, MAX_LINKS_FACTOR, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
-import { isInView, LinkEvictionPolicy, NEW_LINK_MS } from './link-eviction-policy.js';
-import type { Liveness } from './failure-detector.js';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Hello } from '../../protocol/messages.ts';
+import type { SampleLimit } from '../../protocol/address-book.ts';
+import { activeLinks, MAX_LINKS_FACTOR, type ReplicaCore, linkedPeers } from '../core/replica-core.ts';
+import { isInView, LinkEvictionPolicy, NEW_LINK_MS } from './link-eviction-policy.ts';
+import type { Liveness } from './failure-detector.ts';
 
 /**
  * A partial view switches back to a full mesh only when the cluster shrinks below this fraction of

@@ -1,7 +1,7 @@
-import type { PeerId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Hello } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/replica-core.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Hello } from '../../protocol/messages.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
 
 /** A refused peer is reported for this long after its last handshake, plus the longest dial backoff. */
 const REPORT_MS = 30_000;

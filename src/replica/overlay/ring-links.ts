@@ -1,7 +1,7 @@
-import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
-import { isDown, type MemberRecord } from '../../protocol/member-records.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { type ReplicaCore, ZONE_PINS } from '../core/replica-core.js';
+import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.ts';
+import { isDown, type MemberRecord } from '../../protocol/member-records.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { type ReplicaCore, ZONE_PINS } from '../core/replica-core.ts';
 
 /** Each holder links to the holders at these distances on a ring. The long distances keep paths short. */
 const HOLDER_OFFSETS = [1, 2, 8, 32];

@@ -1,11 +1,11 @@
-import { getBackoffMs } from '../../model/base/backoff.js';
-import type { LinkId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Shuffle, Shuffled } from '../../protocol/messages.js';
-import { gossipLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { type Discovery, toAddresses } from './discovery.js';
-import type { PartialView } from './partial-view.js';
+import { getBackoffMs } from '../../model/base/backoff.ts';
+import type { LinkId } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Shuffle, Shuffled } from '../../protocol/messages.ts';
+import { gossipLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { type Discovery, toAddresses } from './discovery.ts';
+import type { PartialView } from './partial-view.ts';
 
 /** The average interval between shuffles. It doubles each time, because a passive view soon has enough addresses. */
 const SHUFFLE_BACKOFF = { firstMs: 10_000, maxMs: 300_000 };

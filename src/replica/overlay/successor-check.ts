@@ -1,8 +1,8 @@
-import type { PeerId } from '../../model/base/ids.js';
-import { isDown, type MemberRecord } from '../../protocol/member-records.js';
-import { findLink, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { PartialView } from './partial-view.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import { isDown, type MemberRecord } from '../../protocol/member-records.ts';
+import { findLink, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { PartialView } from './partial-view.ts';
 
 /** Failures count as simultaneous if they are reported within this time. */
 const WINDOW_MS = 60_000;

@@ -1,9 +1,9 @@
-import type { PeerId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Probed } from '../../protocol/messages.js';
-import { activeLinks, linkedPeers, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Liveness } from './failure-detector.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Probed } from '../../protocol/messages.ts';
+import { activeLinks, linkedPeers, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Liveness } from './failure-detector.ts';
 
 /** The rounds of the failure detector start at 1. */
 const PROBE_ID = 0;

@@ -2,9 +2,9 @@
  * Decides which side of a version conflict is not ready. Only this peer's own dials count, so a stranger cannot
  * take it out of service. docs/guides/monitoring.md lists the rules.
  */
-import type { KnownAddress } from '../../protocol/address-book.js';
-import type { Link } from '../../protocol/link-state.js';
-import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
+import type { KnownAddress } from '../../protocol/address-book.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.ts';
 
 export interface VersionRefusal {
   /** The addresses of the peers that have no protocol version in common with this peer. */

@@ -9,16 +9,16 @@
  * The agreed table becomes the first base for the link's vector patches (`protocol/vector-patches.ts`). If
  * the peers cannot agree, the first vector is sent in full.
  */
-import { equalBytes } from '../../model/base/bytes.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { Hello, PastWritersMessage } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn.js';
+import { equalBytes } from '../../model/base/bytes.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import type { Hello, PastWritersMessage } from '../../protocol/messages.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { MessageHandlers, EventListeners, Component } from '../core/component.ts';
+import type { Turn } from '../core/turn.ts';
 
 /**
  * For each negotiation round, the number of recently active writers that each peer excludes from the table of

@@ -1,20 +1,20 @@
 /** Validates the requests to create, update and delete buckets, and converts them to catalog statements. */
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import type { BucketIds } from '../../model/placement/bucket-ids.js';
-import type { ConfigBucket } from '../../model/placement/config-buckets.js';
-import type { BucketChange } from '../../model/placement/placement-view.js';
-import { matchesSelectors } from '../../model/placement/selectors.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import type { BucketIds } from '../../model/placement/bucket-ids.ts';
+import type { ConfigBucket } from '../../model/placement/config-buckets.ts';
+import type { BucketChange } from '../../model/placement/placement-view.ts';
+import { matchesSelectors } from '../../model/placement/selectors.ts';
 import {
   type BucketDefinition,
   type CatalogStatement,
   catalogStatement,
   DEFAULT_REPLICAS,
-} from '../../model/placement/statements.js';
-import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
-import { MAX_DEFINED_BUCKETS } from '../../protocol/bucket-limits.js';
-import { actsAsMember, findLink, type ReplicaCore } from '../core/replica-core.js';
+} from '../../model/placement/statements.ts';
+import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
+import { MAX_DEFINED_BUCKETS } from '../../protocol/bucket-limits.ts';
+import { actsAsMember, findLink, type ReplicaCore } from '../core/replica-core.ts';
 
 /** Counts the unsharded buckets and the shards in the catalog. */
 export function countDefinedBuckets({ placement }: ReplicaCore): number {

@@ -1,14 +1,14 @@
-import { toLayoutSeed } from '../../model/placement/bucket-ids.js';
-import { computeLayout } from '../../model/placement/layout.js';
+import { toLayoutSeed } from '../../model/placement/bucket-ids.ts';
+import { computeLayout } from '../../model/placement/layout.ts';
 import {
   type BucketDefinition,
   DEFAULT_REPLICAS,
   type ShardLayout,
-} from '../../model/placement/statements.js';
-import { type BucketRef, listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { PlacementState } from './placement-state.js';
+} from '../../model/placement/statements.ts';
+import { type BucketRef, listStoredNames, toQualifiedName } from '../../model/placement/stored-names.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { PlacementState } from './placement-state.ts';
 
 /** How long the first member waits, so that one statement covers several changes. */
 const FIRST_DELAY_MS = 500;

@@ -3,15 +3,15 @@ import {
   describeConfigDifference,
   needsDefinition,
   toConfigRef,
-} from '../../model/placement/config-buckets.js';
-import { matchesSelectors } from '../../model/placement/selectors.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { findMissingDots } from '../sync/remote-vectors.js';
-import { createDefinition } from './bucket-changes.js';
-import type { PlacementState } from './placement-state.js';
+} from '../../model/placement/config-buckets.ts';
+import { matchesSelectors } from '../../model/placement/selectors.ts';
+import type { BucketDefinition } from '../../model/placement/statements.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { findMissingDots } from '../sync/remote-vectors.ts';
+import { createDefinition } from './bucket-changes.ts';
+import type { PlacementState } from './placement-state.ts';
 
 const CHECK_MS = 100;
 const IDLE_CHECK_MS = 1_000;

@@ -1,14 +1,14 @@
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
-import { CONFIG_ID, listStoredNames, parseStoredName } from '../../model/placement/stored-names.js';
-import { MAX_BUCKETS } from '../../protocol/limits.js';
-import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { CopyQueries, CopySource } from './copy-queries.js';
-import type { Handover } from './handover.js';
-import type { LocalCopies } from './local-copies.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { BucketDefinition } from '../../model/placement/statements.ts';
+import { CONFIG_ID, listStoredNames, parseStoredName } from '../../model/placement/stored-names.ts';
+import { MAX_BUCKETS } from '../../protocol/limits.ts';
+import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { CopyQueries, CopySource } from './copy-queries.ts';
+import type { Handover } from './handover.ts';
+import type { LocalCopies } from './local-copies.ts';
 
 /** A joining copy waits this long for the first report of each neighbour, if another one has reported. */
 const REPORT_TIMEOUT_MS = 2_000;

@@ -1,10 +1,10 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
-import type { CopyQuery, CopyReport } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { actsAsMember, activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { canPush, type Link } from '../../protocol/link-state.ts';
+import type { CopyQuery, CopyReport } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { actsAsMember, activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 
 /** How often a query is repeated while its caller still waits. */
 const QUERY_INTERVAL_MS = 1_000;

@@ -1,10 +1,10 @@
-import type { BucketName } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { CopyQueries } from './copy-queries.js';
-import type { LocalCopies } from './local-copies.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { CopyQueries } from './copy-queries.ts';
+import type { LocalCopies } from './local-copies.ts';
 
 /** A copy stays this long after its last reply, because the call then reads its session token or awaits acks. */
 const REPLY_GRACE_MS = 100;

@@ -1,14 +1,14 @@
-import type { BucketName } from '../../model/base/ids.js';
-import { type ConfigBucket, needsDefinition } from '../../model/placement/config-buckets.js';
-import type { CopyState } from '../../model/placement/copy-state.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { PolicyName } from '../../model/policies/policy.js';
-import { addBucket, removeBucket, setCopyState } from '../core/bucket-lifecycle.js';
-import { type BucketState, openBucket } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { StoredBucket, StoredCopy, StoredState } from '../state/store-interface.js';
-import type { PlacementState } from './placement-state.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import { type ConfigBucket, needsDefinition } from '../../model/placement/config-buckets.ts';
+import type { CopyState } from '../../model/placement/copy-state.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { PolicyName } from '../../model/policies/policy.ts';
+import { addBucket, removeBucket, setCopyState } from '../core/bucket-lifecycle.ts';
+import { type BucketState, openBucket } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { StoredBucket, StoredCopy, StoredState } from '../state/store-interface.ts';
+import type { PlacementState } from './placement-state.ts';
 
 /** Opens, changes and wipes this peer's copies. It keeps the replica, the store and the services in step. */
 export class LocalCopies {

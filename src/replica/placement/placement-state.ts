@@ -1,15 +1,15 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
-import { Catalog } from '../../model/placement/catalog.js';
-import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buckets.js';
-import type { CopyState } from '../../model/placement/copy-state.js';
-import type { ShardCandidate } from '../../model/placement/layout.js';
-import type { AnnouncedCopy, PlacementView } from '../../model/placement/placement-view.js';
-import { type Labels, matchesSelectors, parseLabels } from '../../model/placement/selectors.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
-import { type BucketRef, CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
-import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import { activeLinks, actsAsMember, type ReplicaCore } from '../core/replica-core.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.ts';
+import { Catalog } from '../../model/placement/catalog.ts';
+import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buckets.ts';
+import type { CopyState } from '../../model/placement/copy-state.ts';
+import type { ShardCandidate } from '../../model/placement/layout.ts';
+import type { AnnouncedCopy, PlacementView } from '../../model/placement/placement-view.ts';
+import { type Labels, matchesSelectors, parseLabels } from '../../model/placement/selectors.ts';
+import type { BucketDefinition } from '../../model/placement/statements.ts';
+import { type BucketRef, CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.ts';
+import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.ts';
+import { activeLinks, actsAsMember, type ReplicaCore } from '../core/replica-core.ts';
 
 /** Derives the placement of each bucket from the catalog, the member records and the local copies. */
 export class PlacementState implements PlacementView {

@@ -1,28 +1,28 @@
-import { BucketIds } from '../../model/placement/bucket-ids.js';
-import { describeConfigDifference } from '../../model/placement/config-buckets.js';
-import type { BucketChange } from '../../model/placement/placement-view.js';
-import { createConflictError } from '../../model/placement/conflict-error.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
-import type { BucketState } from '../core/bucket-state.js';
+import { BucketIds } from '../../model/placement/bucket-ids.ts';
+import { describeConfigDifference } from '../../model/placement/config-buckets.ts';
+import type { BucketChange } from '../../model/placement/placement-view.ts';
+import { createConflictError } from '../../model/placement/conflict-error.ts';
+import type { BucketDefinition } from '../../model/placement/statements.ts';
+import type { BucketState } from '../core/bucket-state.ts';
 import {
   type Component,
   type EventListeners,
   type InputHandlers,
   type MessageHandlers,
   rejectRequest,
-} from '../core/component.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { StoredState } from '../state/store-interface.js';
-import { planChange } from './bucket-changes.js';
-import { CatalogUpkeep } from './catalog-upkeep.js';
-import { ConfigSeeding } from './config-seeding.js';
-import { CopyLifecycle } from './copy-lifecycle.js';
-import { CopyQueries } from './copy-queries.js';
-import { Handover } from './handover.js';
-import { LocalCopies } from './local-copies.js';
-import type { PlacementState } from './placement-state.js';
-import { StoredStatements } from './stored-statements.js';
+} from '../core/component.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { StoredState } from '../state/store-interface.ts';
+import { planChange } from './bucket-changes.ts';
+import { CatalogUpkeep } from './catalog-upkeep.ts';
+import { ConfigSeeding } from './config-seeding.ts';
+import { CopyLifecycle } from './copy-lifecycle.ts';
+import { CopyQueries } from './copy-queries.ts';
+import { Handover } from './handover.ts';
+import { LocalCopies } from './local-copies.ts';
+import type { PlacementState } from './placement-state.ts';
+import { StoredStatements } from './stored-statements.ts';
 
 /**
  * The component that replicates the bucket catalog, and makes this peer's copies follow it. See

@@ -1,22 +1,22 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { CATALOG_BUCKET } from '../../model/base/ids.js';
-import { type Cell, getCellKey } from '../../model/cell.js';
-import { parseBucketNumber } from '../../model/placement/bucket-ids.js';
-import type { Catalog } from '../../model/placement/catalog.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { CATALOG_BUCKET } from '../../model/base/ids.ts';
+import { type Cell, getCellKey } from '../../model/cell.ts';
+import { parseBucketNumber } from '../../model/placement/bucket-ids.ts';
+import type { Catalog } from '../../model/placement/catalog.ts';
 import {
   countRanges,
   DeletedSerials,
   MAX_SUMMARY_RANGES,
   toPage,
-} from '../../model/placement/deleted-serials.js';
-import { type CatalogStatement, parseStatement, toCatalogEntry } from '../../model/placement/statements.js';
-import { supersedes } from '../../model/placement/supersedes.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { findClockError } from '../core/clock-offset.js';
-import { listChanges } from '../core/frame-update.js';
-import type { LocalWrite } from '../core/inputs-and-effects.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+} from '../../model/placement/deleted-serials.ts';
+import { type CatalogStatement, parseStatement, toCatalogEntry } from '../../model/placement/statements.ts';
+import { supersedes } from '../../model/placement/supersedes.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { findClockError } from '../core/clock-offset.ts';
+import { listChanges } from '../core/frame-update.ts';
+import type { LocalWrite } from '../core/inputs-and-effects.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 
 /** Keeps a batch small. The next statement removes the rest. */
 const REMOVALS_PER_BATCH = 1_000;

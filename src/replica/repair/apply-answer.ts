@@ -1,22 +1,22 @@
-import { isRenewal } from '../../model/renewals-and-invalidations.js';
-import { compareUtf8 } from '../../model/base/compare-utf8.js';
-import { isPermanent } from '../../model/cell.js';
-import { type Dot, dotToText, isSameDot } from '../../model/vector/dot.js';
-import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';
-import { toRemoval } from '../../model/removal.js';
-import { getExpiry } from '../../model/ttl.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { AnswerMessage, ListedEntry } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { widenGcWatermark, isFragmented, canAddWriter } from '../state/vector-limits.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import { invalidateIfCollected, invalidateShadowedBy } from '../state/invalidate-stale-renewals.js';
-import type { Turn } from '../core/turn.js';
-import { adoptWatermark } from '../sync/outdated-neighbours.js';
-import { parseAnswer } from './parse-answer.js';
-import { recordDifference } from '../core/repair-result.js';
-import { findListed, mayBeCollected } from './entry-comparison.js';
-import type { StartedRepair } from './repair-session.js';
+import { isRenewal } from '../../model/renewals-and-invalidations.ts';
+import { compareUtf8 } from '../../model/base/compare-utf8.ts';
+import { isPermanent } from '../../model/cell.ts';
+import { type Dot, dotToText, isSameDot } from '../../model/vector/dot.ts';
+import { compareEntries, type Entry, isSameWrite } from '../../model/entry.ts';
+import { toRemoval } from '../../model/removal.ts';
+import { getExpiry } from '../../model/ttl.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { AnswerMessage, ListedEntry } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { widenGcWatermark, isFragmented, canAddWriter } from '../state/vector-limits.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import { invalidateIfCollected, invalidateShadowedBy } from '../state/invalidate-stale-renewals.ts';
+import type { Turn } from '../core/turn.ts';
+import { adoptWatermark } from '../sync/outdated-neighbours.ts';
+import { parseAnswer } from './parse-answer.ts';
+import { recordDifference } from '../core/repair-result.ts';
+import { findListed, mayBeCollected } from './entry-comparison.ts';
+import type { StartedRepair } from './repair-session.ts';
 
 /**
  * Applies the remote peer's response to a listing of local entries. It stores the entries that the remote

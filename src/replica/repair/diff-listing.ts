@@ -1,13 +1,13 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import { type Cell, findByDot } from '../../model/cell.js';
-import { dotToText } from '../../model/vector/dot.js';
-import { type Entry, isSameWrite } from '../../model/entry.js';
-import { estimateSize } from '../../protocol/atomic-batch-size.js';
-import type { ListedEntry } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { StoreView } from '../state/store-interface.js';
-import { MAX_ANSWER_BYTES, MAX_READ_BYTES } from './limits.js';
-import { findListed, mayBeCollected, replacesPermanent, supersedes } from './entry-comparison.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { type Cell, findByDot } from '../../model/cell.ts';
+import { dotToText } from '../../model/vector/dot.ts';
+import { type Entry, isSameWrite } from '../../model/entry.ts';
+import { estimateSize } from '../../protocol/atomic-batch-size.ts';
+import type { ListedEntry } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { StoreView } from '../state/store-interface.ts';
+import { MAX_ANSWER_BYTES, MAX_READ_BYTES } from './limits.ts';
+import { findListed, mayBeCollected, replacesPermanent, supersedes } from './entry-comparison.ts';
 
 /**
  * The cost of examining one entry of a key, expressed in bytes read. It is charged on every lookup, because a

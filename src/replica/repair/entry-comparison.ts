@@ -1,13 +1,13 @@
-import { toVersionRef } from '../../model/renewals-and-invalidations.js';
-import type { WriterId } from '../../model/base/ids.js';
-import { type Cell, isPermanent, findByDot } from '../../model/cell.js';
-import { type Dot, isSameDot } from '../../model/vector/dot.js';
-import { type Entry, isSameWrite } from '../../model/entry.js';
-import type { Policy } from '../../model/policies/policy.js';
-import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
-import { SUM_BYTES } from '../../protocol/hash-tree-blocks.js';
-import type { ListedEntry } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
+import { toVersionRef } from '../../model/renewals-and-invalidations.ts';
+import type { WriterId } from '../../model/base/ids.ts';
+import { type Cell, isPermanent, findByDot } from '../../model/cell.ts';
+import { type Dot, isSameDot } from '../../model/vector/dot.ts';
+import { type Entry, isSameWrite } from '../../model/entry.ts';
+import type { Policy } from '../../model/policies/policy.ts';
+import { type Stamp, STAMP_ZERO } from '../../model/timestamp.ts';
+import { SUM_BYTES } from '../../protocol/hash-tree-blocks.ts';
+import type { ListedEntry } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
 
 /** Truncates a block hash to the length that is sent and compared. */
 export const shortHash = (bytes: Uint8Array): Uint8Array => bytes.subarray(0, SUM_BYTES);

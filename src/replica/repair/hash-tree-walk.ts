@@ -1,17 +1,17 @@
-import type { WriterId } from '../../model/base/ids.js';
-import { isPermanent, findByDot } from '../../model/cell.js';
-import type { Entry } from '../../model/entry.js';
-import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import { pairs } from '../../model/base/intervals.js';
-import { getExpiry } from '../../model/ttl.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { estimateSize } from '../../protocol/atomic-batch-size.js';
-import type { CompareMessage, ListedEntry } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { RANGE_SHIFTS, type RangeBlock, type RangeLevel } from '../../protocol/hash-tree-blocks.js';
-import type { StoreView } from '../state/store-interface.js';
-import { MAX_QUERY_BLOCKS, MAX_LISTING_ENTRIES, MAX_LISTING_BYTES } from './limits.js';
-import { createDotQuery, shortHash, EMPTY_BLOCK_HASH } from './entry-comparison.js';
+import type { WriterId } from '../../model/base/ids.ts';
+import { isPermanent, findByDot } from '../../model/cell.ts';
+import type { Entry } from '../../model/entry.ts';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
+import { pairs } from '../../model/base/intervals.ts';
+import { getExpiry } from '../../model/ttl.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { estimateSize } from '../../protocol/atomic-batch-size.ts';
+import type { CompareMessage, ListedEntry } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { RANGE_SHIFTS, type RangeBlock, type RangeLevel } from '../../protocol/hash-tree-blocks.ts';
+import type { StoreView } from '../state/store-interface.ts';
+import { MAX_QUERY_BLOCKS, MAX_LISTING_ENTRIES, MAX_LISTING_BYTES } from './limits.ts';
+import { createDotQuery, shortHash, EMPTY_BLOCK_HASH } from './entry-comparison.ts';
 
 type HashedBlock = CompareMessage['blocks'][number];
 

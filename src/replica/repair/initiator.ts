@@ -1,30 +1,30 @@
-import { encodeMessage } from '../../protocol/codec.js';
-import { getProgressAt, type Link } from '../../protocol/link-state.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
+import { encodeMessage } from '../../protocol/codec.ts';
+import { getProgressAt, type Link } from '../../protocol/link-state.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
 import type {
   AnswerMessage,
   CompareMessage,
   DifferMessage,
   ListingMessage,
   RepairStart,
-} from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { checkVectorGrowth, findOverWriterLimit } from '../state/vector-limits.js';
-import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
+} from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { checkVectorGrowth, findOverWriterLimit } from '../state/vector-limits.ts';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
 import {
   createRepairStats,
   type RepairMode,
   type RepairOutcome,
   type RepairReport,
-} from '../core/repair-result.js';
-import type { Turn } from '../core/turn.js';
-import { adoptWatermark } from '../sync/outdated-neighbours.js';
-import { PurgeRecord } from '../sync/purge-record.js';
-import { MAX_PASSES, ROUND_TRIP_COST_BYTES, STALL_MS, VERIFY_TIMEOUT_MS } from './limits.js';
-import { recordDifferences } from './record-differences.js';
-import { hasStarted, type RepairSession } from './repair-session.js';
-import { applyAnswer } from './apply-answer.js';
-import { type RepairQuery, HashTreeWalk } from './hash-tree-walk.js';
+} from '../core/repair-result.ts';
+import type { Turn } from '../core/turn.ts';
+import { adoptWatermark } from '../sync/outdated-neighbours.ts';
+import { PurgeRecord } from '../sync/purge-record.ts';
+import { MAX_PASSES, ROUND_TRIP_COST_BYTES, STALL_MS, VERIFY_TIMEOUT_MS } from './limits.ts';
+import { recordDifferences } from './record-differences.ts';
+import { hasStarted, type RepairSession } from './repair-session.ts';
+import { applyAnswer } from './apply-answer.ts';
+import { type RepairQuery, HashTreeWalk } from './hash-tree-walk.ts';
 
 /**
  * Compares a bucket with another peer and repairs the local copy (rule "purge first" in

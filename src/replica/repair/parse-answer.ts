@@ -1,12 +1,12 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import { dotToText, isSameDot } from '../../model/vector/dot.js';
-import type { Entry } from '../../model/entry.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import { checkBucket } from '../../protocol/frame/validate.js';
-import { collectEntries } from '../../protocol/frame/frame-builder.js';
-import type { AnswerMessage, ListedEntry } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { supersedes } from './entry-comparison.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { dotToText, isSameDot } from '../../model/vector/dot.ts';
+import type { Entry } from '../../model/entry.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import { checkBucket } from '../../protocol/frame/validate.ts';
+import { collectEntries } from '../../protocol/frame/frame-builder.ts';
+import type { AnswerMessage, ListedEntry } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { supersedes } from './entry-comparison.ts';
 
 /**
  * An entry received from the remote peer, together with the local entries that it competes with. A local

@@ -1,13 +1,13 @@
-import { isPermanent, findByDot } from '../../model/cell.js';
-import { isSameDot } from '../../model/vector/dot.js';
-import { type Entry, isSameWrite } from '../../model/entry.js';
-import type { AnswerMessage, ListedEntry } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { Turn } from '../core/turn.js';
-import { parseAnswer } from './parse-answer.js';
-import { recordDifference } from '../core/repair-result.js';
-import { isDotQuery, findListed } from './entry-comparison.js';
-import type { StartedRepair } from './repair-session.js';
+import { isPermanent, findByDot } from '../../model/cell.ts';
+import { isSameDot } from '../../model/vector/dot.ts';
+import { type Entry, isSameWrite } from '../../model/entry.ts';
+import type { AnswerMessage, ListedEntry } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { Turn } from '../core/turn.ts';
+import { parseAnswer } from './parse-answer.ts';
+import { recordDifference } from '../core/repair-result.ts';
+import { isDotQuery, findListed } from './entry-comparison.ts';
+import type { StartedRepair } from './repair-session.ts';
 
 /** How a local entry that was sent for comparison relates to a competing entry on the remote peer. */
 type Relation = 'superseded' | 'content' | 'inFlight';

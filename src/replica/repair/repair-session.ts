@@ -1,9 +1,9 @@
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { ActiveSync } from '../sync/sync-fairness.js';
-import type { RepairMode, RepairStats } from '../core/repair-result.js';
-import type { RepairQuery, HashTreeWalk } from './hash-tree-walk.js';
-import type { RepairStart } from '../../protocol/messages.js';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { ActiveSync } from '../sync/sync-fairness.ts';
+import type { RepairMode, RepairStats } from '../core/repair-result.ts';
+import type { RepairQuery, HashTreeWalk } from './hash-tree-walk.ts';
+import type { RepairStart } from '../../protocol/messages.ts';
 
 /**
  * The initiator's state for one pass, which compares one bucket with one peer. At most one query is pending

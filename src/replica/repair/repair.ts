@@ -1,20 +1,20 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { Link } from '../../protocol/link-state.js';
-import { type BucketState, isBehindOwnWatermark } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import { clearRemoteVector } from '../sync/remote-vectors.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { type BucketState, isBehindOwnWatermark } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import { clearRemoteVector } from '../sync/remote-vectors.ts';
 import {
   type MessageHandlers,
   type InputHandlers,
   type EventListeners,
   type Component,
   rejectRequest,
-} from '../core/component.js';
-import type { RepairOutcome, RepairReport } from '../core/repair-result.js';
-import type { Turn } from '../core/turn.js';
-import { RepairResponder } from './responder.js';
-import { RepairInitiator } from './initiator.js';
-import { Verification } from './verification.js';
+} from '../core/component.ts';
+import type { RepairOutcome, RepairReport } from '../core/repair-result.ts';
+import type { Turn } from '../core/turn.ts';
+import { RepairResponder } from './responder.ts';
+import { RepairInitiator } from './initiator.ts';
+import { Verification } from './verification.ts';
 
 /**
  * The minimum interval between log messages about the same divergence. It is also the delay before retrying a

@@ -1,26 +1,26 @@
 import QuickLRU from 'quick-lru';
-import { TokenBucket } from '../../model/base/token-bucket.js';
-import { equalBytes } from '../../model/base/bytes.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { encodeMessage } from '../../protocol/codec.js';
-import { buildFrames } from '../../protocol/frame/frame-builder.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
+import { TokenBucket } from '../../model/base/token-bucket.ts';
+import { equalBytes } from '../../model/base/bytes.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import { encodeMessage } from '../../protocol/codec.ts';
+import { buildFrames } from '../../protocol/frame/frame-builder.ts';
+import { canPush, type Link } from '../../protocol/link-state.ts';
 import type {
   AnswerMessage,
   CompareMessage,
   DifferMessage,
   ListingMessage,
   RepairStart,
-} from '../../protocol/messages.js';
-import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
-import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { RangeLevel } from '../../protocol/hash-tree-blocks.js';
-import { MAX_READ_BYTES } from './limits.js';
-import { diffListing } from './diff-listing.js';
-import { shortHash, EMPTY_BLOCK_HASH } from './entry-comparison.js';
-import { compressResponse } from '../../protocol/vector-patches.js';
+} from '../../protocol/messages.ts';
+import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.ts';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { RangeLevel } from '../../protocol/hash-tree-blocks.ts';
+import { MAX_READ_BYTES } from './limits.ts';
+import { diffListing } from './diff-listing.ts';
+import { shortHash, EMPTY_BLOCK_HASH } from './entry-comparison.ts';
+import { compressResponse } from '../../protocol/vector-patches.ts';
 
 /**
  * The number of bytes read or sent that count as one work unit. Looking up one block or entry also counts as

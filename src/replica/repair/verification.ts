@@ -1,12 +1,12 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, CATALOG_BUCKET, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { VerifyResult, RepairReport } from '../core/repair-result.js';
-import { activeLinks, type ReplicaCore, findLink, getSharedBucket } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { RepairInitiator } from './initiator.js';
-import { resolvePeerId } from '../core/peer-addresses.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { type BucketName, CATALOG_BUCKET, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { VerifyResult, RepairReport } from '../core/repair-result.ts';
+import { activeLinks, type ReplicaCore, findLink, getSharedBucket } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { RepairInitiator } from './initiator.ts';
+import { resolvePeerId } from '../core/peer-addresses.ts';
 
 const UNVERIFIED: ReadonlySet<BucketName> = new Set([WRITERS_BUCKET, CATALOG_BUCKET]);
 

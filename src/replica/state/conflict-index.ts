@@ -1,8 +1,8 @@
-import { copyString } from '../../model/base/bytes.js';
-import { type Cell, EMPTY_CELL, isPermanent, getCellKey } from '../../model/cell.js';
-import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.js';
-import { SortedKeys } from '../../model/base/sorted-keys.js';
-import type { IndexRange } from '../../model/base/key-range.js';
+import { copyString } from '../../model/base/bytes.ts';
+import { type Cell, EMPTY_CELL, isPermanent, getCellKey } from '../../model/cell.ts';
+import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.ts';
+import { SortedKeys } from '../../model/base/sorted-keys.ts';
+import type { IndexRange } from '../../model/base/key-range.ts';
 
 function isConflict(cell: Cell): boolean {
   if (cell.length <= 1) return false;

@@ -1,15 +1,15 @@
 /* The content of an idempotency record. Leader buckets and all other buckets use the same format. */
 import * as z from 'zod';
-import { type ErrorCode, invalidArgument, RumeurError } from '../../model/base/errors.js';
-import type { OpResultRow, LeaderOp } from '../../model/consensus/leader-command-types.js';
-import type { Entry } from '../../model/entry.js';
-import { hashText, RECORD_TTL_MS } from '../../model/idempotency-record-keys.js';
-import { buildMeta } from '../../model/entry-metadata.js';
-import type { LocalOp } from '../../model/write-op.js';
-import type { WriteContent } from '../../model/policies/policy.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { TransactionVerdict } from '../../model/transactions/transaction-types.js';
-import { createResultRowsSchema, createVerdictSchema } from '../../protocol/forwarded-command-codec.js';
+import { type ErrorCode, invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import type { OpResultRow, LeaderOp } from '../../model/consensus/leader-command-types.ts';
+import type { Entry } from '../../model/entry.ts';
+import { hashText, RECORD_TTL_MS } from '../../model/idempotency-record-keys.ts';
+import { buildMeta } from '../../model/entry-metadata.ts';
+import type { LocalOp } from '../../model/write-op.ts';
+import type { WriteContent } from '../../model/policies/policy.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { TransactionVerdict } from '../../model/transactions/transaction-types.ts';
+import { createResultRowsSchema, createVerdictSchema } from '../../protocol/forwarded-command-codec.ts';
 
 /**
  * The error codes that are caused by the request itself or by the stored data, and are therefore recorded.

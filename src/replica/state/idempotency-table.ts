@@ -1,10 +1,10 @@
 import TinyQueue from 'tinyqueue';
-import { copyString } from '../../model/base/bytes.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { FairShare } from '../../model/base/fair-share.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { isRuleKey, readCaller, readRecordId } from '../../model/idempotency-record-keys.js';
+import { copyString } from '../../model/base/bytes.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { FairShare } from '../../model/base/fair-share.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { isRuleKey, readCaller, readRecordId } from '../../model/idempotency-record-keys.ts';
 
 /** The memory that a record uses in this table and in the store's index, excluding its value. */
 const RECORD_OVERHEAD_BYTES = 768;

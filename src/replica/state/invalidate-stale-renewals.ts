@@ -3,13 +3,13 @@ import {
   fromVersionRef,
   isRenewal,
   getVersion,
-} from '../../model/renewals-and-invalidations.js';
-import { isSameDot } from '../../model/vector/dot.js';
-import { compareWrites, type Entry } from '../../model/entry.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { Turn } from '../core/turn.js';
-import { type Cell, EMPTY_CELL } from '../../model/cell.js';
-import { isRelease, lacksOriginal } from '../../model/ephemeral-keys.js';
+} from '../../model/renewals-and-invalidations.ts';
+import { isSameDot } from '../../model/vector/dot.ts';
+import { compareWrites, type Entry } from '../../model/entry.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { Turn } from '../core/turn.ts';
+import { type Cell, EMPTY_CELL } from '../../model/cell.ts';
+import { isRelease, lacksOriginal } from '../../model/ephemeral-keys.ts';
 
 /*
  * A TTL renewal carries a copy of the value that it renews. If that value was deleted, only the tombstone

@@ -1,8 +1,8 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { WriterId } from '../../model/base/ids.js';
-import { type Hash128, SetHash } from '../../model/state-hash.js';
-import { getBlockIndex, RANGE_SHIFTS, type RangeLevel } from '../../protocol/hash-tree-blocks.js';
-import { TtlHash } from './ttl-hash.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { WriterId } from '../../model/base/ids.ts';
+import { type Hash128, SetHash } from '../../model/state-hash.ts';
+import { getBlockIndex, RANGE_SHIFTS, type RangeLevel } from '../../protocol/hash-tree-blocks.ts';
+import { TtlHash } from './ttl-hash.ts';
 
 const FINEST: RangeLevel = 0;
 const COARSEST: RangeLevel = 2;

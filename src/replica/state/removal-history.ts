@@ -1,8 +1,8 @@
-import { atMost } from '../../model/base/intervals.js';
-import { type ForgottenRemovals, MAX_REMOVALS, type Removal, type RemovalList } from '../../model/removal.js';
-import { createStamp, type Stamp } from '../../model/timestamp.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { RemovalChange } from './store-interface.js';
+import { atMost } from '../../model/base/intervals.ts';
+import { type ForgottenRemovals, MAX_REMOVALS, type Removal, type RemovalList } from '../../model/removal.ts';
+import { createStamp, type Stamp } from '../../model/timestamp.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { RemovalChange } from './store-interface.ts';
 
 /** A full history forgets this many removals at once. */
 const TRIMMED_REMOVALS = MAX_REMOVALS / 2;

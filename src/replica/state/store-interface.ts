@@ -1,18 +1,18 @@
-import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
-import type { Cell } from '../../model/cell.js';
-import type { Entry } from '../../model/entry.js';
-import type { IndexRange } from '../../model/base/key-range.js';
-import type { Intervals } from '../../model/base/intervals.js';
-import type { PolicyName } from '../../model/policies/policy.js';
-import type { ForgottenRemovals, Removal, RemovalList } from '../../model/removal.js';
-import type { Stamp } from '../../model/timestamp.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { AddressRecord } from '../../protocol/address-book.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import type { Generation } from '../../protocol/generation.js';
-import type { MemberRecord } from '../../protocol/member-records.js';
-import type { RangeHashTree } from './range-hash-tree.js';
-import type { RaftLogChange, StoredRaftLog } from '../core/raft-hard-state.js';
+import type { BucketName, WriterId, PeerId } from '../../model/base/ids.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { Entry } from '../../model/entry.ts';
+import type { IndexRange } from '../../model/base/key-range.ts';
+import type { Intervals } from '../../model/base/intervals.ts';
+import type { PolicyName } from '../../model/policies/policy.ts';
+import type { ForgottenRemovals, Removal, RemovalList } from '../../model/removal.ts';
+import type { Stamp } from '../../model/timestamp.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { AddressRecord } from '../../protocol/address-book.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import type { Generation } from '../../protocol/generation.ts';
+import type { MemberRecord } from '../../protocol/member-records.ts';
+import type { RangeHashTree } from './range-hash-tree.ts';
+import type { RaftLogChange, StoredRaftLog } from '../core/raft-hard-state.ts';
 
 export type DotOrder = 'falling' | 'rising';
 

@@ -1,6 +1,6 @@
-import { MINUTE_MS } from '../../model/base/time-units.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { type Hash128, SetHash } from '../../model/state-hash.js';
+import { MINUTE_MS } from '../../model/base/time-units.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { type Hash128, SetHash } from '../../model/state-hash.ts';
 
 /** Converts a time in milliseconds since 1970 to minutes since 1970, rounding up. */
 export const toCutoff = (wallMs: number): number => Math.ceil(wallMs / MINUTE_MS);

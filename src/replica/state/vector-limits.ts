@@ -1,15 +1,15 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { CAPACITIES } from '../../model/base/table-definitions.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { atMost, highest } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.js';
-import { isSystemBucket, type WriterId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { Turn } from '../core/turn.js';
-import type { ReplicaCore } from '../core/replica-core.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { CAPACITIES } from '../../model/base/table-definitions.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { atMost, highest } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.ts';
+import { isSystemBucket, type WriterId } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { Turn } from '../core/turn.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
 
 /**
  * The maximum number of gaps in a version vector. The vector stores the sequence numbers of each writer id as

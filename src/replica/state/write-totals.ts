@@ -1,11 +1,11 @@
-import type { WriterId } from '../../model/base/ids.js';
-import type { Entry } from '../../model/entry.js';
-import { isExpiringChecksum, isPermanentChecksum } from '../../model/entry-checksum.js';
-import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import { hashWrite } from '../../model/state-hash.js';
-import { getExpiry } from '../../model/ttl.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import type { RangeHashTree } from './range-hash-tree.js';
+import type { WriterId } from '../../model/base/ids.ts';
+import type { Entry } from '../../model/entry.ts';
+import { isExpiringChecksum, isPermanentChecksum } from '../../model/entry-checksum.ts';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
+import { hashWrite } from '../../model/state-hash.ts';
+import { getExpiry } from '../../model/ttl.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import type { RangeHashTree } from './range-hash-tree.ts';
 
 /** The sums over the stored writes of a bucket. The replica and log replay both update them write by write. */
 export interface WriteTotals {

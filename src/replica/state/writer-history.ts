@@ -1,8 +1,8 @@
-import { type BucketName, isSystemBucket, type WriterId } from '../../model/base/ids.js';
-import { highest, prefix } from '../../model/base/intervals.js';
-import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { LastSeqs, StoredState, StoredWriterHistory } from './store-interface.js';
+import { type BucketName, isSystemBucket, type WriterId } from '../../model/base/ids.ts';
+import { highest, prefix } from '../../model/base/intervals.ts';
+import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { LastSeqs, StoredState, StoredWriterHistory } from './store-interface.ts';
 
 /**
  * Whether a write builds on the earlier writes of its writer id. An increment, for example, replaces the

@@ -1,9 +1,9 @@
 import QuickLRU from 'quick-lru';
-import type { PeerId } from '../../model/base/ids.js';
-import type { Component, EventListeners } from '../core/component.js';
-import { FrameUpdate } from '../core/frame-update.js';
-import type { ChangeSource } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { Component, EventListeners } from '../core/component.ts';
+import { FrameUpdate } from '../core/frame-update.ts';
+import type { ChangeSource } from '../core/inputs-and-effects.ts';
+import type { Turn } from '../core/turn.ts';
 
 /** The minimum number of peers whose delivery counts are remembered. */
 const MIN_TRACKED = 256;

@@ -1,14 +1,14 @@
-import { isPermanent, LARGE_CELL_ENTRIES } from '../../model/cell.js';
-import { dotToText } from '../../model/vector/dot.js';
-import type { Entry } from '../../model/entry.js';
-import { STAMP_ZERO } from '../../model/timestamp.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import { invalidateIfCollected } from '../state/invalidate-stale-renewals.js';
-import type { Turn } from '../core/turn.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { collectEntries } from '../../protocol/frame/frame-builder.js';
+import { isPermanent, LARGE_CELL_ENTRIES } from '../../model/cell.ts';
+import { dotToText } from '../../model/vector/dot.ts';
+import type { Entry } from '../../model/entry.ts';
+import { STAMP_ZERO } from '../../model/timestamp.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import { invalidateIfCollected } from '../state/invalidate-stale-renewals.ts';
+import type { Turn } from '../core/turn.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { collectEntries } from '../../protocol/frame/frame-builder.ts';
 
 /**
  * Applies a new write from another peer. The caller must have checked that the write's timestamp is not too

@@ -1,15 +1,15 @@
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { type BucketName, TRUST_BUCKET } from '../../model/base/ids.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import { MAX_BUCKETS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketHeld, Hello } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { clearRemoteVector } from './remote-vectors.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { type BucketName, TRUST_BUCKET } from '../../model/base/ids.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import { MAX_BUCKETS } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketHeld, Hello } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import type { Component, EventListeners, MessageHandlers } from '../core/component.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { clearRemoteVector } from './remote-vectors.ts';
 
 /** Whether this peer may announce a bucket on a link, and replicate it there. */
 export function mayShare({ identity }: Link, { name }: BucketState): boolean {

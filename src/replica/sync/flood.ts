@@ -1,14 +1,14 @@
-import { TokenBuckets } from '../../model/base/token-bucket.js';
-import type { PeerId, PeerSessionId } from '../../model/base/ids.js';
-import { add, has, highest, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
-import { encodeMessage } from '../../protocol/codec.js';
-import { MAX_HOPS } from '../../protocol/limits.js';
-import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
-import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
-import { splitVectors } from '../../protocol/vector-parts.js';
-import { activeLinks, findLink, gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
-import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn.js';
+import { TokenBuckets } from '../../model/base/token-bucket.ts';
+import type { PeerId, PeerSessionId } from '../../model/base/ids.ts';
+import { add, has, highest, type Intervals, NO_INTERVALS } from '../../model/base/intervals.ts';
+import { encodeMessage } from '../../protocol/codec.ts';
+import { MAX_HOPS } from '../../protocol/limits.ts';
+import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.ts';
+import type { PeerMessage, TransientHeader } from '../../protocol/messages.ts';
+import { splitVectors } from '../../protocol/vector-parts.ts';
+import { activeLinks, findLink, gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.ts';
+import type { MessageHandlers, EventListeners, Component } from '../core/component.ts';
+import type { Turn } from '../core/turn.ts';
 
 /**
  * The maximum number of senders tracked. When the table is full, messages from new senders are dropped. An

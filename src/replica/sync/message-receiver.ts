@@ -1,20 +1,20 @@
-import { getOrCreate, incrementCount } from '../../model/base/collections.js';
-import { toRumeurError } from '../../model/base/errors.js';
-import type { LinkId } from '../../model/base/ids.js';
-import { decodeMessage } from '../../protocol/codec.js';
-import { FRAME_KIND } from '../../protocol/frame/layout.js';
-import { ACK_EVERY_BYTES } from '../../protocol/limits.js';
-import { applyAck, type Link } from '../../protocol/link-state.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { PeerMessage } from '../../protocol/messages.js';
-import { VectorParts } from '../../protocol/vector-parts.js';
-import { expandResponse, isPatchable } from '../../protocol/vector-patches.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { ComponentHost } from '../core/component-host.js';
-import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn.js';
-import type { BucketSharing } from './bucket-sharing.js';
-import type { Flood } from './flood.js';
+import { getOrCreate, incrementCount } from '../../model/base/collections.ts';
+import { toRumeurError } from '../../model/base/errors.ts';
+import type { LinkId } from '../../model/base/ids.ts';
+import { decodeMessage } from '../../protocol/codec.ts';
+import { FRAME_KIND } from '../../protocol/frame/layout.ts';
+import { ACK_EVERY_BYTES } from '../../protocol/limits.ts';
+import { applyAck, type Link } from '../../protocol/link-state.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import type { PeerMessage } from '../../protocol/messages.ts';
+import { VectorParts } from '../../protocol/vector-parts.ts';
+import { expandResponse, isPatchable } from '../../protocol/vector-patches.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { ComponentHost } from '../core/component-host.ts';
+import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.ts';
+import type { Turn } from '../core/turn.ts';
+import type { BucketSharing } from './bucket-sharing.ts';
+import type { Flood } from './flood.ts';
 
 /** A smaller message takes too little time to be worth decoding ahead of its turn. */
 const LARGE_MESSAGE_BYTES = 32 * 2 ** 10;

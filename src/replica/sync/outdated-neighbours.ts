@@ -5,16 +5,16 @@
  * collected tombstone but not the value that the tombstone deleted. A neighbour that missed the delete would
  * send that value as a missing write, or would cover the tombstone and keep the value.
  */
-import type { LogThrottle } from '../../model/base/log-throttle.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import { isBanned, isEvicted, isOmitted, type MemberRecord } from '../../protocol/member-records.js';
-import type { RepairStart } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { findOverWriterLimit, hasTooManyGaps } from '../state/vector-limits.js';
+import type { LogThrottle } from '../../model/base/log-throttle.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { isBanned, isEvicted, isOmitted, type MemberRecord } from '../../protocol/member-records.ts';
+import type { RepairStart } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { findOverWriterLimit, hasTooManyGaps } from '../state/vector-limits.ts';
 
 /** Another peer that has writes which this peer is waiting for. */
 export interface AwaitedPeer {

@@ -1,8 +1,8 @@
 /* Implements the rule "fresh purge" in docs/internals/replication.md. */
-import type { LinkId } from '../../model/base/ids.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { RepairStart } from '../../protocol/messages.js';
+import type { LinkId } from '../../model/base/ids.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { RepairStart } from '../../protocol/messages.ts';
 
 /** The parts of a bucket that a `PurgeRecord` reads. */
 interface PurgedCopy {

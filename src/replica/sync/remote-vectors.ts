@@ -1,12 +1,12 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import { MAX_EXACT_INTERVALS, MAX_REMOTE_INTERVALS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { findOverWriterLimit } from '../state/vector-limits.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import { MAX_EXACT_INTERVALS, MAX_REMOTE_INTERVALS } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { findOverWriterLimit } from '../state/vector-limits.ts';
 
 /**
  * The maximum number of gaps between the sequence number ranges in a remote peer's version vector. Gaps are

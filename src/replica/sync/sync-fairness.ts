@@ -1,7 +1,7 @@
 import QuickLRU from 'quick-lru';
-import { getProgressAt, type Link } from '../../protocol/link-state.js';
-import { type Backoff, getBackoffMs } from '../../model/base/backoff.js';
-import type { PeerId } from '../../model/base/ids.js';
+import { getProgressAt, type Link } from '../../protocol/link-state.ts';
+import { type Backoff, getBackoffMs } from '../../model/base/backoff.ts';
+import type { PeerId } from '../../model/base/ids.ts';
 
 /**
  * A sync is not interrupted within this time after its start, or after the last part of a slow message. The

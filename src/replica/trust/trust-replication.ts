@@ -1,16 +1,16 @@
-import type { Cell } from '../../model/cell.js';
-import { type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
-import { limitBatch } from '../../model/security/signed-record.js';
-import { compareNewestFirst, getSweepIntervalMs } from '../../model/security/sweep-trust-store.js';
-import type { TrustStore } from '../../model/security/trust-store.js';
-import { MAX_SENT_TRUST_RECORDS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import { isTrusted } from '../../protocol/authenticated-peer-identity.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
-import { listChanges } from '../core/frame-update.js';
-import type { Turn } from '../core/turn.js';
+import type { Cell } from '../../model/cell.ts';
+import { type PeerId, TRUST_BUCKET } from '../../model/base/ids.ts';
+import { limitBatch } from '../../model/security/signed-record.ts';
+import { compareNewestFirst, getSweepIntervalMs } from '../../model/security/sweep-trust-store.ts';
+import type { TrustStore } from '../../model/security/trust-store.ts';
+import { MAX_SENT_TRUST_RECORDS } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { isTrusted } from '../../protocol/authenticated-peer-identity.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Component, EventListeners, MessageHandlers } from '../core/component.ts';
+import { listChanges } from '../core/frame-update.ts';
+import type { Turn } from '../core/turn.ts';
 
 /** How often to retry writing trust records that were rejected because the local clock is wrong. */
 const RETRY_MS = 1_000;

@@ -2,14 +2,14 @@ import {
   getSweepIntervalMs,
   listDeadRecords,
   purgeEndedTokens,
-} from '../../model/security/sweep-trust-store.js';
-import { MAX_PERMANENT_PEERS, MAX_TOKENS, type TrustStore } from '../../model/security/trust-store.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { listClockOffsets } from '../core/clock-offset.js';
-import type { Component } from '../core/component.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { findMissingDots } from '../sync/remote-vectors.js';
+} from '../../model/security/sweep-trust-store.ts';
+import { MAX_PERMANENT_PEERS, MAX_TOKENS, type TrustStore } from '../../model/security/trust-store.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { listClockOffsets } from '../core/clock-offset.ts';
+import type { Component } from '../core/component.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { findMissingDots } from '../sync/remote-vectors.ts';
 
 /** A peer without other members trusts its own clock after that clock has run for this long without a jump. */
 const STEADY_CLOCK_MS = 3_600_000;

@@ -1,14 +1,14 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { atLeast, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Flood } from '../sync/flood.js';
-import { getOwnZone, isSameZone, listLinkedHolders, listenToLinkChanges } from './linked-holders.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { atLeast, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { AckRequest, AckResponse } from '../../protocol/messages.ts';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.ts';
+import { actsAsMember, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Flood } from '../sync/flood.ts';
+import { getOwnZone, isSameZone, listLinkedHolders, listenToLinkChanges } from './linked-holders.ts';
 
 /** The maximum number of rows of all requests together. Each request also counts as one row. */
 const MAX_REQUESTED_ROWS = 2 ** 16;

@@ -1,12 +1,12 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName, PeerId, WriterId } from '../../model/base/ids.js';
-import { atLeast } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_BUCKETS } from '../../protocol/limits.js';
-import type { AckLevel, AckRequest } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Flood } from '../sync/flood.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName, PeerId, WriterId } from '../../model/base/ids.ts';
+import { atLeast } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { MAX_BUCKETS } from '../../protocol/limits.ts';
+import type { AckLevel, AckRequest } from '../../protocol/messages.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Flood } from '../sync/flood.ts';
 
 /** The request is renewed at this interval while writes keep coming. Their acks then overlap the local flush. */
 const RENEWAL_MS = 1_000;

@@ -1,5 +1,5 @@
-import type { PeerId } from '../../model/base/ids.js';
-import type { NamedPeer } from '../../protocol/messages.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { NamedPeer } from '../../protocol/messages.ts';
 
 /**
  * Finds the holders of one bucket for a writer.

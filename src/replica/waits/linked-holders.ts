@@ -1,7 +1,7 @@
-import type { BucketName } from '../../model/base/ids.js';
-import type { NamedPeer } from '../../protocol/messages.js';
-import type { EventListeners } from '../core/component.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { NamedPeer } from '../../protocol/messages.ts';
+import type { EventListeners } from '../core/component.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
 
 export const getOwnZone = ({ placement, self }: ReplicaCore): string | undefined =>
   placement.getLabels(self.peer)['zone'];

@@ -1,11 +1,11 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { count, type Intervals, subtract, within } from '../../model/base/intervals.js';
-import type { Component, InputHandlers } from '../core/component.js';
-import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { CHECK_INTERVAL_MS, getDeadline } from './wait-limits.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { count, type Intervals, subtract, within } from '../../model/base/intervals.ts';
+import type { Component, InputHandlers } from '../core/component.ts';
+import type { ReplicaInput } from '../core/inputs-and-effects.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { CHECK_INTERVAL_MS, getDeadline } from './wait-limits.ts';
 
 type Request = Extract<ReplicaInput, { kind: 'awaitCovered' }>;
 

@@ -1,16 +1,16 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { getZoneCount } from '../../model/quorum.js';
-import { isEvicted } from '../../protocol/member-records.js';
-import type { AckResponse } from '../../protocol/messages.js';
-import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Flood } from '../sync/flood.js';
-import { type AckTarget, AckTracker } from './ack-tracker.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { getZoneCount } from '../../model/quorum.ts';
+import { isEvicted } from '../../protocol/member-records.ts';
+import type { AckResponse } from '../../protocol/messages.ts';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.ts';
+import type { ReplicaInput } from '../core/inputs-and-effects.ts';
+import { actsAsMember, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Flood } from '../sync/flood.ts';
+import { type AckTarget, AckTracker } from './ack-tracker.ts';
 
 type Request = Extract<ReplicaInput, { kind: 'confirm' }>;
 

@@ -1,17 +1,17 @@
-import { equalBytes } from '../../model/base/bytes.js';
-import { CATALOG_BUCKET, isSystemBucket, type PeerId } from '../../model/base/ids.js';
-import { countBucketIntervals } from '../../model/vector/version-vector.js';
-import { MAX_SENT_INTERVALS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { NamedPeer, VectorQuery, VectorReport } from '../../protocol/messages.js';
-import type { Component, InputHandlers, MessageHandlers } from '../core/component.js';
-import type { ReplicaInput, VectorScope } from '../core/inputs-and-effects.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { checkRemoteVector } from '../sync/remote-vectors.js';
-import type { Flood } from '../sync/flood.js';
-import { type AwaitedPeer, VectorRound } from './vector-round.js';
-import { CHECK_INTERVAL_MS, getDeadline } from './wait-limits.js';
+import { equalBytes } from '../../model/base/bytes.ts';
+import { CATALOG_BUCKET, isSystemBucket, type PeerId } from '../../model/base/ids.ts';
+import { countBucketIntervals } from '../../model/vector/version-vector.ts';
+import { MAX_SENT_INTERVALS } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { NamedPeer, VectorQuery, VectorReport } from '../../protocol/messages.ts';
+import type { Component, InputHandlers, MessageHandlers } from '../core/component.ts';
+import type { ReplicaInput, VectorScope } from '../core/inputs-and-effects.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { checkRemoteVector } from '../sync/remote-vectors.ts';
+import type { Flood } from '../sync/flood.ts';
+import { type AwaitedPeer, VectorRound } from './vector-round.ts';
+import { CHECK_INTERVAL_MS, getDeadline } from './wait-limits.ts';
 
 type Request = Extract<ReplicaInput, { kind: 'fetchVectors' }>;
 

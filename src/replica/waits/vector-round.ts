@@ -1,11 +1,11 @@
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { NamedPeer, VectorQuery, VectorReport, Vectors } from '../../protocol/messages.js';
-import type { PeerCopy, PeerVectors, VectorScope } from '../core/inputs-and-effects.js';
-import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Flood } from '../sync/flood.js';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { NamedPeer, VectorQuery, VectorReport, Vectors } from '../../protocol/messages.ts';
+import type { PeerCopy, PeerVectors, VectorScope } from '../core/inputs-and-effects.ts';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Flood } from '../sync/flood.ts';
 
 /** A query is repeated after a pause that doubles, because a large report may still be in transit. */
 const QUERY_RETRY = { firstMs: 1_000, maxMs: 8_000 };

@@ -5,17 +5,17 @@
  *
  * The times of waits are in awake time, so that a pause of this process does not count against the holders.
  */
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import type { AckResponse } from '../../protocol/messages.js';
-import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import type { Flood } from '../sync/flood.js';
-import { type AckTarget, AckTracker } from './ack-tracker.js';
-import { HolderLists } from './holder-lists.js';
-import { getOwnZone, listLinkedHolders, listenToLinkChanges } from './linked-holders.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import type { AckResponse } from '../../protocol/messages.ts';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.ts';
+import type { ReplicaInput } from '../core/inputs-and-effects.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import type { Flood } from '../sync/flood.ts';
+import { type AckTarget, AckTracker } from './ack-tracker.ts';
+import { HolderLists } from './holder-lists.ts';
+import { getOwnZone, listLinkedHolders, listenToLinkChanges } from './linked-holders.ts';
 
 type Request = Extract<ReplicaInput, { kind: 'awaitVisible' }>;
 

@@ -1,4 +1,4 @@
-import type { WaitLimits } from '../core/inputs-and-effects.js';
+import type { WaitLimits } from '../core/inputs-and-effects.ts';
 
 /**
  * A wait wakes the replica at this interval. `PauseDetector` sees only the pauses that delay a wake-up, so a

@@ -1,15 +1,15 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { IdleWriter } from '../../protocol/messages.js';
-import { describeOwnWriter, switchWriterId } from '../core/own-writer-id.js';
-import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { buildsOnOwnWrites } from '../state/writer-history.js';
-import { findMissingDots } from '../sync/remote-vectors.js';
-import type { Lenders } from './lenders.js';
-import { hasLaterWrites, type WriterPool } from './writer-pool.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { IdleWriter } from '../../protocol/messages.ts';
+import { describeOwnWriter, switchWriterId } from '../core/own-writer-id.ts';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { buildsOnOwnWrites } from '../state/writer-history.ts';
+import { findMissingDots } from '../sync/remote-vectors.ts';
+import type { Lenders } from './lenders.ts';
+import { hasLaterWrites, type WriterPool } from './writer-pool.ts';
 
 /** How long a peer looks for a lender before it writes under a new writer id, in milliseconds. */
 const SEARCH_TIMEOUT_MS = 2_000;

@@ -1,7 +1,7 @@
-import type { PeerId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import { activeLinks, linkedPeers, type ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import type { PeerId } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { activeLinks, linkedPeers, type ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 
 /** The neighbours that lend writer ids, and this peer's open request to one of them. */
 export class Lenders {

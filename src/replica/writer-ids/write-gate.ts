@@ -1,7 +1,7 @@
-import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import { findIncompleteBucket } from '../core/own-writer-id.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import { type Borrower, CATCH_UP_TIMEOUT_MS } from './borrower.js';
+import type { ReplicaInput } from '../core/inputs-and-effects.ts';
+import { findIncompleteBucket } from '../core/own-writer-id.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import { type Borrower, CATCH_UP_TIMEOUT_MS } from './borrower.ts';
 
 type WritingInput = Extract<ReplicaInput, { kind: 'writes' | 'changeBucket' }>;
 

@@ -1,11 +1,11 @@
-import { type BucketName, isSystemBucket, type WriterId } from '../../model/base/ids.js';
-import { highest, prefix } from '../../model/base/intervals.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_POOLED_WRITER_IDS } from '../../protocol/limits.js';
-import type { IdleWriter } from '../../protocol/messages.js';
-import { omitDeletedBuckets } from '../core/own-writer-id.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
+import { type BucketName, isSystemBucket, type WriterId } from '../../model/base/ids.ts';
+import { highest, prefix } from '../../model/base/intervals.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { MAX_POOLED_WRITER_IDS } from '../../protocol/limits.ts';
+import type { IdleWriter } from '../../protocol/messages.ts';
+import { omitDeletedBuckets } from '../core/own-writer-id.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
 
 /** The interval between checks for the missing writes of pooled ids. It doubles, because they may be lost. */
 const FIRST_RECHECK_MS = 50;

@@ -1,15 +1,15 @@
-import type { PeerId, WriterId } from '../../model/base/ids.js';
-import { MAX_BUCKETS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { IdleWriter, WriterTransfer } from '../../protocol/messages.js';
-import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import { describeOwnWriter, switchWriterId } from '../core/own-writer-id.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { Borrower } from './borrower.js';
-import { Lenders } from './lenders.js';
-import { WriteGate } from './write-gate.js';
-import { WriterPool } from './writer-pool.js';
+import type { PeerId, WriterId } from '../../model/base/ids.ts';
+import { MAX_BUCKETS } from '../../protocol/limits.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { IdleWriter, WriterTransfer } from '../../protocol/messages.ts';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.ts';
+import { describeOwnWriter, switchWriterId } from '../core/own-writer-id.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { Borrower } from './borrower.ts';
+import { Lenders } from './lenders.ts';
+import { WriteGate } from './write-gate.ts';
+import { WriterPool } from './writer-pool.ts';
 
 /** An offer counts only up to this number, so that a large pool changes without messages. */
 const FULL_OFFER = 32;

@@ -1,23 +1,23 @@
-import { assert } from '../../model/base/errors.js';
-import type { Cell } from '../../model/cell.js';
-import type { Entry } from '../../model/entry.js';
-import { computeChecksum } from '../../model/entry-checksum.js';
-import { buildMeta, type EntryMeta } from '../../model/entry-metadata.js';
-import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import { filterVisible, withLiveHosts } from '../../model/ttl.js';
-import { type StoredValue, toValueText } from '../../model/base/stored-value.js';
-import type { LocalOp, RawPutOp, RawLocalOp } from '../../model/write-op.js';
-import { estimateSize } from '../../protocol/atomic-batch-size.js';
-import { packValues } from '../../protocol/frame/encode.js';
-import { Frame } from '../../protocol/frame/frame.js';
-import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { readClusterTime } from '../core/clock-offset.js';
-import type { FrameUpdate } from '../core/frame-update.js';
-import type { LocalWrite, WriteOutcome } from '../core/inputs-and-effects.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { Turn } from '../core/turn.js';
-import { findWriterLimitError } from '../state/vector-limits.js';
+import { assert } from '../../model/base/errors.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { Entry } from '../../model/entry.ts';
+import { computeChecksum } from '../../model/entry-checksum.ts';
+import { buildMeta, type EntryMeta } from '../../model/entry-metadata.ts';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
+import { filterVisible, withLiveHosts } from '../../model/ttl.ts';
+import { type StoredValue, toValueText } from '../../model/base/stored-value.ts';
+import type { LocalOp, RawPutOp, RawLocalOp } from '../../model/write-op.ts';
+import { estimateSize } from '../../protocol/atomic-batch-size.ts';
+import { packValues } from '../../protocol/frame/encode.ts';
+import { Frame } from '../../protocol/frame/frame.ts';
+import { TARGET_FRAME_BYTES } from '../../protocol/limits.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { readClusterTime } from '../core/clock-offset.ts';
+import type { FrameUpdate } from '../core/frame-update.ts';
+import type { LocalWrite, WriteOutcome } from '../core/inputs-and-effects.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
+import type { Turn } from '../core/turn.ts';
+import { findWriterLimitError } from '../state/vector-limits.ts';
 
 /**
  * Executes the blind writes at the start of `writes`. A blind write is a single set or delete whose content

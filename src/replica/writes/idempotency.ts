@@ -1,21 +1,21 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { OpResultRow } from '../../model/consensus/leader-command-types.js';
-import { dotFromText, dotToText } from '../../model/vector/dot.js';
-import { compareWrites } from '../../model/entry.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { OpResultRow } from '../../model/consensus/leader-command-types.ts';
+import { dotFromText, dotToText } from '../../model/vector/dot.ts';
+import { compareWrites } from '../../model/entry.ts';
 import {
   isRuleKey,
   readRecordId,
   toRecordId,
   RECORD_PREFIX,
   RECORD_TTL_MS,
-} from '../../model/idempotency-record-keys.js';
-import type { LocalOp } from '../../model/write-op.js';
-import type { WriteContent } from '../../model/policies/policy.js';
-import { stampFromText, stampMillis, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
-import type { Component, EventListeners } from '../core/component.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { readClusterTime } from '../core/clock-offset.js';
-import type { ReplicaCore } from '../core/replica-core.js';
+} from '../../model/idempotency-record-keys.ts';
+import type { LocalOp } from '../../model/write-op.ts';
+import type { WriteContent } from '../../model/policies/policy.ts';
+import { stampFromText, stampMillis, stampToText, STAMP_ZERO } from '../../model/timestamp.ts';
+import type { Component, EventListeners } from '../core/component.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { readClusterTime } from '../core/clock-offset.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
 import {
   createKeyReusedError,
   decodeRecord,
@@ -24,16 +24,16 @@ import {
   type IdempotencyRecord,
   isFinalRejection,
   type RecordedOutcome,
-} from '../state/idempotency-record.js';
-import type { OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { type Cell, isPermanent } from '../../model/cell.js';
-import { getExpiry } from '../../model/ttl.js';
-import { FrameEntry } from '../../protocol/frame/frame.js';
-import { subtract } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { findPeerWithWrites } from '../sync/outdated-neighbours.js';
+} from '../state/idempotency-record.ts';
+import type { OpResult, WriteOutcome } from '../core/inputs-and-effects.ts';
+import type { Turn } from '../core/turn.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { type Cell, isPermanent } from '../../model/cell.ts';
+import { getExpiry } from '../../model/ttl.ts';
+import { FrameEntry } from '../../protocol/frame/frame.ts';
+import { subtract } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { findPeerWithWrites } from '../sync/outdated-neighbours.ts';
 
 /** A write with an idempotency key, to any bucket other than a leader bucket. */
 export interface IdempotentWrite {

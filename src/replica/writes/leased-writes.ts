@@ -1,10 +1,10 @@
 /* Stores the result of a load in an `lww` bucket. See "Load leases" in docs/internals/decisions.md. */
-import type { WriterId } from '../../model/base/ids.js';
-import type { Cell } from '../../model/cell.js';
-import type { WriteContent } from '../../model/policies/policy.js';
-import { toVersionRef } from '../../model/renewals-and-invalidations.js';
-import { createLeaseError, type LoadStart } from '../../model/write-op.js';
-import type { BucketState } from '../core/bucket-state.js';
+import type { WriterId } from '../../model/base/ids.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { WriteContent } from '../../model/policies/policy.ts';
+import { toVersionRef } from '../../model/renewals-and-invalidations.ts';
+import { createLeaseError, type LoadStart } from '../../model/write-op.ts';
+import type { BucketState } from '../core/bucket-state.ts';
 
 /** @throws RumeurError `PRECONDITION_FAILED` if the key may have been deleted since the load started */
 export function checkLoad(bucket: BucketState, key: string, cell: Cell, start: LoadStart): void {

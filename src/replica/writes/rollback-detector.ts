@@ -1,11 +1,11 @@
-import { add, highest, intersect, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
-import { STAMP_ZERO } from '../../model/timestamp.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Graft } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import type { WriterId } from '../../model/base/ids.js';
+import { add, highest, intersect, type Intervals, NO_INTERVALS } from '../../model/base/intervals.ts';
+import { STAMP_ZERO } from '../../model/timestamp.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Graft } from '../../protocol/messages.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import type { WriterId } from '../../model/base/ids.ts';
 
 const DIFFERENT_WRITES = 'different writes with the versions of this peer';
 const UNKNOWN_WRITES = 'writes that this peer never made under its writer id';

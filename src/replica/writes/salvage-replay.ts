@@ -1,13 +1,13 @@
-import type { Entry } from '../../model/entry.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { getProgressAt, type Link } from '../../protocol/link-state.js';
-import type { Component, InputHandlers } from '../core/component.js';
-import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import { findMissingDots } from '../sync/remote-vectors.js';
-import { invalidateIfCollected } from '../state/invalidate-stale-renewals.js';
-import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn.js';
+import type { Entry } from '../../model/entry.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { getProgressAt, type Link } from '../../protocol/link-state.ts';
+import type { Component, InputHandlers } from '../core/component.ts';
+import type { BucketState } from '../core/bucket-state.ts';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import { findMissingDots } from '../sync/remote-vectors.ts';
+import { invalidateIfCollected } from '../state/invalidate-stale-renewals.ts';
+import type { ReplicaInput } from '../core/inputs-and-effects.ts';
+import type { Turn } from '../core/turn.ts';
 
 type SalvagedBatch = Extract<ReplicaInput, { kind: 'salvage' }>;
 

@@ -1,11 +1,11 @@
-import type { Link } from '../../protocol/link-state.js';
-import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
-import { resumeSeq } from '../core/own-writer-id.js';
-import type { Turn } from '../core/turn.js';
-import { RollbackDetector } from './rollback-detector.js';
-import { LocalWriter } from './local-writer.js';
-import { isRuleKey } from '../../model/idempotency-record-keys.js';
+import type { Link } from '../../protocol/link-state.ts';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.ts';
+import { resumeSeq } from '../core/own-writer-id.ts';
+import type { Turn } from '../core/turn.ts';
+import { RollbackDetector } from './rollback-detector.ts';
+import { LocalWriter } from './local-writer.ts';
+import { isRuleKey } from '../../model/idempotency-record-keys.ts';
 
 /**
  * The component that executes local writes and manages the writer id. It ensures that two different writes

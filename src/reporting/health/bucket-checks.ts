@@ -1,7 +1,7 @@
-import type { NamedBucketWarning } from '../../contract/schemas/buckets.js';
-import type { BucketSummary, ClusterPeer, ClusterStatus } from '../../contract/schemas/diagnostics.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { listRespondingPeers } from './peer-conditions.js';
+import type { NamedBucketWarning } from '../../contract/schemas/buckets.ts';
+import type { BucketSummary, ClusterPeer, ClusterStatus } from '../../contract/schemas/diagnostics.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { listRespondingPeers } from './peer-conditions.ts';
 
 export interface ReportedWarning extends NamedBucketWarning {
   /** The names of the peers that report the warning. */

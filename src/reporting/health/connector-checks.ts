@@ -1,6 +1,6 @@
-import type { ConnectorStatus } from '../../contract/schemas/connectors.js';
-import type { ClusterStatus } from '../../contract/schemas/diagnostics.js';
-import { formatDuration, formatElapsed, formatNumber, pluralize } from '../format.js';
+import type { ConnectorStatus } from '../../contract/schemas/connectors.ts';
+import type { ClusterStatus } from '../../contract/schemas/diagnostics.ts';
+import { formatDuration, formatElapsed, formatNumber, pluralize } from '../format.ts';
 
 /** The same limit as in the alert `RumeurConnectorLagging`. */
 const MAX_LAG_MS = 300_000;

@@ -1,13 +1,13 @@
-import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../contract/types/health.js';
-import type { ClusterStatus, ClusterPeer } from '../../contract/schemas/diagnostics.js';
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
-import { describeProgress } from '../describe-placement.js';
-import { getSeverity, type HealthFinding, type Remedy } from './health-finding.js';
-import { buildHealthyFinding } from './healthy-finding.js';
-import { formatNumber, formatElapsed, formatList, pluralize } from '../format.js';
-import { listBucketWarnings, listOwnBuckets } from './bucket-checks.js';
-import { listConnectorProblems } from './connector-checks.js';
-import { listNearLimits } from './limit-checks.js';
+import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../contract/types/health.ts';
+import type { ClusterStatus, ClusterPeer } from '../../contract/schemas/diagnostics.ts';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.ts';
+import { describeProgress } from '../describe-placement.ts';
+import { getSeverity, type HealthFinding, type Remedy } from './health-finding.ts';
+import { buildHealthyFinding } from './healthy-finding.ts';
+import { formatNumber, formatElapsed, formatList, pluralize } from '../format.ts';
+import { listBucketWarnings, listOwnBuckets } from './bucket-checks.ts';
+import { listConnectorProblems } from './connector-checks.ts';
+import { listNearLimits } from './limit-checks.ts';
 import {
   type RespondingPeer,
   listRespondingPeers,
@@ -23,9 +23,9 @@ import {
   type LeaderBucketView,
   listLeaderBuckets,
   getDemoState,
-} from './peer-conditions.js';
-import { listSpeedProblems, type SpeedProblem } from './speed-checks.js';
-import { describeAbsentPeer } from '../../model/base/absent-peer-hints.js';
+} from './peer-conditions.ts';
+import { listSpeedProblems, type SpeedProblem } from './speed-checks.ts';
+import { describeAbsentPeer } from '../../model/base/absent-peer-hints.ts';
 
 interface CheckInput {
   readonly clusterStatus: ClusterStatus;

@@ -1,4 +1,4 @@
-import type { HealthState } from './health-state.js';
+import type { HealthState } from './health-state.ts';
 
 /** The action that the console offers for a finding. */
 export type Remedy =

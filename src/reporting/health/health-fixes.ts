@@ -1,5 +1,5 @@
-import { MEMORY_HINT } from '../../model/memory-state.js';
-import type { HealthCode } from './health-checks.js';
+import { MEMORY_HINT } from '../../model/memory-state.ts';
+import type { HealthCode } from './health-checks.ts';
 
 /**
  * The fix for each health check, unless its finding has a hint. `doctor` runs exactly these checks. It has

@@ -1,10 +1,10 @@
-import type { BucketSummary, ClusterStatus } from '../../contract/schemas/diagnostics.js';
-import { isConnectorsBucket } from '../../model/placement/stored-names.js';
-import { countsMembers } from '../../model/policies/policy.js';
-import { pluralize, sum } from '../format.js';
-import { listOwnBuckets } from './bucket-checks.js';
-import type { HealthFinding } from './health-finding.js';
-import { countMissingWrites, listRespondingPeers } from './peer-conditions.js';
+import type { BucketSummary, ClusterStatus } from '../../contract/schemas/diagnostics.ts';
+import { isConnectorsBucket } from '../../model/placement/stored-names.ts';
+import { countsMembers } from '../../model/policies/policy.ts';
+import { pluralize, sum } from '../format.ts';
+import { listOwnBuckets } from './bucket-checks.ts';
+import type { HealthFinding } from './health-finding.ts';
+import { countMissingWrites, listRespondingPeers } from './peer-conditions.ts';
 
 function describeContents(buckets: readonly BucketSummary[]): string {
   const keys = sum(buckets.filter(({ policy }) => !countsMembers(policy)).map((bucket) => bucket.keys));

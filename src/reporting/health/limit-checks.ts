@@ -1,6 +1,6 @@
-import type { ClusterStatus } from '../../contract/schemas/diagnostics.js';
-import type { LimitWarning } from '../../contract/schemas/shared-reply-fields.js';
-import { listRespondingPeers } from './peer-conditions.js';
+import type { ClusterStatus } from '../../contract/schemas/diagnostics.ts';
+import type { LimitWarning } from '../../contract/schemas/shared-reply-fields.ts';
+import { listRespondingPeers } from './peer-conditions.ts';
 
 interface NearLimit extends LimitWarning {
   /** The names of the peers that warn of the table. The numbers are those of the first. */

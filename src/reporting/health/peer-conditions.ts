@@ -3,12 +3,12 @@ import type {
   PeerSummary,
   ClusterStatus,
   ClusterPeer,
-} from '../../contract/schemas/diagnostics.js';
-import { LAG_THRESHOLD_MS } from '../../contract/limits.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import type { Leadership } from '../../model/consensus/leadership.js';
-import type { HealthState } from './health-state.js';
-import { formatDuration, formatNumber, formatElapsed, sum } from '../format.js';
+} from '../../contract/schemas/diagnostics.ts';
+import { LAG_THRESHOLD_MS } from '../../contract/limits.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import type { HealthState } from './health-state.ts';
+import { formatDuration, formatNumber, formatElapsed, sum } from '../format.ts';
 
 /*
  * Derives the condition of each peer from the cluster status. The headline, the map and the lists all use

@@ -1,9 +1,9 @@
 /** Finds the causes of slow calls, for `doctor` and the console. */
-import { MAX_FLUSH_MS, MAX_ZONE_RTT_MS } from '../../contract/limits.js';
-import type { ClusterStatus, PeerSummary } from '../../contract/schemas/diagnostics.js';
-import { MAX_RTT_MS } from '../../model/base/supported-links.js';
-import { formatDuration, formatList } from '../format.js';
-import { listRespondingPeers, type RespondingPeer } from './peer-conditions.js';
+import { MAX_FLUSH_MS, MAX_ZONE_RTT_MS } from '../../contract/limits.ts';
+import type { ClusterStatus, PeerSummary } from '../../contract/schemas/diagnostics.ts';
+import { MAX_RTT_MS } from '../../model/base/supported-links.ts';
+import { formatDuration, formatList } from '../format.ts';
+import { listRespondingPeers, type RespondingPeer } from './peer-conditions.ts';
 
 export interface SpeedProblem {
   readonly code:

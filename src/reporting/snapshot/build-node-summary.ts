@@ -1,7 +1,7 @@
-import type { NodeSummary, PeerSummary } from '../../contract/schemas/diagnostics.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { countBucketIntervals, VersionVector } from '../../model/vector/version-vector.js';
-import type { LocalCopy, StatusSnapshot } from './status-snapshot.js';
+import type { NodeSummary, PeerSummary } from '../../contract/schemas/diagnostics.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { countBucketIntervals, VersionVector } from '../../model/vector/version-vector.ts';
+import type { LocalCopy, StatusSnapshot } from './status-snapshot.ts';
 
 /** If the vectors of a peer have more intervals, its summary lists about this many recent rows instead. */
 const MAX_SUMMARY_INTERVALS = 2048;

@@ -1,8 +1,8 @@
-import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
-import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
-import { type Access, ALL_KEYS, CLUSTER, type Keys, SOME_KEY } from '../../model/security/grant.js';
-import { toDisplayName } from './display-names.js';
-import type { OverlayPeer, StatusSnapshot } from './status-snapshot.js';
+import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.ts';
+import { listStoredNames, toUserName } from '../../model/placement/stored-names.ts';
+import { type Access, ALL_KEYS, CLUSTER, type Keys, SOME_KEY } from '../../model/security/grant.ts';
+import { toDisplayName } from './display-names.ts';
+import type { OverlayPeer, StatusSnapshot } from './status-snapshot.ts';
 
 const MAX_REPORTED_PEERS = 64;
 

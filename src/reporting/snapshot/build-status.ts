@@ -1,9 +1,9 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { BucketStatus, PeerSync, Status } from '../../contract/schemas/status.js';
-import { nameReplication } from './display-names.js';
-import { listWriteErrors } from './list-write-errors.js';
-import type { StatusSnapshot } from './status-snapshot.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { BucketStatus, PeerSync, Status } from '../../contract/schemas/status.ts';
+import { nameReplication } from './display-names.ts';
+import { listWriteErrors } from './list-write-errors.ts';
+import type { StatusSnapshot } from './status-snapshot.ts';
 
 /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
 export function buildStatus(snapshot: StatusSnapshot, bucket?: string): Status {

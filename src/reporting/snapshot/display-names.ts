@@ -2,18 +2,18 @@
  * Converts reports about stored buckets into reports under the users' bucket names. The shards of a bucket
  * are summed. While a name has several definitions, each appears as `<name>@<id>`.
  */
-import { MAX_GC_BLOCKERS } from '../../contract/limits.js';
-import type { BucketSummary, ClusterStatus, LinkSummary } from '../../contract/schemas/diagnostics.js';
+import { MAX_GC_BLOCKERS } from '../../contract/limits.ts';
+import type { BucketSummary, ClusterStatus, LinkSummary } from '../../contract/schemas/diagnostics.ts';
 import type {
   BucketLag,
   BucketStatus,
   PeerSync,
   ReplicationStatus,
   Status,
-} from '../../contract/schemas/status.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
-import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.js';
+} from '../../contract/schemas/status.ts';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import type { PlacementView } from '../../model/placement/placement-view.ts';
+import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.ts';
 
 /** Returns the name under which reports show a stored bucket. */
 export function toDisplayName(placement: PlacementView, stored: string): string {

@@ -1,7 +1,7 @@
-import type { WriteError } from '../../contract/schemas/shared-reply-fields.js';
-import { toWriteError } from '../../contract/types/health.js';
-import { toDisplayName } from './display-names.js';
-import type { StatusSnapshot } from './status-snapshot.js';
+import type { WriteError } from '../../contract/schemas/shared-reply-fields.ts';
+import { toWriteError } from '../../contract/types/health.ts';
+import { toDisplayName } from './display-names.ts';
+import type { StatusSnapshot } from './status-snapshot.ts';
 
 /**
  * Returns the error that a write would get now, by the users' bucket names. It also covers the buckets for

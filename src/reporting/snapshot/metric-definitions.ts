@@ -1,11 +1,11 @@
 /** The Prometheus metrics of a peer. Each is a pure function of one scrape. */
-import { bucketWarning } from '../../contract/schemas/buckets.js';
-import { type ConnectorStatus, connectorStatus } from '../../contract/schemas/connectors.js';
-import type { PeerInfo, PeerSync, Status, Percentiles } from '../../contract/schemas/status.js';
-import type { Leadership } from '../../model/consensus/leadership.js';
-import { MEMORY_STATES } from '../../model/memory-state.js';
-import { listWriteErrors } from './list-write-errors.js';
-import type { StatusSnapshot } from './status-snapshot.js';
+import { bucketWarning } from '../../contract/schemas/buckets.ts';
+import { type ConnectorStatus, connectorStatus } from '../../contract/schemas/connectors.ts';
+import type { PeerInfo, PeerSync, Status, Percentiles } from '../../contract/schemas/status.ts';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import { MEMORY_STATES } from '../../model/memory-state.ts';
+import { listWriteErrors } from './list-write-errors.ts';
+import type { StatusSnapshot } from './status-snapshot.ts';
 
 /** A snapshot with its status, and the two measurements that a scrape must wait for. */
 export interface Scrape extends Status {

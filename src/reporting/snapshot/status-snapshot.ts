@@ -11,17 +11,17 @@ import type {
   MetricsSample,
   NodeSummary,
   PeerSummary,
-} from '../../contract/schemas/diagnostics.js';
-import type { WriteError } from '../../contract/schemas/shared-reply-fields.js';
-import type { PeerInfo, ReplicationStatus, Status } from '../../contract/schemas/status.js';
-import type { Readiness } from '../../contract/types/health.js';
-import type { ClusterIdentity } from '../../contract/types/peer-report.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import type { TableUsage } from '../../model/base/table-registry.js';
-import type { Leadership } from '../../model/consensus/leadership.js';
-import type { CopyState } from '../../model/placement/copy-state.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
-import type { RecentWriters, VersionVector } from '../../model/vector/version-vector.js';
+} from '../../contract/schemas/diagnostics.ts';
+import type { WriteError } from '../../contract/schemas/shared-reply-fields.ts';
+import type { PeerInfo, ReplicationStatus, Status } from '../../contract/schemas/status.ts';
+import type { Readiness } from '../../contract/types/health.ts';
+import type { ClusterIdentity } from '../../contract/types/peer-report.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import type { TableUsage } from '../../model/base/table-registry.ts';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import type { CopyState } from '../../model/placement/copy-state.ts';
+import type { PlacementView } from '../../model/placement/placement-view.ts';
+import type { RecentWriters, VersionVector } from '../../model/vector/version-vector.ts';
 
 /** Buckets have their stored names, unless a section states otherwise. */
 export interface StatusSnapshot {

@@ -2,14 +2,14 @@
  * Sums keys and bytes by bucket and prefix, for the command `du` and for the console. The client does the summing,
  * one page at a time, so the peer keeps no state. The peer merges the shards, and reads each at one holder.
  */
-import type { ArgsOf, BucketListing, OptionsOf, ReplyOf } from '../../contract/operations/operation-map.js';
-import type { KeySize } from '../../contract/schemas/kv-replies.js';
-import { compareUtf8 } from '../../model/base/compare-utf8.js';
-import type { ErrorCode, RumeurError } from '../../model/base/errors.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { covers, type Grant, parseGrant, SOME_KEY } from '../../model/security/grant.js';
-import { LargestItems } from './largest-items.js';
-import { type Breakdown, type Grouping, PrefixSums, type Usage } from './prefix-sums.js';
+import type { ArgsOf, BucketListing, OptionsOf, ReplyOf } from '../../contract/operations/operation-map.ts';
+import type { KeySize } from '../../contract/schemas/kv-replies.ts';
+import { compareUtf8 } from '../../model/base/compare-utf8.ts';
+import type { ErrorCode, RumeurError } from '../../model/base/errors.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { covers, type Grant, parseGrant, SOME_KEY } from '../../model/security/grant.ts';
+import { LargestItems } from './largest-items.ts';
+import { type Breakdown, type Grouping, PrefixSums, type Usage } from './prefix-sums.ts';
 
 export const DEFAULT_GROUPING: Grouping = { prefix: '', separators: ':/', depth: 8, top: 10 };
 

@@ -1,4 +1,4 @@
-import { LargestItems } from './largest-items.js';
+import { LargestItems } from './largest-items.ts';
 
 export interface Usage {
   keys: number;

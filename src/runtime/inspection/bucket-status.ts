@@ -1,18 +1,18 @@
-import { toHex } from '../../model/base/bytes.js';
-import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
-import { countBucketIntervals, VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { ReplicaCore } from '../../replica/core/replica-core.js';
-import type { Replica } from '../../replica/replica.js';
-import type { MemberTable } from '../../replica/membership/member-table.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
-import { isInSync } from './replication-lag.js';
-import { MAX_GC_BLOCKERS } from '../../contract/limits.js';
-import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/schemas/status.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { stampMillis } from '../../model/timestamp.js';
-import { pairs } from '../../model/base/intervals.js';
+import { toHex } from '../../model/base/bytes.ts';
+import { type BucketName, isSystemBucket } from '../../model/base/ids.ts';
+import { countBucketIntervals, VersionVector } from '../../model/vector/version-vector.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { ReplicaCore } from '../../replica/core/replica-core.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { MemberTable } from '../../replica/membership/member-table.ts';
+import type { StoreView } from '../../replica/state/store-interface.ts';
+import { isInSync } from './replication-lag.ts';
+import { MAX_GC_BLOCKERS } from '../../contract/limits.ts';
+import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/schemas/status.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { stampMillis } from '../../model/timestamp.ts';
+import { pairs } from '../../model/base/intervals.ts';
 
 /** The number of writer ids that `status` shows for a large version vector. */
 const MAX_SHOWN_WRITERS = 10;

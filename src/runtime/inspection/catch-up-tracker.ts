@@ -1,14 +1,14 @@
-import type { PeerInfo } from '../../contract/schemas/status.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { within } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { type Link, mayBeNew } from '../../protocol/link-state.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { Replica } from '../../replica/replica.js';
-import { findMissingDots } from '../../replica/sync/remote-vectors.js';
-import { listUserBuckets } from './bucket-status.js';
-import { listPeers } from './peer-list.js';
+import type { PeerInfo } from '../../contract/schemas/status.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { within } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { type Link, mayBeNew } from '../../protocol/link-state.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { findMissingDots } from '../../replica/sync/remote-vectors.ts';
+import { listUserBuckets } from './bucket-status.ts';
+import { listPeers } from './peer-list.ts';
 
 /**
  * How far a starting peer has caught up. A permanent peer counts its temporary neighbours only if all other

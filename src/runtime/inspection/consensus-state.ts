@@ -1,12 +1,12 @@
-import { type ReadSet, readsAnyOf } from '../../model/base/key-range.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Leadership, Role } from '../../model/consensus/leadership.js';
-import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
-import type { Dot } from '../../model/vector/dot.js';
-import type { RaftGroup } from '../../replica/consensus/raft-group.js';
-import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
-import type { ReplicaSupervisor } from '../replica-supervisor.js';
-import { createNotServingError } from '../../model/placement/not-serving-error.js';
+import { type ReadSet, readsAnyOf } from '../../model/base/key-range.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Leadership, Role } from '../../model/consensus/leadership.ts';
+import type { PendingTransaction } from '../../model/transactions/transaction-types.ts';
+import type { Dot } from '../../model/vector/dot.ts';
+import type { RaftGroup } from '../../replica/consensus/raft-group.ts';
+import { countFailureTolerance } from '../../replica/consensus/voter-health.ts';
+import type { ReplicaSupervisor } from '../replica-supervisor.ts';
+import { createNotServingError } from '../../model/placement/not-serving-error.ts';
 
 /**
  * A read-only view of one bucket's Raft group. It always reflects the peer's current replica, and throws once

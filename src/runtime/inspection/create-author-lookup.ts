@@ -1,7 +1,7 @@
-import type { PeerId, WriterId } from '../../model/base/ids.js';
-import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
-import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import type { ReplicaCore } from '../../replica/core/replica-core.js';
+import type { PeerId, WriterId } from '../../model/base/ids.ts';
+import { type Stamp, STAMP_ZERO } from '../../model/timestamp.ts';
+import { isEvicted, type MemberRecord } from '../../protocol/member-records.ts';
+import type { ReplicaCore } from '../../replica/core/replica-core.ts';
 
 /**
  * Returns a function that finds the author of a write by its timestamp, because several peers may have held

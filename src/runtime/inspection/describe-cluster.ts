@@ -1,6 +1,6 @@
-import type { ClusterIdentity } from '../../contract/types/peer-report.js';
-import type { Link } from '../../protocol/link-state.js';
-import type { Replica } from '../../replica/replica.js';
+import type { ClusterIdentity } from '../../contract/types/peer-report.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import type { Replica } from '../../replica/replica.ts';
 
 /** The limit on the ids of members, and on those of other peers. */
 const MAX_IDS = 32;

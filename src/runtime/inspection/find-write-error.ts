@@ -1,14 +1,14 @@
-import type { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Leadership } from '../../model/consensus/leadership.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { findClockError } from '../../replica/core/clock-offset.js';
-import type { ReplicaCore } from '../../replica/core/replica-core.js';
-import { explainMissingLeader } from '../../replica/consensus/status.js';
-import { findMemoryError } from '../../replica/core/memory-pressure.js';
-import { findWriterLimitError } from '../../replica/state/vector-limits.js';
-import type { WriteError } from '../../contract/schemas/shared-reply-fields.js';
-import { MAX_DIAL_FAILURES } from './peer-list.js';
+import type { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { findClockError } from '../../replica/core/clock-offset.ts';
+import type { ReplicaCore } from '../../replica/core/replica-core.ts';
+import { explainMissingLeader } from '../../replica/consensus/status.ts';
+import { findMemoryError } from '../../replica/core/memory-pressure.ts';
+import { findWriterLimitError } from '../../replica/state/vector-limits.ts';
+import type { WriteError } from '../../contract/schemas/shared-reply-fields.ts';
+import { MAX_DIAL_FAILURES } from './peer-list.ts';
 
 /** The parts of a peer's state that determine whether the peer accepts writes. */
 export interface WriteConditions {

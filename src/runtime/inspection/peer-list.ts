@@ -1,21 +1,21 @@
-import { isId, type PeerId } from '../../model/base/ids.js';
+import { isId, type PeerId } from '../../model/base/ids.ts';
 import {
   explainGenerationMismatch,
   explainIndirectPeer,
   isRefusal,
   type LinkFailure,
-} from '../../model/links/link-failure.js';
-import { explainLastFailure } from '../../replica/overlay/dialer.js';
-import type { KnownAddress } from '../../protocol/address-book.js';
-import type { Link } from '../../protocol/link-state.js';
-import { isHeardByNeighbour, type ReplicaCore } from '../../replica/core/replica-core.js';
-import type { Replica } from '../../replica/replica.js';
-import type { Liveness } from '../../replica/overlay/failure-detector.js';
-import type { MemberTable } from '../../replica/membership/member-table.js';
-import type { MemberRecord } from '../../protocol/member-records.js';
-import type { LinkOutcome, PeerInfo, PeerState, Status } from '../../contract/schemas/status.js';
-import { findLinkUrl, findPeerUrl, seemsReplaced } from '../../replica/core/peer-addresses.js';
-import { isReachableFrom } from '../../replica/core/remote-host.js';
+} from '../../model/links/link-failure.ts';
+import { explainLastFailure } from '../../replica/overlay/dialer.ts';
+import type { KnownAddress } from '../../protocol/address-book.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { isHeardByNeighbour, type ReplicaCore } from '../../replica/core/replica-core.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { Liveness } from '../../replica/overlay/failure-detector.ts';
+import type { MemberTable } from '../../replica/membership/member-table.ts';
+import type { MemberRecord } from '../../protocol/member-records.ts';
+import type { LinkOutcome, PeerInfo, PeerState, Status } from '../../contract/schemas/status.ts';
+import { findLinkUrl, findPeerUrl, seemsReplaced } from '../../replica/core/peer-addresses.ts';
+import { isReachableFrom } from '../../replica/core/remote-host.ts';
 
 /** A peer is reported as down after this many failed connection attempts. */
 export const MAX_DIAL_FAILURES = 3;

@@ -1,7 +1,7 @@
-import type { BucketName, LinkId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
-import { activeLinks } from '../../replica/core/replica-core.js';
-import type { Replica } from '../../replica/replica.js';
+import type { BucketName, LinkId } from '../../model/base/ids.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { activeLinks } from '../../replica/core/replica-core.ts';
+import type { Replica } from '../../replica/replica.ts';
 
 /** Calls avoid a link that may be replaced only for this long, because the second link may never open. */
 const MAX_DUPLICATE_WAIT_MS = 2_000;

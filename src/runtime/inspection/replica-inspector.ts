@@ -1,13 +1,13 @@
-import type { LinkSummary } from '../../contract/schemas/diagnostics.js';
-import type { PeerRef, WriteError } from '../../contract/schemas/shared-reply-fields.js';
+import type { LinkSummary } from '../../contract/schemas/diagnostics.ts';
+import type { PeerRef, WriteError } from '../../contract/schemas/shared-reply-fields.ts';
 import type {
   BucketInfo,
   LinkOutcome,
   PeerInfo,
   ReplicationStatus,
   Status,
-} from '../../contract/schemas/status.js';
-import type { ClusterIdentity } from '../../contract/types/peer-report.js';
+} from '../../contract/schemas/status.ts';
+import type { ClusterIdentity } from '../../contract/types/peer-report.ts';
 import {
   type BucketName,
   CATALOG_BUCKET,
@@ -15,33 +15,33 @@ import {
   type PeerId,
   TRUST_BUCKET,
   isSystemBucket,
-} from '../../model/base/ids.js';
-import type { TableKind } from '../../model/base/table-definitions.js';
-import type { TableUsage } from '../../model/base/table-registry.js';
-import type { Leadership } from '../../model/consensus/leadership.js';
-import type { MemoryState } from '../../model/memory-state.js';
-import type { Stamp } from '../../model/timestamp.js';
-import { createAuthorLookup } from './create-author-lookup.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Generation } from '../../protocol/generation.js';
-import type { Link } from '../../protocol/link-state.js';
-import { isEvicted } from '../../protocol/member-records.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import { activeLinks, canStore, findLink, type ReplicaCounters } from '../../replica/core/replica-core.js';
-import { isReachableFrom } from '../../replica/core/remote-host.js';
-import { findVersionRefusal, type VersionRefusal } from '../../replica/overlay/version-refusal.js';
-import { isUnjoined } from '../../replica/overlay/generation-check.js';
-import { RelayLinks } from './relay-links.js';
-import type { Replica } from '../../replica/replica.js';
-import { findMissingDots, remoteHas } from '../../replica/sync/remote-vectors.js';
-import type { ReplicaSupervisor, DiskState } from '../replica-supervisor.js';
+} from '../../model/base/ids.ts';
+import type { TableKind } from '../../model/base/table-definitions.ts';
+import type { TableUsage } from '../../model/base/table-registry.ts';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import type { MemoryState } from '../../model/memory-state.ts';
+import type { Stamp } from '../../model/timestamp.ts';
+import { createAuthorLookup } from './create-author-lookup.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { Generation } from '../../protocol/generation.ts';
+import type { Link } from '../../protocol/link-state.ts';
+import { isEvicted } from '../../protocol/member-records.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import { activeLinks, canStore, findLink, type ReplicaCounters } from '../../replica/core/replica-core.ts';
+import { isReachableFrom } from '../../replica/core/remote-host.ts';
+import { findVersionRefusal, type VersionRefusal } from '../../replica/overlay/version-refusal.ts';
+import { isUnjoined } from '../../replica/overlay/generation-check.ts';
+import { RelayLinks } from './relay-links.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { findMissingDots, remoteHas } from '../../replica/sync/remote-vectors.ts';
+import type { ReplicaSupervisor, DiskState } from '../replica-supervisor.ts';
 import {
   countAhead,
   countBehind,
   describeRefusedBuckets,
   isInSync,
   listPeerLags,
-} from './replication-lag.js';
+} from './replication-lag.ts';
 import {
   buildBucketInfo,
   buildBucketStatuses,
@@ -50,8 +50,8 @@ import {
   isCopyIsolated,
   isCutOff,
   listUserBuckets,
-} from './bucket-status.js';
-import { type CatchUpProgress, CatchUpTracker } from './catch-up-tracker.js';
+} from './bucket-status.ts';
+import { type CatchUpProgress, CatchUpTracker } from './catch-up-tracker.ts';
 import {
   addRefusedPeers,
   describeGeneration,
@@ -61,12 +61,12 @@ import {
   listPeers,
   describeOverlay,
   sortByUrl,
-} from './peer-list.js';
-import { describeCluster } from './describe-cluster.js';
-import { findWriteError } from './find-write-error.js';
-import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.js';
-import { MAX_ZONE_RTT_MS } from '../../contract/limits.js';
-import { findLinkUrl, findPeerUrl, mayBeRemoteLoopback } from '../../replica/core/peer-addresses.js';
+} from './peer-list.ts';
+import { describeCluster } from './describe-cluster.ts';
+import { findWriteError } from './find-write-error.ts';
+import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.ts';
+import { MAX_ZONE_RTT_MS } from '../../contract/limits.ts';
+import { findLinkUrl, findPeerUrl, mayBeRemoteLoopback } from '../../replica/core/peer-addresses.ts';
 
 /**
  * Builds read-only reports from the state of the current replica. Services use these reports instead of

@@ -1,15 +1,15 @@
-import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import { carriesWrites, isOnDemand, type ReplicaCore } from '../../replica/core/replica-core.js';
-import { mayShare } from '../../replica/sync/bucket-sharing.js';
-import { isPresumedInSync } from '../../replica/sync/remote-vectors.js';
-import { type PeerId, isSystemBucket } from '../../model/base/ids.js';
-import { stampMillis } from '../../model/timestamp.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { isEvicted, isOmitted } from '../../protocol/member-records.js';
-import type { Replica } from '../../replica/replica.js';
-import type { BucketLag, PeerInfo, PeerSync } from '../../contract/schemas/status.js';
-import { listPeers, sortByUrl } from './peer-list.js';
+import type { Link } from '../../protocol/link-state.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import { carriesWrites, isOnDemand, type ReplicaCore } from '../../replica/core/replica-core.ts';
+import { mayShare } from '../../replica/sync/bucket-sharing.ts';
+import { isPresumedInSync } from '../../replica/sync/remote-vectors.ts';
+import { type PeerId, isSystemBucket } from '../../model/base/ids.ts';
+import { stampMillis } from '../../model/timestamp.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { isEvicted, isOmitted } from '../../protocol/member-records.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { BucketLag, PeerInfo, PeerSync } from '../../contract/schemas/status.ts';
+import { listPeers, sortByUrl } from './peer-list.ts';
 
 /** Counts the writes that a neighbour is known to have and this peer lacks. */
 export function countBehind(bucket: BucketState, link: Link): number {

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { toRumeurError } from '../../model/base/errors.js';
-import type { SecurityHooks } from '../credentials.js';
-import type { KeySource } from './key-sources.js';
-import type { PublicKey } from './public-keys.js';
+import { toRumeurError } from '../../model/base/errors.ts';
+import type { SecurityHooks } from '../credentials.ts';
+import type { KeySource } from './key-sources.ts';
+import type { PublicKey } from './public-keys.ts';
 
 /** How many tokens may wait for one load. Further tokens are checked against the current keys. */
 const MAX_WAITING_TOKENS = 1024;

@@ -2,12 +2,12 @@
 import { Buffer } from 'node:buffer';
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
-import { getAddressTimeout } from '../../contract/host-lookup.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { readConfiguredFile } from '../credentials.js';
-import { readIfExists, writeAtomically } from '../key-files.js';
-import { parseJwks, parsePemKeys, type PublicKey } from './public-keys.js';
+import { getAddressTimeout } from '../../contract/host-lookup.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { readConfiguredFile } from '../credentials.ts';
+import { readIfExists, writeAtomically } from '../key-files.ts';
+import { parseJwks, parsePemKeys, type PublicKey } from './public-keys.ts';
 
 const FILE_RELOAD_MS = 1000;
 const SERVER_RELOAD_MS = 60_000;

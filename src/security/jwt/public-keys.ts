@@ -1,8 +1,8 @@
 /** Parses the keys that verify JWTs. The key determines the algorithms, so a token cannot choose a weaker one. */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import * as z from 'zod';
-import { RumeurError } from '../../model/base/errors.js';
-import { computeDigest } from '../../model/security/key-fingerprint.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { computeDigest } from '../../model/security/key-fingerprint.ts';
 
 /** A token is checked against at most this many keys, which is therefore also the limit for a key file. */
 export const MAX_CANDIDATE_KEYS = 4;

@@ -1,5 +1,5 @@
-import { createFingerprintVerifier } from './fingerprint-verifier.js';
-import { PinningAgent } from './pinning-agent.js';
+import { createFingerprintVerifier } from './fingerprint-verifier.ts';
+import { PinningAgent } from './pinning-agent.ts';
 
 /**
  * Creates an HTTPS agent that connects only to the peers that a fingerprint identifies.

@@ -1,9 +1,9 @@
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import { invalidArgument } from '../../model/base/errors.js';
-import { computeDigest, DIGEST } from '../../model/security/key-fingerprint.js';
-import { checkChannelBinding } from '../inbound-tls.js';
-import { type ServerVerifier, verificationError } from './pinning-agent.js';
+import { invalidArgument } from '../../model/base/errors.ts';
+import { computeDigest, DIGEST } from '../../model/security/key-fingerprint.ts';
+import { checkChannelBinding } from '../inbound-tls.ts';
+import { type ServerVerifier, verificationError } from './pinning-agent.ts';
 
 /** Returns the fingerprint of the certificate's public key. */
 export const getFingerprint = ({ publicKey }: X509Certificate): string =>
@@ -34,7 +34,7 @@ export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   );
   // Import lazily, because the schemas of the proof slow down the start of the CLI.
   const load = async (): Promise<ServerVerifier> => {
-    const { MembershipVerifier } = await import('./membership-verifier.js');
+    const { MembershipVerifier } = await import('./membership-verifier.ts');
     return new MembershipVerifier(anchor, pins);
   };
   let loading: Promise<ServerVerifier> | undefined;

@@ -1,10 +1,10 @@
 import type { RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { buildMembershipProof } from '../../protocol/membership-proof.js';
-import { getChannelBinding } from '../inbound-tls.js';
-import type { Keyring } from '../keyring.js';
-import type { SecureListener } from '../secure-listener.js';
+import { buildMembershipProof } from '../../protocol/membership-proof.ts';
+import { getChannelBinding } from '../inbound-tls.ts';
+import type { Keyring } from '../keyring.ts';
+import type { SecureListener } from '../secure-listener.ts';
 
 /**
  * Creates the handler of `MEMBERSHIP_PATH`, which needs no token. It serves one proof per TLS connection, so

@@ -1,19 +1,19 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
-import { RumeurError } from '../../model/base/errors.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import { MEMBERSHIP_PATH } from '../../net/url-paths.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import { MEMBERSHIP_PATH } from '../../net/url-paths.ts';
 import {
   type Eviction,
   getEvictionPin,
   isChainEvicted,
   passesEvictions,
   verifyMembershipProof,
-} from '../../protocol/membership-proof.js';
-import { getChannelBinding } from '../inbound-tls.js';
-import { KeyPair } from '../key-pair.js';
-import { connectVerified, type ServerVerifier, verificationError } from './pinning-agent.js';
+} from '../../protocol/membership-proof.ts';
+import { getChannelBinding } from '../inbound-tls.ts';
+import { KeyPair } from '../key-pair.ts';
+import { connectVerified, type ServerVerifier, verificationError } from './pinning-agent.ts';
 
 /** A proof of this size has room for an admission and an eviction of each of `MAX_PERMANENT_PEERS` keys. */
 const MAX_PROOF_BYTES = 2 ** 22;

@@ -3,9 +3,9 @@ import { Agent, type RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import { addAbortSignal, type Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
-import { RumeurError } from '../../model/base/errors.js';
-import { formatAuthority, stripBrackets } from '../../model/base/host-formats.js';
-import { createDialOptions } from '../../contract/host-lookup.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { formatAuthority, stripBrackets } from '../../model/base/host-formats.ts';
+import { createDialOptions } from '../../contract/host-lookup.ts';
 
 /** The default time limit for connecting to a server and verifying it. */
 const VERIFY_TIMEOUT_MS = 10_000;

@@ -7,12 +7,12 @@ import {
   type FastifyRequest,
   type preParsingHookHandler,
 } from 'fastify';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import type { ValueLimits } from '../../contract/json-validation.js';
-import { renderLine } from '../../contract/value-codec.js';
-import { accessesKeys, type Reply } from '../../contract/operation.js';
-import { getBucket } from '../../contract/shared-options.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import type { ValueLimits } from '../../contract/json-validation.ts';
+import { renderLine } from '../../contract/value-codec.ts';
+import { accessesKeys, type Reply } from '../../contract/operation.ts';
+import { getBucket } from '../../contract/shared-options.ts';
 import type {
   FullCaller,
   Dispatcher,
@@ -20,26 +20,26 @@ import type {
   RowsReply,
   Services,
   AuthContext,
-} from '../../services/dispatcher.js';
-import { ALLOW_ALL } from '../../services/auth/allow-all.js';
-import { type MaybePromise, andThen } from '../../contract/maybe-promise.js';
-import { sendResult, sendError, type ResponseContext } from './response.js';
-import { sendChanges, NDJSON, sendTopics } from './streaming.js';
-import { type RequestParts, parseRequest, type HttpCall } from './request.js';
-import { addSession, SESSION_HEADER, setSessionHeader } from './session-header.js';
-import { addDocsRoutes } from '../spec/docs-routes.js';
-import { normalizeError } from './errors.js';
-import { addHealthProbes } from './monitoring/health-probes.js';
-import { addMetrics, type MetricsOptions } from './monitoring/metrics.js';
-import { trackRequest, trackStream } from './monitoring/track-requests.js';
-import { addMethodDiscovery, findRoute, normalizeMethod, getPath, PATHS, STREAMS } from './route-matching.js';
-import { checkQueryEncoding, UnsupportedRequest } from './request-encoding-checks.js';
-import { InflightBytesLimiter } from './inflight-bytes-limiter.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
+} from '../../services/dispatcher.ts';
+import { ALLOW_ALL } from '../../services/auth/allow-all.ts';
+import { type MaybePromise, andThen } from '../../contract/maybe-promise.ts';
+import { sendResult, sendError, type ResponseContext } from './response.ts';
+import { sendChanges, NDJSON, sendTopics } from './streaming.ts';
+import { type RequestParts, parseRequest, type HttpCall } from './request.ts';
+import { addSession, SESSION_HEADER, setSessionHeader } from './session-header.ts';
+import { addDocsRoutes } from '../spec/docs-routes.ts';
+import { normalizeError } from './errors.ts';
+import { addHealthProbes } from './monitoring/health-probes.ts';
+import { addMetrics, type MetricsOptions } from './monitoring/metrics.ts';
+import { trackRequest, trackStream } from './monitoring/track-requests.ts';
+import { addMethodDiscovery, findRoute, normalizeMethod, getPath, PATHS, STREAMS } from './route-matching.ts';
+import { checkQueryEncoding, UnsupportedRequest } from './request-encoding-checks.ts';
+import { InflightBytesLimiter } from './inflight-bytes-limiter.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
 import cors from '@fastify/cors';
 import accepts from 'accepts';
-import type { HttpAuthPlugin } from './auth/auth-plugin.js';
-import { maxMessageBytes } from '../socketio/limits.js';
+import type { HttpAuthPlugin } from './auth/auth-plugin.ts';
+import { maxMessageBytes } from '../socketio/limits.ts';
 
 export interface HttpOptions extends Omit<MetricsOptions, 'meter'> {
   /** The name of this peer. */

@@ -1,8 +1,8 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
-import { toRumeurError } from '../../model/base/errors.js';
-import type { Dispatcher } from '../../services/dispatcher.js';
-import type { HttpOptions } from './app.js';
-import { ConsoleFiles } from './console-files.js';
+import { toRumeurError } from '../../model/base/errors.ts';
+import type { Dispatcher } from '../../services/dispatcher.ts';
+import type { HttpOptions } from './app.ts';
+import { ConsoleFiles } from './console-files.ts';
 
 /**
  * Handles the requests that `server` receives. `server` does not listen on a port itself. Fastify is loaded
@@ -17,7 +17,7 @@ export function attachHttp(
   let handle: RequestListener | undefined;
   let opening: Promise<void> | undefined;
   const open = async (): Promise<void> => {
-    const { openApp } = await import('./app.js');
+    const { openApp } = await import('./app.ts');
     handle = await openApp(dispatcher, options);
   };
   const prepare = (): Promise<void> => {

@@ -8,9 +8,9 @@ import modules from 'node:module';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { brotliDecompress, gzip } from 'node:zlib';
-import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import { matchesEtag } from './etag.js';
+import { type RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import { matchesEtag } from './etag.ts';
 
 const SCRIPT = '/console/main.js';
 /** The build output of `console/`. Each file is stored compressed with Brotli. */

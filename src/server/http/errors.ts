@@ -1,5 +1,5 @@
-import { type ErrorBody, RumeurError } from '../../model/base/errors.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
+import { type ErrorBody, RumeurError } from '../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
 
 /** The JSON body of an HTTP error response. */
 export interface HttpError extends Readonly<Omit<ErrorBody, 'message'>> {

@@ -1,7 +1,7 @@
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { isDot } from '../../contract/shared-arguments.js';
-import type { OperationSpec } from '../../contract/operation.js';
-import type { Options } from '../../contract/shared-options.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { isDot } from '../../contract/shared-arguments.ts';
+import type { OperationSpec } from '../../contract/operation.ts';
+import type { Options } from '../../contract/shared-options.ts';
 
 /**
  * Returns whether an `If-Match` or `If-None-Match` header matches the current ETag.

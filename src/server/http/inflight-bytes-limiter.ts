@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http';
 import { Transform } from 'node:stream';
-import { RumeurError } from '../../model/base/errors.js';
-import { FairShare } from '../../model/base/fair-share.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { FairShare } from '../../model/base/fair-share.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
 
 /** The limit for all request and response bodies in flight, in bytes. */
 const MAX_BYTES = 128 * 2 ** 20;

@@ -1,9 +1,9 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { getPropertyText, splitJson } from '../../contract/json-text.js';
-import { MAX_LIST, MAX_TTL_MS } from '../../contract/limits.js';
-import type { OperationSpec } from '../../contract/operation.js';
-import { getBucket, type OptionName, type Options } from '../../contract/shared-options.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { getPropertyText, splitJson } from '../../contract/json-text.ts';
+import { MAX_LIST, MAX_TTL_MS } from '../../contract/limits.ts';
+import type { OperationSpec } from '../../contract/operation.ts';
+import { getBucket, type OptionName, type Options } from '../../contract/shared-options.ts';
 import {
   allowsType,
   type Argument,
@@ -11,12 +11,12 @@ import {
   type Option,
   type OptionSet,
   toJsonSchema,
-} from '../../contract/parameter-builders.js';
-import { parseWithinHeap } from '../../services/dispatcher.js';
-import { parseConditions } from './etag.js';
-import { checkBody } from './request-encoding-checks.js';
-import type { RouteMatch } from './route-matching.js';
-import { getOrCreate } from '../../model/base/collections.js';
+} from '../../contract/parameter-builders.ts';
+import { parseWithinHeap } from '../../services/dispatcher.ts';
+import { parseConditions } from './etag.ts';
+import { checkBody } from './request-encoding-checks.ts';
+import type { RouteMatch } from './route-matching.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
 
 /** The parts of an HTTP request that operations use. */
 export interface RequestParts {

@@ -1,14 +1,14 @@
 import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { RumeurError } from '../../model/base/errors.js';
-import type { Role } from '../../model/consensus/leadership.js';
-import { JsonText, renderJson } from '../../contract/value-codec.js';
-import type { OperationSpec, Reply } from '../../contract/operation.js';
-import { getPathArgumentName } from './request.js';
-import { toHttpError } from './errors.js';
-import { matchesEtag } from './etag.js';
-import { UnsupportedRequest } from './request-encoding-checks.js';
-import { ERROR_STATUSES } from '../../model/base/error-table.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Role } from '../../model/consensus/leadership.ts';
+import { JsonText, renderJson } from '../../contract/value-codec.ts';
+import type { OperationSpec, Reply } from '../../contract/operation.ts';
+import { getPathArgumentName } from './request.ts';
+import { toHttpError } from './errors.ts';
+import { matchesEtag } from './etag.ts';
+import { UnsupportedRequest } from './request-encoding-checks.ts';
+import { ERROR_STATUSES } from '../../model/base/error-table.ts';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 const BYTES_TYPE = 'application/octet-stream';

@@ -1,6 +1,6 @@
 import type { FastifyRequest, FastifyInstance } from 'fastify';
-import type { Route } from '../../contract/operation.js';
-import { type Operation, OPERATIONS } from '../../services/dispatcher.js';
+import type { Route } from '../../contract/operation.ts';
+import { type Operation, OPERATIONS } from '../../services/dispatcher.ts';
 
 type Method = Route['method'];
 

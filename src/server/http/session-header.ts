@@ -1,9 +1,9 @@
 /** Carries session tokens in the header `Rumeur-Session`, in both directions. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { Action, Reply } from '../../contract/operation.js';
-import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
-import type { FullCaller } from '../../services/dispatcher.js';
-import type { HttpCall } from './request.js';
+import type { Action, Reply } from '../../contract/operation.ts';
+import { NEW_SESSION_TOKEN } from '../../model/base/session-token.ts';
+import type { FullCaller } from '../../services/dispatcher.ts';
+import type { HttpCall } from './request.ts';
 
 export const SESSION_HEADER = 'rumeur-session';
 

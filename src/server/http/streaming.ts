@@ -1,24 +1,24 @@
 import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Readable } from 'node:stream';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { formatChange, toListedValue, renderLine } from '../../contract/value-codec.js';
-import type { OperationSpec } from '../../contract/operation.js';
-import { type FullCaller, findStart, openFeed, resolveStreamBucket } from '../../services/dispatcher.js';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import { formatChange, toListedValue, renderLine } from '../../contract/value-codec.ts';
+import type { OperationSpec } from '../../contract/operation.ts';
+import { type FullCaller, findStart, openFeed, resolveStreamBucket } from '../../services/dispatcher.ts';
 import {
   type RowChange,
   type FeedBatch,
   isPartialCursor,
   toFeedItems,
   type TopicMessage,
-} from '../../contract/types/watch-and-topic-events.js';
-import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
-import { type RequestParts, parseQuery } from './request.js';
-import { normalizeError, toHttpError } from './errors.js';
-import { readSessionHeader } from './session-header.js';
-import { createOverflowError, StreamBuffer } from '../../contract/stream-buffer.js';
-import { ERROR_STATUSES } from '../../model/base/error-table.js';
+} from '../../contract/types/watch-and-topic-events.ts';
+import { checkKeyPart, checkKey } from '../../contract/key-value-validation.ts';
+import { type RequestParts, parseQuery } from './request.ts';
+import { normalizeError, toHttpError } from './errors.ts';
+import { readSessionHeader } from './session-header.ts';
+import { createOverflowError, StreamBuffer } from '../../contract/stream-buffer.ts';
+import { ERROR_STATUSES } from '../../model/base/error-table.ts';
 
 export const NDJSON = 'application/x-ndjson';
 const SSE = 'text/event-stream';

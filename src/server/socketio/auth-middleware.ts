@@ -2,15 +2,15 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
-import { RumeurError } from '../../model/base/errors.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import { overloaded } from './limits.js';
-import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.js';
-import { runAfter, getBodyBytes, charge } from '../http/auth/bandwidth-throttle.js';
-import { ThrottledSocketSession } from './throttled-socket-session.js';
-import type { TokenRefresher, TokenRefreshers } from './token-refresher.js';
-import type { AuthResult, Authenticator } from '../../services/auth/authenticator.js';
-import { getSessionId, isAmbiguousQuery } from '../../net/engine-internals.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import { overloaded } from './limits.ts';
+import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.ts';
+import { runAfter, getBodyBytes, charge } from '../http/auth/bandwidth-throttle.ts';
+import { ThrottledSocketSession } from './throttled-socket-session.ts';
+import type { TokenRefresher, TokenRefreshers } from './token-refresher.ts';
+import type { AuthResult, Authenticator } from '../../services/auth/authenticator.ts';
+import { getSessionId, isAmbiguousQuery } from '../../net/engine-internals.ts';
 
 /**
  * The maximum number of Engine.IO sessions that have not authenticated yet. They do not use client slots.

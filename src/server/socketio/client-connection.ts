@@ -1,6 +1,6 @@
 import type { Socket } from 'socket.io';
-import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { estimateOpSize, type RawWriteOp } from '../../model/write-op.js';
+import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { estimateOpSize, type RawWriteOp } from '../../model/write-op.ts';
 import {
   type Services,
   type FullCaller,
@@ -13,11 +13,11 @@ import {
   ConnectionWatches,
   type Operation,
   withReplayCondition,
-} from '../../services/dispatcher.js';
-import type { WriteResult } from '../../contract/types/rows.js';
-import { ConnectionFlow, type ServerLoad } from './connection-flow.js';
-import { pingOwner } from './heartbeats.js';
-import { AttachedValue } from '../../contract/attached-value.js';
+} from '../../services/dispatcher.ts';
+import type { WriteResult } from '../../contract/types/rows.ts';
+import { ConnectionFlow, type ServerLoad } from './connection-flow.ts';
+import { pingOwner } from './heartbeats.ts';
+import { AttachedValue } from '../../contract/attached-value.ts';
 import {
   type CallList,
   createCallListError,
@@ -25,9 +25,9 @@ import {
   parseCall,
   parseCallList,
   parseHeader,
-} from './parse-call.js';
-import { ReplyQueue } from './reply-queue.js';
-import { CALLS_EVENT } from '../../contract/pipelining.js';
+} from './parse-call.ts';
+import { ReplyQueue } from './reply-queue.ts';
+import { CALLS_EVENT } from '../../contract/pipelining.ts';
 import {
   LIBRARY_HANDSHAKE,
   type LibraryLimits,
@@ -37,17 +37,17 @@ import {
   SESSION_EVENT,
   type SessionUpdate,
   LEADER_WAIT_SHARE,
-} from '../../contract/client-handshake.js';
-import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
-import type { Reply } from '../../contract/operation.js';
-import type { Options } from '../../contract/shared-options.js';
-import { type LibraryClients, isLibraryClient, RequestExpiry } from './library-clients.js';
-import type { ConnectionLimiter } from './connection-limiter.js';
-import { type EventLimits, maxMessageBytes } from './limits.js';
-import { Outbox, type Outboxes } from './outbox.js';
-import { trackClient } from './track-client.js';
-import type { TokenRefresher } from './token-refresher.js';
-import { MAX_TIMER_MS } from '../../contract/limits.js';
+} from '../../contract/client-handshake.ts';
+import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.ts';
+import type { Reply } from '../../contract/operation.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import { type LibraryClients, isLibraryClient, RequestExpiry } from './library-clients.ts';
+import type { ConnectionLimiter } from './connection-limiter.ts';
+import { type EventLimits, maxMessageBytes } from './limits.ts';
+import { Outbox, type Outboxes } from './outbox.ts';
+import { trackClient } from './track-client.ts';
+import type { TokenRefresher } from './token-refresher.ts';
+import { MAX_TIMER_MS } from '../../contract/limits.ts';
 
 /** The state that all connections of one server share. */
 export interface ServerState extends ServerLoad {

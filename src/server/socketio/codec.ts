@@ -1,10 +1,10 @@
 import { EventEmitter } from 'node:events';
 import { Decoder, Encoder, type Packet, PacketType } from 'socket.io-parser';
-import { MAX_LIST } from '../../contract/limits.js';
-import { renderJson } from '../../contract/value-codec.js';
-import type { RumeurError } from '../../model/base/errors.js';
-import { estimateParsedBytes, findMemoryError } from '../../services/dispatcher.js';
-import { findLongIntegers, MARK_BYTES, markLongIntegers } from './mark-long-integers.js';
+import { MAX_LIST } from '../../contract/limits.ts';
+import { renderJson } from '../../contract/value-codec.ts';
+import type { RumeurError } from '../../model/base/errors.ts';
+import { estimateParsedBytes, findMemoryError } from '../../services/dispatcher.ts';
+import { findLongIntegers, MARK_BYTES, markLongIntegers } from './mark-long-integers.ts';
 
 /**
  * A marker that replaces an event's arguments if the event has invalid binary attachments. For example, the

@@ -5,14 +5,14 @@
  * The connection offers each pipelined call to `tryHold`, calls `admit` before it dispatches a call, and reports a
  * pending call to `onStart` and `onEnd`. Only a library client waits. Any other client gets `OVERLOADED` at once.
  */
-import { NOT_STARTED, PROBE_EVENT } from '../../contract/client-handshake.js';
-import type { ConditionVariable } from '../../contract/condition-variable.js';
-import { findTraits, namesKeys } from '../../contract/operations/operation-table.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { FairShare } from '../../model/base/fair-share.js';
-import { type AuthContext, findOperation, HeldCalls, type Operation } from '../../services/dispatcher.js';
-import { type EventLimits, maxBacklogBytes, overloaded } from './limits.js';
-import type { Outbox, Outboxes } from './outbox.js';
+import { NOT_STARTED, PROBE_EVENT } from '../../contract/client-handshake.ts';
+import type { ConditionVariable } from '../../contract/condition-variable.ts';
+import { findTraits, namesKeys } from '../../contract/operations/operation-table.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { FairShare } from '../../model/base/fair-share.ts';
+import { type AuthContext, findOperation, HeldCalls, type Operation } from '../../services/dispatcher.ts';
+import { type EventLimits, maxBacklogBytes, overloaded } from './limits.ts';
+import type { Outbox, Outboxes } from './outbox.ts';
 
 /**
  * How many requests a library client may send while its unread replies exceed `maxBacklogBytes`. Even a client

@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'socket.io';
-import { IdleConnections } from '../../net/idle-connections.js';
-import { overloaded } from './limits.js';
+import { IdleConnections } from '../../net/idle-connections.ts';
+import { overloaded } from './limits.ts';
 
 type Connection = Socket['conn'];
 

@@ -2,9 +2,9 @@
 import type { Duplex } from 'node:stream';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
-import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
-import { getMaxTransferMs, MAX_RTT_MS } from '../../model/base/supported-links.js';
-import { isLibraryClient, type RequestExpiry } from './library-clients.js';
+import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.ts';
+import { getMaxTransferMs, MAX_RTT_MS } from '../../model/base/supported-links.ts';
+import { isLibraryClient, type RequestExpiry } from './library-clients.ts';
 import {
   encodePing,
   interceptFrames,
@@ -16,7 +16,7 @@ import {
   resetHeartbeat,
   sendPing,
   whenWebSocket,
-} from '../../net/engine-internals.js';
+} from '../../net/engine-internals.ts';
 
 type Connection = Socket['conn'];
 

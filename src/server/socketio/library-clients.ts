@@ -1,15 +1,15 @@
 /** The peer's side of `LIBRARY_HANDSHAKE`: its version, the shutdown notice, and the expiry of requests. */
 import type { Socket } from 'socket.io';
-import { waitAtMost } from '../../contract/abort.js';
+import { waitAtMost } from '../../contract/abort.ts';
 import {
   type CallHeader,
   createClientMismatchError,
   LIBRARY_HANDSHAKE,
   NOT_STARTED,
   STOPPING_EVENT,
-} from '../../contract/client-handshake.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { MAX_RTT_MS } from '../../model/base/supported-links.js';
+} from '../../contract/client-handshake.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { MAX_RTT_MS } from '../../model/base/supported-links.ts';
 
 /** How long a stopping peer waits for its library clients to disconnect, in milliseconds. */
 export const MAX_DRAIN_MS = 3_000;

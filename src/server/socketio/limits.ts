@@ -1,7 +1,7 @@
 import { getHeapStatistics } from 'node:v8';
-import { type ErrorBody, RumeurError } from '../../model/base/errors.js';
-import type { ValueLimits } from '../../contract/json-validation.js';
-import { MAX_PAGE_BYTES } from '../../contract/limits.js';
+import { type ErrorBody, RumeurError } from '../../model/base/errors.ts';
+import type { ValueLimits } from '../../contract/json-validation.ts';
+import { MAX_PAGE_BYTES } from '../../contract/limits.ts';
 
 export interface EventLimits extends ValueLimits {
   /** The maximum number of connected clients. */

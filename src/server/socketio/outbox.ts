@@ -1,6 +1,6 @@
 import type { Socket } from 'socket.io';
-import { ConditionVariable } from '../../contract/condition-variable.js';
-import { isSending, onBatchSent, onFlush, onPacketQueued, terminate } from '../../net/engine-internals.js';
+import { ConditionVariable } from '../../contract/condition-variable.ts';
+import { isSending, onBatchSent, onFlush, onPacketQueued, terminate } from '../../net/engine-internals.ts';
 
 /** Adding up the backlogs visits every client, so it waits until this share of the limit has been written. */
 const CHECK_AFTER_SHARE = 1 / 16;

@@ -1,11 +1,11 @@
-import { invalidValue } from '../../contract/json-validation.js';
-import { isLongInteger } from '../../contract/long-integer.js';
-import { createUsageError, type Signature } from '../../contract/operation.js';
-import { CALLS_EVENT, MAX_PACKET_CALLS, splitValues } from '../../contract/pipelining.js';
-import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
-import { Attachments } from './codec.js';
-import type { CallHeader } from '../../contract/client-handshake.js';
-import { isRecord } from '../../model/base/is-json.js';
+import { invalidValue } from '../../contract/json-validation.ts';
+import { isLongInteger } from '../../contract/long-integer.ts';
+import { createUsageError, type Signature } from '../../contract/operation.ts';
+import { CALLS_EVENT, MAX_PACKET_CALLS, splitValues } from '../../contract/pipelining.ts';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.ts';
+import { Attachments } from './codec.ts';
+import type { CallHeader } from '../../contract/client-handshake.ts';
+import { isRecord } from '../../model/base/is-json.ts';
 
 /** The payload of an event. The dispatcher validates both parts. */
 export interface EventCall {

@@ -1,8 +1,8 @@
 /** The limits on a request in which a polling client sends its packets. */
 import type { ServerOptions, Socket } from 'socket.io';
-import { getMaxTransferMs } from '../../model/base/supported-links.js';
-import { countPacketSeparators, onPollingUpload } from '../../net/engine-internals.js';
-import { findMemoryError } from '../../services/dispatcher.js';
+import { getMaxTransferMs } from '../../model/base/supported-links.ts';
+import { countPacketSeparators, onPollingUpload } from '../../net/engine-internals.ts';
+import { findMemoryError } from '../../services/dispatcher.ts';
 
 /** On a slow link, each TCP segment is a chunk. This is the smallest usual payload of a segment. */
 const MIN_CHUNK_BYTES = 512;

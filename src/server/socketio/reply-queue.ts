@@ -1,7 +1,7 @@
 import type { Socket } from 'socket.io';
-import { PacketBuilder, REPLIES_EVENT } from '../../contract/pipelining.js';
-import { JsonText } from '../../contract/value-codec.js';
-import type { SessionUpdate } from '../../contract/client-handshake.js';
+import { PacketBuilder, REPLIES_EVENT } from '../../contract/pipelining.ts';
+import { JsonText } from '../../contract/value-codec.ts';
+import type { SessionUpdate } from '../../contract/client-handshake.ts';
 
 /**
  * Combines the replies to pipelined calls that finish in the same tick. It holds at most `MAX_COMBINED_LENGTH`

@@ -2,17 +2,17 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
-import { RumeurError } from '../../model/base/errors.js';
-import { createJwtError } from '../../model/security/jwt-error.js';
-import { toRefusal } from './limits.js';
-import { MAX_PAUSE_MS } from '../../services/auth/caller-quota.js';
-import type { Authorizer } from '../../services/auth/authorizer.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { createJwtError } from '../../model/security/jwt-error.ts';
+import { toRefusal } from './limits.ts';
+import { MAX_PAUSE_MS } from '../../services/auth/caller-quota.ts';
+import type { Authorizer } from '../../services/auth/authorizer.ts';
 import {
   countPacketSeparators,
   onPacketQueued,
   onPacketReceived,
   sendConnectError,
-} from '../../net/engine-internals.js';
+} from '../../net/engine-internals.ts';
 
 /** The limits on bytes and time for a connection that has not authenticated yet. */
 const MAX_HANDSHAKE_BYTES = 4096;

@@ -8,17 +8,17 @@
  * The connection must check `isSuspended` before each request and each stream event.
  */
 import type { Socket } from 'socket.io';
-import { TOKEN_EVENT } from '../../contract/client-handshake.js';
-import { renderJson } from '../../contract/value-codec.js';
-import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { FairShare } from '../../model/base/fair-share.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import { createJwtError } from '../../model/security/jwt-error.js';
-import type { JwtVerifier } from '../../services/auth/jwt-verifier.js';
-import type { Authorizer } from '../../services/auth/authorizer.js';
-import type { JwtLogin } from '../../services/auth/principal-store.js';
-import type { ThrottledSocketSession } from './throttled-socket-session.js';
-import { onPacketReceived } from '../../net/engine-internals.js';
+import { TOKEN_EVENT } from '../../contract/client-handshake.ts';
+import { renderJson } from '../../contract/value-codec.ts';
+import { type RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { FairShare } from '../../model/base/fair-share.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import { createJwtError } from '../../model/security/jwt-error.ts';
+import type { JwtVerifier } from '../../services/auth/jwt-verifier.ts';
+import type { Authorizer } from '../../services/auth/authorizer.ts';
+import type { JwtLogin } from '../../services/auth/principal-store.ts';
+import type { ThrottledSocketSession } from './throttled-socket-session.ts';
+import { onPacketReceived } from '../../net/engine-internals.ts';
 
 /** Expiry is polled, because a timer would fire at the wrong time if the wall clock changed. */
 const CHECK_INTERVAL_MS = 250;

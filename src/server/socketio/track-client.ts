@@ -1,7 +1,7 @@
 import type { Socket } from 'socket.io';
-import { onPacketQueued, onPacketReceived } from '../../net/engine-internals.js';
-import type { AuthContext, ClientUsage, Services } from '../../services/dispatcher.js';
-import { identifyClient } from '../identify-client.js';
+import { onPacketQueued, onPacketReceived } from '../../net/engine-internals.ts';
+import type { AuthContext, ClientUsage, Services } from '../../services/dispatcher.ts';
+import { identifyClient } from '../identify-client.ts';
 
 /** Lists a connection in `clients` until it closes, and counts the size of its packets. */
 export function trackClient({ diagnostics }: Services, socket: Socket, auth: AuthContext): ClientUsage {

@@ -1,13 +1,13 @@
 import * as z from 'zod';
-import type { ErrorBody } from '../../model/base/errors.js';
-import { VERSION } from '../../model/base/package-version.js';
-import * as shared from '../../contract/schemas/index.js';
-import { type Components, buildComponents, refTo, securitySchemes } from './components.js';
-import { type ExampleBucket, exampleCall } from './examples.js';
-import { usesSession, type Signature } from '../../contract/operation.js';
-import { pickOptions } from '../../contract/shared-options.js';
-import { toJsonSchema } from '../../contract/parameter-builders.js';
-import { OPERATIONS, type WatchListener } from '../../services/dispatcher.js';
+import type { ErrorBody } from '../../model/base/errors.ts';
+import { VERSION } from '../../model/base/package-version.ts';
+import * as shared from '../../contract/schemas/index.ts';
+import { type Components, buildComponents, refTo, securitySchemes } from './components.ts';
+import { type ExampleBucket, exampleCall } from './examples.ts';
+import { usesSession, type Signature } from '../../contract/operation.ts';
+import { pickOptions } from '../../contract/shared-options.ts';
+import { toJsonSchema } from '../../contract/parameter-builders.ts';
+import { OPERATIONS, type WatchListener } from '../../services/dispatcher.ts';
 
 const { change, code, peerRef } = shared;
 

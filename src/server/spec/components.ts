@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import * as shared from '../../contract/schemas/index.js';
+import * as shared from '../../contract/schemas/index.ts';
 
 /** The shared schemas that the OpenAPI and AsyncAPI descriptions refer to by name. */
 const NAMED = {

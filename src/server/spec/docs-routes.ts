@@ -1,8 +1,8 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { listVisibleBuckets, canReadCluster } from '../../services/auth/allow-all.js';
-import type { Services } from '../../services/dispatcher.js';
-import { sendJson } from '../http/response.js';
-import { type ExampleBucket, formatConnectCall } from './examples.js';
+import { listVisibleBuckets, canReadCluster } from '../../services/auth/allow-all.ts';
+import type { Services } from '../../services/dispatcher.ts';
+import { sendJson } from '../http/response.ts';
+import { type ExampleBucket, formatConnectCall } from './examples.ts';
 
 /**
  * Adds the greeting at `/`, the OpenAPI and AsyncAPI descriptions, and the reference page at `/docs`.
@@ -24,17 +24,17 @@ export function addDocsRoutes(app: FastifyInstance, services: Services, name: st
   });
   // Load these modules on demand, because they build many schemas and are rarely used.
   app.get('/openapi.json', async (request, reply) => {
-    const { buildOpenApi } = await import('./on-demand.js');
+    const { buildOpenApi } = await import('./on-demand.ts');
     const description = buildOpenApi(getBaseUrl(request), getExampleBucket(request));
     return sendJson(reply, description);
   });
   app.get('/asyncapi.json', async (request, reply) => {
-    const { buildAsyncApi } = await import('./on-demand.js');
+    const { buildAsyncApi } = await import('./on-demand.ts');
     const description = buildAsyncApi(getBaseUrl(request), getExampleBucket(request));
     return sendJson(reply, description);
   });
   app.get('/docs', async (request, reply) => {
-    const { renderDocsPage, CONTENT_SECURITY_POLICY } = await import('./on-demand.js');
+    const { renderDocsPage, CONTENT_SECURITY_POLICY } = await import('./on-demand.ts');
     const page = renderDocsPage(getName(request), getBaseUrl(request), getExampleBucket(request));
     return reply
       .header('content-type', 'text/html; charset=utf-8')

@@ -1,5 +1,5 @@
-import type { OperationSpec } from '../../contract/operation.js';
-import { CLIENTS_PATH, ATTACHED_PREFIX } from '../../net/url-paths.js';
+import type { OperationSpec } from '../../contract/operation.ts';
+import { CLIENTS_PATH, ATTACHED_PREFIX } from '../../net/url-paths.ts';
 
 /**
  * Returns the name of a bucket with the given policy, so that the examples work on the peer that serves the

@@ -1,15 +1,15 @@
 import * as z from 'zod';
-import { VERSION } from '../../model/base/package-version.js';
-import * as shared from '../../contract/schemas/index.js';
-import { type Components, buildComponents, refTo, securitySchemes } from './components.js';
-import { type ExampleBucket, exampleOptions } from './examples.js';
-import { usesSession, type OperationSpec, type StreamRoute } from '../../contract/operation.js';
-import { OPTIONS } from '../../contract/shared-options.js';
-import { type JsonSchema, toJsonSchema } from '../../contract/parameter-builders.js';
-import { type Operation, OPERATIONS } from '../../services/dispatcher.js';
-import { getBodyArgument, getBodyFieldName, getQueryOptions, getPathArgumentName } from '../http/request.js';
-import { NDJSON } from '../http/streaming.js';
-import type { HttpError } from '../http/errors.js';
+import { VERSION } from '../../model/base/package-version.ts';
+import * as shared from '../../contract/schemas/index.ts';
+import { type Components, buildComponents, refTo, securitySchemes } from './components.ts';
+import { type ExampleBucket, exampleOptions } from './examples.ts';
+import { usesSession, type OperationSpec, type StreamRoute } from '../../contract/operation.ts';
+import { OPTIONS } from '../../contract/shared-options.ts';
+import { type JsonSchema, toJsonSchema } from '../../contract/parameter-builders.ts';
+import { type Operation, OPERATIONS } from '../../services/dispatcher.ts';
+import { getBodyArgument, getBodyFieldName, getQueryOptions, getPathArgumentName } from '../http/request.ts';
+import { NDJSON } from '../http/streaming.ts';
+import type { HttpError } from '../http/errors.ts';
 
 const { change, code, valueFields, nodeRole, role, row } = shared;
 

@@ -1,6 +1,6 @@
-import { ALL_KEYS, CLUSTER, SOME_KEY } from '../../model/security/grant.js';
-import type { ResolvedBucket } from '../placement/bucket-names.js';
-import type { Caller, AuthContext } from '../define-operation.js';
+import { ALL_KEYS, CLUSTER, SOME_KEY } from '../../model/security/grant.ts';
+import type { ResolvedBucket } from '../placement/bucket-names.ts';
+import type { Caller, AuthContext } from '../define-operation.ts';
 
 /**
  * An auth context that allows everything. Used for calls to the embedded library, and for all clients when

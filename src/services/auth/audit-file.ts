@@ -1,8 +1,8 @@
 import { mkdir } from 'node:fs/promises';
 import { finished } from 'node:stream/promises';
 import { createStream, type RotatingFileStream } from 'rotating-file-stream';
-import type { Config } from '../../config/config.js';
-import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
+import type { Config } from '../../config/config.ts';
+import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.ts';
 
 /** Lines are batched for this many milliseconds before they are written. */
 const FLUSH_DELAY_MS = 20;

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import QuickLRU from 'quick-lru';
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import { incrementCount, getOrCreate } from '../../model/base/collections.js';
-import { TokenBucket } from '../../model/base/token-bucket.js';
-import type { Config } from '../../config/config.js';
-import type { SecurityHooks } from '../../security/credentials.js';
-import { toAddressKey } from '../../security/ip-rate-limiter.js';
-import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
-import { AuditFile } from './audit-file.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import { incrementCount, getOrCreate } from '../../model/base/collections.ts';
+import { TokenBucket } from '../../model/base/token-bucket.ts';
+import type { Config } from '../../config/config.ts';
+import type { SecurityHooks } from '../../security/credentials.ts';
+import { toAddressKey } from '../../security/ip-rate-limiter.ts';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
+import { AuditFile } from './audit-file.ts';
 
 /**
  * Each category has its own log files. A flood of lines in one category therefore cannot push the lines of

@@ -1,19 +1,19 @@
 import type { IncomingMessage } from 'node:http';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.js';
-import type { Keyring } from '../../security/keyring.js';
-import type { SecureListener } from '../../security/secure-listener.js';
-import type { AuditLog } from './audit-log.js';
-import { Authorizer, toEndError, unauthenticatedError } from './authorizer.js';
-import { PrincipalStore } from './principal-store.js';
-import { MAX_PAUSE_MS } from './caller-quota.js';
-import type { JwtPrincipals } from './jwt-principals.js';
-import { ConsoleLogins } from './console-logins.js';
-import { LoginLinks } from './login-links.js';
-import { ThrottledCallers } from './throttled-callers.js';
-import type { CatchUpState } from '../status/catch-up-state.js';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.ts';
+import type { Keyring } from '../../security/keyring.ts';
+import type { SecureListener } from '../../security/secure-listener.ts';
+import type { AuditLog } from './audit-log.ts';
+import { Authorizer, toEndError, unauthenticatedError } from './authorizer.ts';
+import { PrincipalStore } from './principal-store.ts';
+import { MAX_PAUSE_MS } from './caller-quota.ts';
+import type { JwtPrincipals } from './jwt-principals.ts';
+import { ConsoleLogins } from './console-logins.ts';
+import { LoginLinks } from './login-links.ts';
+import { ThrottledCallers } from './throttled-callers.ts';
+import type { CatchUpState } from '../status/catch-up-state.ts';
 
 /**
  * Milliseconds between checks for expired clients. Expiry is polled because a timer per client would fire

@@ -1,25 +1,25 @@
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
-import { scopeToCaller } from '../../model/idempotency-record-keys.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { type Access, covers, type Grant, type Keys, SOME_KEY } from '../../model/security/grant.js';
-import type { Identity } from '../../contract/schemas/lock-and-admin-replies.js';
-import type { Operation, AuthContext } from '../define-operation.js';
-import type { Options } from '../../contract/shared-options.js';
-import { canReadCluster } from './allow-all.js';
-import type { Services } from '../services.js';
-import { ANONYMOUS_CALLER, type QuotaResource } from './caller-quota.js';
-import { countItems, findEndUserRefusal, limitTimeout } from './end-user-rules.js';
-import type { AuditLog, AuditEvent, AuditCategory } from './audit-log.js';
-import type { LoginLinks } from './login-links.js';
-import type { Principal } from './principal-store.js';
+import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';
+import { scopeToCaller } from '../../model/idempotency-record-keys.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { type Access, covers, type Grant, type Keys, SOME_KEY } from '../../model/security/grant.ts';
+import type { Identity } from '../../contract/schemas/lock-and-admin-replies.ts';
+import type { Operation, AuthContext } from '../define-operation.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import { canReadCluster } from './allow-all.ts';
+import type { Services } from '../services.ts';
+import { ANONYMOUS_CALLER, type QuotaResource } from './caller-quota.ts';
+import { countItems, findEndUserRefusal, limitTimeout } from './end-user-rules.ts';
+import type { AuditLog, AuditEvent, AuditCategory } from './audit-log.ts';
+import type { LoginLinks } from './login-links.ts';
+import type { Principal } from './principal-store.ts';
 import {
   changesTrust,
   type Permission,
   PERMISSION_RULES,
   protectConnectors,
   type AccessRequest,
-} from './required-permissions.js';
-import type { ThrottledCallers } from './throttled-callers.js';
+} from './required-permissions.ts';
+import type { ThrottledCallers } from './throttled-callers.ts';
 
 export const unauthenticatedError = (reason: string): RumeurError =>
   new RumeurError('UNAUTHENTICATED', reason, {

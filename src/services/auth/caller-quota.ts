@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
-import { TokenBucket } from '../../model/base/token-bucket.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { Config } from '../../config/config.js';
+import { TokenBucket } from '../../model/base/token-bucket.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Config } from '../../config/config.ts';
 
 type QuotaLimits = Config['limits']['token'];
 export type QuotaResource = 'watches' | 'connections' | 'pendingRequests';

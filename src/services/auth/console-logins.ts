@@ -1,10 +1,10 @@
 import { parseCookie, stringifySetCookie } from 'cookie';
-import { incrementCount } from '../../model/base/collections.js';
-import { computeDigest } from '../../model/security/key-fingerprint.js';
-import { CLIENTS_PATH } from '../../net/url-paths.js';
-import type { Principal } from './principal-store.js';
-import { createSecret } from './tokens.js';
-import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
+import { incrementCount } from '../../model/base/collections.ts';
+import { computeDigest } from '../../model/security/key-fingerprint.ts';
+import { CLIENTS_PATH } from '../../net/url-paths.ts';
+import type { Principal } from './principal-store.ts';
+import { createSecret } from './tokens.ts';
+import { findLargest, type TableRegistry } from '../../model/base/table-registry.ts';
 
 const LOGIN_MS = 12 * 3_600_000;
 /**

@@ -3,13 +3,13 @@
  * accounts. The column `allowsJwt` of the operation table selects its operations.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { MAX_LIST } from '../../contract/limits.js';
-import type { Options } from '../../contract/shared-options.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { findCallerGroup } from '../../model/base/fair-share.js';
-import type { Cell } from '../../model/cell.js';
-import { checkPrecondition, type PutOp } from '../../model/write-op.js';
-import { findTraits } from '../../contract/operations/operation-table.js';
+import { MAX_LIST } from '../../contract/limits.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { findCallerGroup } from '../../model/base/fair-share.ts';
+import type { Cell } from '../../model/cell.ts';
+import { checkPrecondition, type PutOp } from '../../model/write-op.ts';
+import { findTraits } from '../../contract/operations/operation-table.ts';
 
 /** The `FairShare` group of all subjects. */
 export const SUBJECT_GROUP = 'jwt';

@@ -1,16 +1,16 @@
-import type { Config, JwtConfig } from '../../config/config.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { toGroupedCaller } from '../../model/base/fair-share.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import { hashText } from '../../model/idempotency-record-keys.js';
-import { parseGrant } from '../../model/security/grant.js';
-import { fillTemplate } from '../../model/security/grant-template.js';
-import { createJwtError } from '../../model/security/jwt-error.js';
-import type { JwtVerifier, VerifiedJwt } from './jwt-verifier.js';
-import { CallerQuota } from './caller-quota.js';
-import { SUBJECT_GROUP } from './end-user-rules.js';
-import type { JwtLogin, Principal } from './principal-store.js';
-import { SubjectTotals } from './subject-totals.js';
+import type { Config, JwtConfig } from '../../config/config.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { toGroupedCaller } from '../../model/base/fair-share.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import { hashText } from '../../model/idempotency-record-keys.ts';
+import { parseGrant } from '../../model/security/grant.ts';
+import { fillTemplate } from '../../model/security/grant-template.ts';
+import { createJwtError } from '../../model/security/jwt-error.ts';
+import type { JwtVerifier, VerifiedJwt } from './jwt-verifier.ts';
+import { CallerQuota } from './caller-quota.ts';
+import { SUBJECT_GROUP } from './end-user-rules.ts';
+import type { JwtLogin, Principal } from './principal-store.ts';
+import { SubjectTotals } from './subject-totals.ts';
 
 /** At this number of quotas, the peer forgets the recent usage of the subjects that are not connected. */
 const MAX_SUBJECT_QUOTAS = 32_768;

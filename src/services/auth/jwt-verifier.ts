@@ -2,16 +2,16 @@ import { decodeProtectedHeader } from 'jose/decode/protected_header';
 import { JWSSignatureVerificationFailed, JWTClaimValidationFailed, JWTExpired } from 'jose/errors';
 import { jwtVerify } from 'jose/jwt/verify';
 import QuickLRU from 'quick-lru';
-import type { JwtConfig } from '../../config/config.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { FairShare } from '../../model/base/fair-share.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import { isValidSubject } from '../../model/security/grant-template.js';
-import { computeDigest } from '../../model/security/key-fingerprint.js';
-import { toAddressKey } from '../../security/ip-rate-limiter.js';
-import { createJwtError, type JwtRefusal } from '../../model/security/jwt-error.js';
-import type { JwtKeys } from '../../security/jwt/jwt-keys.js';
-import { ALGORITHMS, MAX_CANDIDATE_KEYS, type PublicKey } from '../../security/jwt/public-keys.js';
+import type { JwtConfig } from '../../config/config.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { FairShare } from '../../model/base/fair-share.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import { isValidSubject } from '../../model/security/grant-template.ts';
+import { computeDigest } from '../../model/security/key-fingerprint.ts';
+import { toAddressKey } from '../../security/ip-rate-limiter.ts';
+import { createJwtError, type JwtRefusal } from '../../model/security/jwt-error.ts';
+import type { JwtKeys } from '../../security/jwt/jwt-keys.ts';
+import { ALGORITHMS, MAX_CANDIDATE_KEYS, type PublicKey } from '../../security/jwt/public-keys.ts';
 
 /** Signature checks queue in the thread pool that disk I/O also needs. */
 const MAX_SIGNATURE_CHECKS = 1024;

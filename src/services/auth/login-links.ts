@@ -1,8 +1,8 @@
-import { incrementCount } from '../../model/base/collections.js';
-import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
-import { computeDigest } from '../../model/security/key-fingerprint.js';
-import type { Principal } from './principal-store.js';
-import { createSecret } from './tokens.js';
+import { incrementCount } from '../../model/base/collections.ts';
+import { findLargest, type TableRegistry } from '../../model/base/table-registry.ts';
+import { computeDigest } from '../../model/security/key-fingerprint.ts';
+import type { Principal } from './principal-store.ts';
+import { createSecret } from './tokens.ts';
 
 const LOGIN_LINK_TTL_MS = 300_000;
 /** The maximum number of unused links per token. At the limit, a new link ends the token's oldest link. */

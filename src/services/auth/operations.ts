@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { pickOptions } from '../../contract/shared-options.js';
-import { defineArgument } from '../../contract/parameter-builders.js';
-import { LOGIN_FRAGMENT } from '../../contract/login-fragment.js';
-import { defineOperation, type Operation } from '../define-operation.js';
+import { pickOptions } from '../../contract/shared-options.ts';
+import { defineArgument } from '../../contract/parameter-builders.ts';
+import { LOGIN_FRAGMENT } from '../../contract/login-fragment.ts';
+import { defineOperation, type Operation } from '../define-operation.ts';
 
 const TOKEN_NAME = defineArgument({
   name: 'name',

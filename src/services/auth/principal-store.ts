@@ -1,18 +1,18 @@
 import QuickLRU from 'quick-lru';
-import { getOrCreate } from '../../model/base/collections.js';
-import type { RumeurError } from '../../model/base/errors.js';
-import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
-import { type Grant, parseGrant } from '../../model/security/grant.js';
-import { computeDigest } from '../../model/security/key-fingerprint.js';
-import type { TokenStatement } from '../../model/security/trust-state.js';
-import type { Keyring } from '../../security/keyring.js';
-import { toAddressKey } from '../../security/ip-rate-limiter.js';
-import type { Identity } from '../../contract/schemas/lock-and-admin-replies.js';
-import { ALLOW_ALL } from './allow-all.js';
-import { CallerQuota } from './caller-quota.js';
-import type { VerifiedJwt } from './jwt-verifier.js';
-import { getTokenId } from './tokens.js';
-import { allowsUnauthenticated } from '../../config/security-mode.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { RumeurError } from '../../model/base/errors.ts';
+import { findLargest, type TableRegistry } from '../../model/base/table-registry.ts';
+import { type Grant, parseGrant } from '../../model/security/grant.ts';
+import { computeDigest } from '../../model/security/key-fingerprint.ts';
+import type { TokenStatement } from '../../model/security/trust-state.ts';
+import type { Keyring } from '../../security/keyring.ts';
+import { toAddressKey } from '../../security/ip-rate-limiter.ts';
+import type { Identity } from '../../contract/schemas/lock-and-admin-replies.ts';
+import { ALLOW_ALL } from './allow-all.ts';
+import { CallerQuota } from './caller-quota.ts';
+import type { VerifiedJwt } from './jwt-verifier.ts';
+import { getTokenId } from './tokens.ts';
+import { allowsUnauthenticated } from '../../config/security-mode.ts';
 
 /** The JWT of one connection or HTTP request. */
 export interface JwtLogin {

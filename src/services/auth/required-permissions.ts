@@ -6,14 +6,14 @@ import {
   type Keys,
   SOME_KEY,
   TOPICS,
-} from '../../model/security/grant.js';
-import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { parseList } from '../../contract/key-value-validation.js';
-import type { Action, Resource } from '../../contract/operation.js';
-import { getBucket, type Options } from '../../contract/shared-options.js';
-import { getCommonPrefix } from '../../contract/wildcard-pattern.js';
-import type { Services } from '../services.js';
+} from '../../model/security/grant.ts';
+import { CONNECTORS_BUCKET } from '../../model/base/ids.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { parseList } from '../../contract/key-value-validation.ts';
+import type { Action, Resource } from '../../contract/operation.ts';
+import { getBucket, type Options } from '../../contract/shared-options.ts';
+import { getCommonPrefix } from '../../contract/wildcard-pattern.ts';
+import type { Services } from '../services.ts';
 
 /** An operation that a caller wants to run. */
 export interface AccessRequest {

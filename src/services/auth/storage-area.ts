@@ -2,9 +2,9 @@
  * Tracks what the keys under one write grant use. The estimate is the last count, plus the most that each write
  * since then may have added. The caller counts the keys, and decides when to refuse a write.
  */
-import type { BucketName } from '../../model/base/ids.js';
-import { TokenBucket } from '../../model/base/token-bucket.js';
-import type { Grant } from '../../model/security/grant.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import { TokenBucket } from '../../model/base/token-bucket.ts';
+import type { Grant } from '../../model/security/grant.ts';
 
 /** Limits how many keys the counts of one area visit, because each write at the cap asks for a count. */
 const COUNT_RATE = { burst: 100_000, perMs: 10 };

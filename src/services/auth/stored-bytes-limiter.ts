@@ -1,18 +1,18 @@
 import QuickLRU from 'quick-lru';
-import type { Config } from '../../config/config.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { FairShare } from '../../model/base/fair-share.js';
-import type { TokenBucket } from '../../model/base/token-bucket.js';
-import type { PutOp } from '../../model/write-op.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { Engine } from '../../runtime/engine.js';
-import { processHeap } from '../../runtime/js-heap.js';
-import { type ReadBudget, SET_VALUE_COST } from '../kv/reads/read-budget.js';
-import type { ReaderProvider } from '../kv/reads/reader-provider.js';
-import { measureEntries } from '../kv/reads/rows.js';
-import type { PendingValues } from '../kv/writes/pending-values.js';
-import { ANONYMOUS_CALLER, createRateBucket, type QuotaSection } from './caller-quota.js';
-import { isSubject } from './end-user-rules.js';
+import type { Config } from '../../config/config.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { FairShare } from '../../model/base/fair-share.ts';
+import type { TokenBucket } from '../../model/base/token-bucket.ts';
+import type { PutOp } from '../../model/write-op.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { processHeap } from '../../runtime/js-heap.ts';
+import { type ReadBudget, SET_VALUE_COST } from '../kv/reads/read-budget.ts';
+import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
+import { measureEntries } from '../kv/reads/rows.ts';
+import type { PendingValues } from '../kv/writes/pending-values.ts';
+import { ANONYMOUS_CALLER, createRateBucket, type QuotaSection } from './caller-quota.ts';
+import { isSubject } from './end-user-rules.ts';
 
 const MAX_BYTE_BUDGETS = 16_384;
 /** `CallerQuota` pauses a caller whose debt is below this, so its reads must not fail sooner. */

@@ -10,30 +10,30 @@
  * writes of its area, for the leader's commits and for a new count. If that takes too long, its error is retryable.
  */
 import QuickLRU from 'quick-lru';
-import type { Config } from '../../config/config.js';
-import { sleep } from '../../contract/abort.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { SpecWithTraits } from '../../contract/operations/operation-table.js';
-import { getBucket } from '../../contract/shared-options.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { FairShare } from '../../model/base/fair-share.js';
-import type { Cell } from '../../model/cell.js';
-import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { Policy } from '../../model/policies/policy.js';
-import { PRESENT, toSetMemberKey } from '../../model/policies/set.js';
-import { covers, type Grant, SOME_KEY } from '../../model/security/grant.js';
-import { filterVisible, type ReadClock } from '../../model/ttl.js';
-import type { StoredValue } from '../../model/base/stored-value.js';
-import { checkPrecondition, estimateOpSize, type PutOp, type RawPutOp } from '../../model/write-op.js';
-import { dotToText } from '../../model/vector/dot.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { ReaderProvider } from '../kv/reads/reader-provider.js';
-import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
-import { measureEntries } from '../kv/reads/rows.js';
-import { checkKeptTags } from './end-user-rules.js';
+import type { Config } from '../../config/config.ts';
+import { sleep } from '../../contract/abort.ts';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { SpecWithTraits } from '../../contract/operations/operation-table.ts';
+import { getBucket } from '../../contract/shared-options.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { FairShare } from '../../model/base/fair-share.ts';
+import type { Cell } from '../../model/cell.ts';
+import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { Policy } from '../../model/policies/policy.ts';
+import { PRESENT, toSetMemberKey } from '../../model/policies/set.ts';
+import { covers, type Grant, SOME_KEY } from '../../model/security/grant.ts';
+import { filterVisible, type ReadClock } from '../../model/ttl.ts';
+import type { StoredValue } from '../../model/base/stored-value.ts';
+import { checkPrecondition, estimateOpSize, type PutOp, type RawPutOp } from '../../model/write-op.ts';
+import { dotToText } from '../../model/vector/dot.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
+import type { WaitingCall, WaitingCalls } from '../waiting-calls.ts';
+import { measureEntries } from '../kv/reads/rows.ts';
+import { checkKeptTags } from './end-user-rules.ts';
 import {
   add,
   findExceeded,
@@ -43,7 +43,7 @@ import {
   StorageArea,
   type StoredKey,
   type Usage,
-} from './storage-area.js';
+} from './storage-area.ts';
 
 const MAX_AREAS = 16_384;
 /** A deleted or expired key stays in the heap until it is collected. An area has this much extra room for those. */

@@ -1,7 +1,7 @@
-import type { Config } from '../../config/config.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import { isWithinShare, type QuotaResource, type SharedQuota } from './caller-quota.js';
+import type { Config } from '../../config/config.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import { isWithinShare, type QuotaResource, type SharedQuota } from './caller-quota.ts';
 
 /** With the default limits, this equals the pending requests of one token. */
 const PENDING_WRITES_SHARE = 1 / 4;

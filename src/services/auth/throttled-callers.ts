@@ -1,5 +1,5 @@
-import type { PeerSummary } from '../../contract/schemas/diagnostics.js';
-import { SECOND_MS } from '../../model/base/time-units.js';
+import type { PeerSummary } from '../../contract/schemas/diagnostics.ts';
+import { SECOND_MS } from '../../model/base/time-units.ts';
 
 const MAX_THROTTLED_CALLERS = 16;
 /** A caller that reaches its limit in fewer separate seconds has only made a burst or two. */

@@ -1,13 +1,13 @@
 import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { parseGrant } from '../../model/security/grant.js';
-import { computeDigest } from '../../model/security/key-fingerprint.js';
-import type { TokenStatement } from '../../model/security/trust-state.js';
-import type { Keyring } from '../../security/keyring.js';
-import { quote } from '../../contract/did-you-mean.js';
-import type { NewToken, TokenInfo } from '../../contract/schemas/lock-and-admin-replies.js';
-import type { TokenOptions } from '../../contract/types/tokens.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { parseGrant } from '../../model/security/grant.ts';
+import { computeDigest } from '../../model/security/key-fingerprint.ts';
+import type { TokenStatement } from '../../model/security/trust-state.ts';
+import type { Keyring } from '../../security/keyring.ts';
+import { quote } from '../../contract/did-you-mean.ts';
+import type { NewToken, TokenInfo } from '../../contract/schemas/lock-and-admin-replies.ts';
+import type { TokenOptions } from '../../contract/types/tokens.ts';
 
 /** The prefix of every token. It helps people and secret scanners to recognize a token. */
 const PREFIX = 'rumeur_';

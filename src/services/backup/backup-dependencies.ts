@@ -1,12 +1,12 @@
-import type { OpenBackup } from '../../backup/format/read-backup.js';
-import type { Config } from '../../config/config.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { TrustStore } from '../../model/security/trust-store.js';
-import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { ConsensusService } from '../consensus/consensus-service.js';
-import type { StatusService } from '../status/status-service.js';
+import type { OpenBackup } from '../../backup/format/read-backup.ts';
+import type { Config } from '../../config/config.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import type { TrustStore } from '../../model/security/trust-store.ts';
+import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { ConsensusService } from '../consensus/consensus-service.ts';
+import type { StatusService } from '../status/status-service.ts';
 
 /** The buckets that holders supply to one backup. Their snapshots stay open at the holders until `close`. */
 export interface BackupParts {

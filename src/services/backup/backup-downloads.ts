@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { nanoid } from 'nanoid';
-import { waitAtMost } from '../../contract/abort.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { waitAtMost } from '../../contract/abort.ts';
+import { RumeurError } from '../../model/base/errors.ts';
 
 /** Each download keeps log files on disk, so its idle time is limited. */
 const MAX_IDLE_MS = 600_000;

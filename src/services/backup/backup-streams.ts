@@ -1,7 +1,7 @@
-import type { BackupDependencies } from './backup-dependencies.js';
-import type { BackupDownloads } from './backup-downloads.js';
-import type { CreateOptions } from './create-backup.js';
-import { LEADER_WAIT_SHARE } from '../../contract/client-handshake.js';
+import type { BackupDependencies } from './backup-dependencies.ts';
+import type { BackupDownloads } from './backup-downloads.ts';
+import type { CreateOptions } from './create-backup.ts';
+import { LEADER_WAIT_SHARE } from '../../contract/client-handshake.ts';
 
 /** Each download keeps log files on disk, so their number is limited. */
 const MAX_DOWNLOADS = 4;
@@ -17,7 +17,7 @@ export class BackupStreams {
   }
 
   async loadDownloads(): Promise<BackupDownloads> {
-    const { BackupDownloads } = await import('./on-demand.js');
+    const { BackupDownloads } = await import('./on-demand.ts');
     this.#downloads ??= new BackupDownloads(MAX_DOWNLOADS);
     return this.#downloads;
   }
@@ -44,7 +44,7 @@ export class BackupStreams {
    *   `INVALID_STATE`, `CLOSED`
    */
   async *create(options: CreateOptions = {}, leaderWaitMs?: number): AsyncGenerator<Uint8Array, void> {
-    const { createBackup } = await import('./on-demand.js');
+    const { createBackup } = await import('./on-demand.ts');
     const leaderDeadline = leaderWaitMs && performance.now() + leaderWaitMs;
     // A holder that gave up early would leave a gap in the backup.
     const isPart = options.buckets !== undefined;

@@ -3,18 +3,18 @@
  * acknowledged. The peer fetches the version vectors of all reachable peers, and waits until its own
  * vectors cover them. A leader bucket needs only a read barrier.
  */
-import type { BackupHeader } from '../../backup/format/header.js';
-import type { PeerInfo } from '../../contract/schemas/status.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.js';
-import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
-import type { NamedPeer } from '../../protocol/messages.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { PeerVectors } from '../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../runtime/engine.js';
-import { listMissingWrites, listPeersAhead } from '../cluster/missing-writes.js';
-import type { BackupDependencies } from './backup-dependencies.js';
-import { getRemainingWaitMs } from './leader-deadline.js';
+import type { BackupHeader } from '../../backup/format/header.ts';
+import type { PeerInfo } from '../../contract/schemas/status.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { type BucketName, CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.ts';
+import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.ts';
+import type { NamedPeer } from '../../protocol/messages.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { PeerVectors } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { listMissingWrites, listPeersAhead } from '../cluster/missing-writes.ts';
+import type { BackupDependencies } from './backup-dependencies.ts';
+import { getRemainingWaitMs } from './leader-deadline.ts';
 
 /** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
 const MAX_STALL_MS = 12_000;

@@ -3,13 +3,13 @@
  * docs/internals/transactions.md explains why this is safe.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { parseStoredName } from '../../model/placement/stored-names.js';
-import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.js';
-import type { BackupDependencies } from './backup-dependencies.js';
-import { isPlain } from './catch-up.js';
-import { type BackupScope, type BackupSnapshots, takeSnapshots } from './take-snapshots.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { parseStoredName } from '../../model/placement/stored-names.ts';
+import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.ts';
+import type { BackupDependencies } from './backup-dependencies.ts';
+import { isPlain } from './catch-up.ts';
+import { type BackupScope, type BackupSnapshots, takeSnapshots } from './take-snapshots.ts';
 
 /** The limit for the pause in each attempt. The first is short, because a crash lets a pause run to its end. */
 const PAUSES_MS = [MAX_PREPARE_PAUSE_MS / 4, MAX_PREPARE_PAUSE_MS / 2, MAX_PREPARE_PAUSE_MS];

@@ -1,20 +1,20 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { nanoid } from 'nanoid';
-import { type BackupHeader, listMissing, TRUST_SECTION } from '../../backup/format/header.js';
-import type { OpenBackup } from '../../backup/format/read-backup.js';
-import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.js';
-import type { BackupOptions } from '../../contract/types/options.js';
-import { type Entry, sealEntry } from '../../model/entry.js';
-import { toConfigRef } from '../../model/placement/config-buckets.js';
-import type { CatalogStatement } from '../../model/placement/statements.js';
-import { CONFIG_ID, parseStoredName, toStoredName, toUserName } from '../../model/placement/stored-names.js';
-import type { TrustStore } from '../../model/security/trust-store.js';
-import { estimateSize } from '../../protocol/atomic-batch-size.js';
-import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
-import type { BackupDependencies } from './backup-dependencies.js';
-import { catchUp } from './catch-up.js';
-import { takeConsistentCut } from './consistent-cut.js';
-import { type BackupSnapshots, type LocalSnapshot, takeSnapshots } from './take-snapshots.js';
+import { type BackupHeader, listMissing, TRUST_SECTION } from '../../backup/format/header.ts';
+import type { OpenBackup } from '../../backup/format/read-backup.ts';
+import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.ts';
+import type { BackupOptions } from '../../contract/types/options.ts';
+import { type Entry, sealEntry } from '../../model/entry.ts';
+import { toConfigRef } from '../../model/placement/config-buckets.ts';
+import type { CatalogStatement } from '../../model/placement/statements.ts';
+import { CONFIG_ID, parseStoredName, toStoredName, toUserName } from '../../model/placement/stored-names.ts';
+import type { TrustStore } from '../../model/security/trust-store.ts';
+import { estimateSize } from '../../protocol/atomic-batch-size.ts';
+import { TARGET_FRAME_BYTES } from '../../protocol/limits.ts';
+import type { BackupDependencies } from './backup-dependencies.ts';
+import { catchUp } from './catch-up.ts';
+import { takeConsistentCut } from './consistent-cut.ts';
+import { type BackupSnapshots, type LocalSnapshot, takeSnapshots } from './take-snapshots.ts';
 
 /** How long the backup reads before it lets other work run, in milliseconds. */
 const SLICE_MS = 0.25;

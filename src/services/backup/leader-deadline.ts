@@ -1,4 +1,4 @@
-import type { BackupDependencies } from './backup-dependencies.js';
+import type { BackupDependencies } from './backup-dependencies.ts';
 
 /** After the deadline, a step still has this long to dial a running leader. */
 const MIN_WAIT_MS = 300;

@@ -1,3 +1,3 @@
 /** The code that takes a backup. One dynamic import loads it all. */
-export { BackupDownloads } from './backup-downloads.js';
-export { createBackup } from './create-backup.js';
+export { BackupDownloads } from './backup-downloads.ts';
+export { createBackup } from './create-backup.ts';

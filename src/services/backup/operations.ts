@@ -1,13 +1,13 @@
 /* The operations behind `rumeur backup create`. */
 import * as z from 'zod';
-import { MAX_LIST } from '../../contract/limits.js';
+import { MAX_LIST } from '../../contract/limits.ts';
 import {
   boundedString,
   defineArgument,
   defineOption,
   flagOption,
-} from '../../contract/parameter-builders.js';
-import { defineOperation, type Operation } from '../define-operation.js';
+} from '../../contract/parameter-builders.ts';
+import { defineOperation, type Operation } from '../define-operation.ts';
 
 const BACKUP_ID = defineArgument({
   name: 'id',

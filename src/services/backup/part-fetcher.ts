@@ -5,15 +5,15 @@
 import { Buffer } from 'node:buffer';
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type OpenBackup, readBackup } from '../../backup/format/read-backup.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Caller, Channel } from '../define-operation.js';
-import type { BackupParts } from './backup-dependencies.js';
-import type { ReplyOf } from '../../contract/operations/operation-map.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { BackupStreams } from './backup-streams.js';
+import { type OpenBackup, readBackup } from '../../backup/format/read-backup.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Caller, Channel } from '../define-operation.ts';
+import type { BackupParts } from './backup-dependencies.ts';
+import type { ReplyOf } from '../../contract/operations/operation-map.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { BackupStreams } from './backup-streams.ts';
 
 /** How long the buckets for one holder are collected, so that one part contains them all. */
 const COLLECT_MS = 100;

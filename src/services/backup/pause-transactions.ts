@@ -1,9 +1,9 @@
 import { nanoid } from 'nanoid';
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { BackupDependencies } from './backup-dependencies.js';
-import { getRemainingWaitMs } from './leader-deadline.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { BackupDependencies } from './backup-dependencies.ts';
+import { getRemainingWaitMs } from './leader-deadline.ts';
 
 export const createCutError = (bucket: BucketName, reason: string, cause?: RumeurError): RumeurError =>
   new RumeurError(

@@ -1,19 +1,19 @@
 /* Opens the snapshots from which a backup is read: one at this peer, and one for each part at a holder. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BackupBucket, BackupHeader } from '../../backup/format/header.js';
-import type { OpenBackup } from '../../backup/format/read-backup.js';
-import { assert, type RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
-import { parsePartners, PARTNERS_KEY } from '../../model/transactions/partners.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { StoreSnapshot } from '../../replica/state/store-interface.js';
-import type { ReadableState } from '../../runtime/engine.js';
-import { createRecoveringError } from '../kv/reads/reader-provider.js';
-import type { BackupDependencies } from './backup-dependencies.js';
-import { getRemainingWaitMs } from './leader-deadline.js';
-import { type CatchUpResult, getMaxStallMs, takeBarriers } from './catch-up.js';
-import { createCutError, whilePaused } from './pause-transactions.js';
+import type { BackupBucket, BackupHeader } from '../../backup/format/header.ts';
+import type { OpenBackup } from '../../backup/format/read-backup.ts';
+import { assert, type RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { listStoredNames, toUserName } from '../../model/placement/stored-names.ts';
+import { parsePartners, PARTNERS_KEY } from '../../model/transactions/partners.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { StoreSnapshot } from '../../replica/state/store-interface.ts';
+import type { ReadableState } from '../../runtime/engine.ts';
+import { createRecoveringError } from '../kv/reads/reader-provider.ts';
+import type { BackupDependencies } from './backup-dependencies.ts';
+import { getRemainingWaitMs } from './leader-deadline.ts';
+import { type CatchUpResult, getMaxStallMs, takeBarriers } from './catch-up.ts';
+import { createCutError, whilePaused } from './pause-transactions.ts';
 
 const POLL_MS = 10;
 

@@ -1,9 +1,9 @@
-import { dotToText } from '../../model/vector/dot.js';
-import { splitSetMemberKey } from '../../model/policies/set.js';
-import type { VerifyResult, EntryDifference, RepairReport } from '../../replica/core/repair-result.js';
-import type { BucketComparison, DifferentWrite, PeerInfo } from '../../contract/schemas/status.js';
-import type { PeerRef } from '../../contract/schemas/shared-reply-fields.js';
-import type { Policy } from '../../model/policies/policy.js';
+import { dotToText } from '../../model/vector/dot.ts';
+import { splitSetMemberKey } from '../../model/policies/set.ts';
+import type { VerifyResult, EntryDifference, RepairReport } from '../../replica/core/repair-result.ts';
+import type { BucketComparison, DifferentWrite, PeerInfo } from '../../contract/schemas/status.ts';
+import type { PeerRef } from '../../contract/schemas/shared-reply-fields.ts';
+import type { Policy } from '../../model/policies/policy.ts';
 
 /**
  * Converts the replica's result to the public type.

@@ -3,13 +3,13 @@
  * writes do not count, because the peers of a busy cluster may never be equal at one instant.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { SyncCheck } from '../../contract/schemas/status.js';
-import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { PeerVectors, VectorScope } from '../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../runtime/engine.js';
-import { findVector, listMissingWrites, listPeersAhead } from './missing-writes.js';
-import { getRemainingMs, type SyncWait } from './sync-wait.js';
+import type { SyncCheck } from '../../contract/schemas/status.ts';
+import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { PeerVectors, VectorScope } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { findVector, listMissingWrites, listPeersAhead } from './missing-writes.ts';
+import { getRemainingMs, type SyncWait } from './sync-wait.ts';
 
 /** Without `timeoutMs`, a check repeats until both this many rounds and this many milliseconds have passed. */
 const MIN_ROUNDS = 4;

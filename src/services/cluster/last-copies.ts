@@ -1,8 +1,8 @@
 /** Finds the data that an eviction makes unavailable. */
-import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
-import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
+import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { PlacementView } from '../../model/placement/placement-view.ts';
+import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.ts';
 
 /** Lists the members with a complete copy. */
 export function listCompleteHolders(placement: PlacementView, stored: BucketName): string[] {

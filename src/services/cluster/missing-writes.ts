@@ -1,7 +1,7 @@
-import type { BucketName } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { PeerVectors } from '../../replica/core/inputs-and-effects.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { PeerVectors } from '../../replica/core/inputs-and-effects.ts';
 
 /** The writes that a vector must cover, by bucket. */
 export type Target = [BucketName, VersionVector][];

@@ -1,22 +1,22 @@
 import * as z from 'zod';
-import { PEER } from '../../contract/shared-arguments.js';
-import { pickOptions } from '../../contract/shared-options.js';
+import { PEER } from '../../contract/shared-arguments.ts';
+import { pickOptions } from '../../contract/shared-options.ts';
 import {
   defineArgument,
   defineOption,
   flagOption,
   integerOption,
   textOption,
-} from '../../contract/parameter-builders.js';
-import { MAX_INVITATION_USES } from '../../contract/limits.js';
-import { defineOperation, type Operation } from '../define-operation.js';
-import { invalidArgument } from '../../model/base/errors.js';
-import { signedLabels } from '../../model/security/trust-statement-schemas.js';
-import { syncBucket } from './sync-bucket.js';
-import { verifyAllBuckets, verifyBucket } from './verify-buckets.js';
-import type { BucketComparison, NotReady, SyncCheck } from '../../contract/schemas/status.js';
-import type { ResolvedBucket } from '../placement/bucket-names.js';
-import { getRemainingMs, startWait } from './sync-wait.js';
+} from '../../contract/parameter-builders.ts';
+import { MAX_INVITATION_USES } from '../../contract/limits.ts';
+import { defineOperation, type Operation } from '../define-operation.ts';
+import { invalidArgument } from '../../model/base/errors.ts';
+import { signedLabels } from '../../model/security/trust-statement-schemas.ts';
+import { syncBucket } from './sync-bucket.ts';
+import { verifyAllBuckets, verifyBucket } from './verify-buckets.ts';
+import type { BucketComparison, NotReady, SyncCheck } from '../../contract/schemas/status.ts';
+import type { ResolvedBucket } from '../placement/bucket-names.ts';
+import { getRemainingMs, startWait } from './sync-wait.ts';
 
 const ADDRESS = defineArgument({
   name: 'url',

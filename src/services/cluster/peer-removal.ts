@@ -3,17 +3,17 @@
  * take a survey and remove the peer here. `decommission` refuses when something could be lost. An eviction
  * only warns, because a compromised peer must not be able to block it.
  */
-import { quote } from '../../contract/did-you-mean.js';
-import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
-import type { PeerInfo } from '../../contract/schemas/status.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { isId, type PeerId } from '../../model/base/ids.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { Admissions } from './admissions.js';
-import { findLastCopies } from './last-copies.js';
-import { checkUnique, getPeerTarget } from './peer-target.js';
-import { formatPeerNames, isVoter, type NamedPeer, type Survey } from './survey.js';
+import { quote } from '../../contract/did-you-mean.ts';
+import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.ts';
+import type { PeerInfo } from '../../contract/schemas/status.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { isId, type PeerId } from '../../model/base/ids.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { Admissions } from './admissions.ts';
+import { findLastCopies } from './last-copies.ts';
+import { checkUnique, getPeerTarget } from './peer-target.ts';
+import { formatPeerNames, isVoter, type NamedPeer, type Survey } from './survey.ts';
 
 /** What the peer list, the member table and the trust store together know about one peer. */
 export interface RemovalTarget {

@@ -1,9 +1,9 @@
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { isId, type PeerId } from '../../model/base/ids.js';
-import { isSameAddress } from '../../model/base/address-checks.js';
-import { parsePeerUrl } from '../../model/base/addresses.js';
-import type { PeerInfo } from '../../contract/schemas/status.js';
-import { quote } from '../../contract/did-you-mean.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { isId, type PeerId } from '../../model/base/ids.ts';
+import { isSameAddress } from '../../model/base/address-checks.ts';
+import { parsePeerUrl } from '../../model/base/addresses.ts';
+import type { PeerInfo } from '../../contract/schemas/status.ts';
+import { quote } from '../../contract/did-you-mean.ts';
 
 interface MemberName {
   readonly id: PeerId;

@@ -1,11 +1,11 @@
 /** A recovery starts a new history of a bucket. These checks refuse it while the old one may continue. */
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/engine.js';
-import { formatPeerNames, type Survey } from './survey.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import type { PlacementView } from '../../model/placement/placement-view.ts';
+import type { BucketDefinition } from '../../model/placement/statements.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { formatPeerNames, type Survey } from './survey.ts';
 
 /**
  * Checks the shards that `bucket update --recover` would start empty. A holder may have completed its copy

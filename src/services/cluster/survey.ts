@@ -4,12 +4,12 @@
  * status query, so it also reaches peers without a link to this one. See "Safety checks" in
  * docs/internals/replication.md.
  */
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import type { Leadership } from '../../model/consensus/leadership.js';
-import type { CopyState } from '../../model/placement/copy-state.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { QueryResult } from '../diagnostics/cluster-query.js';
-import type { PeerResponse } from '../diagnostics/response-collector.js';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import type { CopyState } from '../../model/placement/copy-state.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { QueryResult } from '../diagnostics/cluster-query.ts';
+import type { PeerResponse } from '../diagnostics/response-collector.ts';
 
 /** No further query starts after this time, so that a changing cluster cannot delay a command for longer. */
 const MAX_REPEAT_MS = 2_000;

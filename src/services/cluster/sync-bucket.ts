@@ -1,10 +1,10 @@
 /** Brings one holder of each shard up to date with all peers, as a backup does before its snapshot. */
-import type { SyncCheck } from '../../contract/schemas/status.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import { toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Caller } from '../define-operation.js';
-import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
+import type { SyncCheck } from '../../contract/schemas/status.ts';
+import { getBucket, pickOptions } from '../../contract/shared-options.ts';
+import { toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Caller } from '../define-operation.ts';
+import { callHolder, definePeerOperation } from '../placement/peer-operation.ts';
 
 /** Returns whether this copy has every write that any peer had when the call started. */
 export const SYNC_COPY = definePeerOperation({
@@ -13,7 +13,7 @@ export const SYNC_COPY = definePeerOperation({
   access: 'read',
   uses: ['consensus', 'engine', 'status'],
   handler: async ({ services }, _args, options) => {
-    const { catchUp } = await import('../backup/catch-up.js');
+    const { catchUp } = await import('../backup/catch-up.ts');
     const bucket = getBucket(options) as BucketName;
     try {
       const { served, unreachable, unconfirmed } = await catchUp(services, [bucket]);

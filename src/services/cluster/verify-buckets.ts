@@ -1,12 +1,12 @@
 /** Runs `verify` for whole buckets. A holder compares each bucket or shard of which this peer has no copy. */
-import type { BucketComparison } from '../../contract/schemas/status.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import { toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Caller } from '../define-operation.js';
-import { COUNT_KEYS } from '../placement/count-keys.js';
-import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
-import { toBucketComparison } from './bucket-comparison.js';
+import type { BucketComparison } from '../../contract/schemas/status.ts';
+import { getBucket, pickOptions } from '../../contract/shared-options.ts';
+import { toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Caller } from '../define-operation.ts';
+import { COUNT_KEYS } from '../placement/count-keys.ts';
+import { callHolder, definePeerOperation } from '../placement/peer-operation.ts';
+import { toBucketComparison } from './bucket-comparison.ts';
 
 export const VERIFY_COPY = definePeerOperation({
   name: 'verifyCopy',

@@ -5,13 +5,13 @@ import {
   MAX_LOCK_NAME_BYTES,
   type LockCommand,
   type CommandResult,
-} from '../../model/consensus/leader-command-types.js';
-import type { LockInfo } from '../../model/consensus/lock-info.js';
-import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { whenAborted } from '../../contract/abort.js';
-import { checkString } from '../../contract/key-value-validation.js';
-import { lockedError, lockLostError, retryWhile } from '../../contract/lock-retry.js';
-import type { LockState } from '../../contract/types/locks.js';
+} from '../../model/consensus/leader-command-types.ts';
+import type { LockInfo } from '../../model/consensus/lock-info.ts';
+import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { whenAborted } from '../../contract/abort.ts';
+import { checkString } from '../../contract/key-value-validation.ts';
+import { lockedError, lockLostError, retryWhile } from '../../contract/lock-retry.ts';
+import type { LockState } from '../../contract/types/locks.ts';
 
 type Grant = NonNullable<CommandResult['held']>;
 type LockRequest = Omit<LockCommand, 'by'>;

@@ -1,12 +1,12 @@
-import type { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
-import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { BucketLocks } from './bucket-locks.js';
-import type { ConsensusState, Engine } from '../../runtime/engine.js';
-import { findCopyError } from '../kv/reads/find-copy-error.js';
-import { createCatchingUpError } from '../../model/placement/not-serving-error.js';
+import type { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.ts';
+import type { QuorumRecoveryResult } from '../../model/consensus/leadership.ts';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import { BucketLocks } from './bucket-locks.ts';
+import type { ConsensusState, Engine } from '../../runtime/engine.ts';
+import { findCopyError } from '../kv/reads/find-copy-error.ts';
+import { createCatchingUpError } from '../../model/placement/not-serving-error.ts';
 
 /**
  * Gives access to one leader bucket: this peer's Raft role, proposals and read barriers. The object stays

@@ -1,14 +1,14 @@
-import type { Config } from '../../config/config.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, DEFAULT_BUCKET } from '../../model/base/ids.js';
-import type { Engine } from '../../runtime/engine.js';
-import { DEFAULT_CALL_TIMEOUT_MS } from '../call-waits.js';
-import { ConsensusBucket } from './consensus-bucket.js';
-import { explainNewBucket, VOTERS_ADVICE } from '../../model/placement/bucket-hints.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { PolicyName } from '../../model/policies/policy.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
+import type { Config } from '../../config/config.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { type BucketName, DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { DEFAULT_CALL_TIMEOUT_MS } from '../call-waits.ts';
+import { ConsensusBucket } from './consensus-bucket.ts';
+import { explainNewBucket, VOTERS_ADVICE } from '../../model/placement/bucket-hints.ts';
+import type { PlacementView } from '../../model/placement/placement-view.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { PolicyName } from '../../model/policies/policy.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
 
 /** How long a snapshot waits for leader buckets to become readable, in milliseconds. */
 const MAX_SNAPSHOT_WAIT_MS = 250;

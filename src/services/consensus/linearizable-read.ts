@@ -1,13 +1,13 @@
 import { nanoid } from 'nanoid';
-import { RumeurError } from '../../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import type { ReadSet } from '../../model/base/key-range.js';
-import type { Reads } from '../../contract/types/rows.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { Options } from '../../contract/shared-options.js';
-import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.js';
-import type { Services } from '../services.js';
-import type { ConsensusBucket } from './consensus-bucket.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import type { ReadSet } from '../../model/base/key-range.ts';
+import type { Reads } from '../../contract/types/rows.ts';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.ts';
+import type { Services } from '../services.ts';
+import type { ConsensusBucket } from './consensus-bucket.ts';
 
 /** The first pause of a read, in milliseconds. It expires in case the reader fails, and doubles each time. */
 const FIRST_PAUSE_MS = 250;

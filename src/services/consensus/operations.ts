@@ -1,22 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import * as z from 'zod';
-import { MAX_LOCK_NAME_BYTES } from '../../model/consensus/leader-command-types.js';
-import { MAX_VOTERS } from '../../protocol/limits.js';
-import { PEER } from '../../contract/shared-arguments.js';
-import { MAX_TTL_MS } from '../../contract/limits.js';
-import { pickOptions } from '../../contract/shared-options.js';
+import { MAX_LOCK_NAME_BYTES } from '../../model/consensus/leader-command-types.ts';
+import { MAX_VOTERS } from '../../protocol/limits.ts';
+import { PEER } from '../../contract/shared-arguments.ts';
+import { MAX_TTL_MS } from '../../contract/limits.ts';
+import { pickOptions } from '../../contract/shared-options.ts';
 import {
   type Argument,
   boundedString,
   defineOption,
   flagOption,
   integerOption,
-} from '../../contract/parameter-builders.js';
-import { LOCK_TTL_MS } from '../../contract/lock-retry.js';
-import { defineOperation, type Operation } from '../define-operation.js';
-import { parseLockIdentifier } from './bucket-locks.js';
-import { recoverQuorum, setVoters } from './voters.js';
-import { getLeaderWaitMs } from '../call-waits.js';
+} from '../../contract/parameter-builders.ts';
+import { LOCK_TTL_MS } from '../../contract/lock-retry.ts';
+import { defineOperation, type Operation } from '../define-operation.ts';
+import { parseLockIdentifier } from './bucket-locks.ts';
+import { recoverQuorum, setVoters } from './voters.ts';
+import { getLeaderWaitMs } from '../call-waits.ts';
 
 const LOCK_NAME: Argument<string> = {
   name: 'name',

@@ -1,5 +1,5 @@
-import { pickOptions } from '../../contract/shared-options.js';
-import { definePeerOperation } from '../placement/peer-operation.js';
+import { pickOptions } from '../../contract/shared-options.ts';
+import { definePeerOperation } from '../placement/peer-operation.ts';
 
 /** Returns the `Leadership` of a bucket after a round trip to its leader, so the voters are current. */
 export const READ_VOTERS = definePeerOperation({

@@ -1,16 +1,16 @@
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { isId, type PeerId } from '../../model/base/ids.js';
-import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import { MAX_VOTERS } from '../../protocol/limits.js';
-import { PEER } from '../../contract/shared-arguments.js';
-import { parseList } from '../../contract/key-value-validation.js';
-import { checkQuorumIsLost } from '../cluster/recovery-checks.js';
-import type { Services } from '../services.js';
-import { quote } from '../../contract/did-you-mean.js';
-import type { ConsensusBucket } from './consensus-bucket.js';
-import { retry } from '../../contract/retry.js';
-import { isLibraryClient } from '../call-waits.js';
-import type { Caller } from '../caller.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { isId, type PeerId } from '../../model/base/ids.ts';
+import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.ts';
+import { MAX_VOTERS } from '../../protocol/limits.ts';
+import { PEER } from '../../contract/shared-arguments.ts';
+import { parseList } from '../../contract/key-value-validation.ts';
+import { checkQuorumIsLost } from '../cluster/recovery-checks.ts';
+import type { Services } from '../services.ts';
+import { quote } from '../../contract/did-you-mean.ts';
+import type { ConsensusBucket } from './consensus-bucket.ts';
+import { retry } from '../../contract/retry.ts';
+import { isLibraryClient } from '../call-waits.ts';
+import type { Caller } from '../caller.ts';
 
 const RETRY_MS = 100;
 

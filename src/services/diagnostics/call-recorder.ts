@@ -1,9 +1,9 @@
-import { findTraits, type OperationTraits } from '../../contract/operations/operation-table.js';
-import type { MetricsSample } from '../../contract/schemas/diagnostics.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { TokenBucket } from '../../model/base/token-bucket.js';
-import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
-import { WindowedHistogram } from '../status/latency-tracker.js';
+import { findTraits, type OperationTraits } from '../../contract/operations/operation-table.ts';
+import type { MetricsSample } from '../../contract/schemas/diagnostics.ts';
+import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import { TokenBucket } from '../../model/base/token-bucket.ts';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
+import { WindowedHistogram } from '../status/latency-tracker.ts';
 
 const LOG_RATE = { burst: 10, perMs: 1 / 5_000 };
 /** Sampling starts after this many calls in an interval. The rate is prime, so that it hits every call of a loop. */

@@ -1,19 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MAX_LISTED_PEERS } from '../../contract/limits.js';
-import type { Checkup } from '../../contract/schemas/diagnostics.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { isJson } from '../../model/base/is-json.js';
-import { TokenBucket } from '../../model/base/token-bucket.js';
-import { createDialFailure, type DialFailure } from '../../model/links/dial-failures.js';
-import type { Config } from '../../config/config.js';
-import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
-import { fetchSummary } from './fetch-summary.js';
-import { type DiskCheckup, measureDisk } from './measure-disk.js';
-import type { StatusService } from '../status/status-service.js';
-import { pollUntil } from '../../contract/poll-until.js';
-import type { Engine } from '../../runtime/engine.js';
-import { startDiskTimer } from '../../storage/flush-times.js';
-import type { EventLoopMonitor } from './event-loop-monitor.js';
+import { MAX_LISTED_PEERS } from '../../contract/limits.ts';
+import type { Checkup } from '../../contract/schemas/diagnostics.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import { isJson } from '../../model/base/is-json.ts';
+import { TokenBucket } from '../../model/base/token-bucket.ts';
+import { createDialFailure, type DialFailure } from '../../model/links/dial-failures.ts';
+import type { Config } from '../../config/config.ts';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.ts';
+import { fetchSummary } from './fetch-summary.ts';
+import { type DiskCheckup, measureDisk } from './measure-disk.ts';
+import type { StatusService } from '../status/status-service.ts';
+import { pollUntil } from '../../contract/poll-until.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { startDiskTimer } from '../../storage/flush-times.ts';
+import type { EventLoopMonitor } from './event-loop-monitor.ts';
 
 /** The time limit for each dial, and for the disk test. */
 export const CHECKUP_TIMEOUT_MS = 3_000;

@@ -1,9 +1,9 @@
 import QuickLRU from 'quick-lru';
-import type { ClearInfo, ClientInfo, PeerClients } from '../../contract/schemas/clients.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { MINUTE_MS } from '../../model/base/time-units.js';
-import { type ClientSource, ClientUsage } from './client-usage.js';
-import { SAMPLE_INTERVAL_MS } from './metrics-recorder.js';
+import type { ClearInfo, ClientInfo, PeerClients } from '../../contract/schemas/clients.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { MINUTE_MS } from '../../model/base/time-units.ts';
+import { type ClientSource, ClientUsage } from './client-usage.ts';
+import { SAMPLE_INTERVAL_MS } from './metrics-recorder.ts';
 
 const MAX_CLIENT_GROUPS = 2_000;
 const MAX_GROUP_IDLE_MS = 10 * MINUTE_MS;

@@ -1,6 +1,6 @@
-import type { OperationSpec } from '../../contract/operation.js';
-import type { ClientInfo } from '../../contract/schemas/clients.js';
-import { SECOND_MS } from '../../model/base/time-units.js';
+import type { OperationSpec } from '../../contract/operation.ts';
+import type { ClientInfo } from '../../contract/schemas/clients.ts';
+import { SECOND_MS } from '../../model/base/time-units.ts';
 
 export type ClientSource = Pick<ClientInfo, 'token' | 'address' | 'port' | 'transport'>;
 

@@ -1,12 +1,12 @@
-import type { Checkup, NodeSummary, RecentWrite, WriteArrival } from '../../contract/schemas/diagnostics.js';
-import { splitSetMemberKey } from '../../model/policies/set.js';
-import { dotToText } from '../../model/vector/dot.js';
-import type { StatusResponse, StatusRequest, TracedWrite } from '../../protocol/messages.js';
-import { buildNodeSummary } from '../../reporting/snapshot/build-node-summary.js';
-import type { Engine } from '../../runtime/engine.js';
-import { SAMPLE_INTERVAL_MS } from './metrics-recorder.js';
-import { checkLinks, Checkups } from './checkup.js';
-import type { ClusterQuery, MonitorContext, SummaryRequest } from './cluster-query.js';
+import type { Checkup, NodeSummary, RecentWrite, WriteArrival } from '../../contract/schemas/diagnostics.ts';
+import { splitSetMemberKey } from '../../model/policies/set.ts';
+import { dotToText } from '../../model/vector/dot.ts';
+import type { StatusResponse, StatusRequest, TracedWrite } from '../../protocol/messages.ts';
+import { buildNodeSummary } from '../../reporting/snapshot/build-node-summary.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { SAMPLE_INTERVAL_MS } from './metrics-recorder.ts';
+import { checkLinks, Checkups } from './checkup.ts';
+import type { ClusterQuery, MonitorContext, SummaryRequest } from './cluster-query.ts';
 
 /** The maximum number of recent local writes in a peer's summary. */
 const MAX_RECENT_WRITES = 4;
@@ -81,7 +81,7 @@ export class ClusterMonitor {
    * because all peers would do so at once.
    */
   async loadQuery(): Promise<ClusterQuery> {
-    const { ClusterQuery } = await import('./cluster-query.js');
+    const { ClusterQuery } = await import('./cluster-query.ts');
     this.#query ??= new ClusterQuery(this.#context, this.#checkups, (request) => this.#summarize(request));
     return this.#query;
   }

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RumeurError } from '../../model/base/errors.js';
-import type { StatusRequest, TracedWrite } from '../../protocol/messages.js';
-import { nameClusterStatus, nameWrite } from '../../reporting/snapshot/display-names.js';
-import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.js';
-import type { Engine } from '../../runtime/engine.js';
-import { ResponseCollector, type PeerResponse } from './response-collector.js';
-import type { MetricsRecorder } from './metrics-recorder.js';
-import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
-import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { StatusRequest, TracedWrite } from '../../protocol/messages.ts';
+import { nameClusterStatus, nameWrite } from '../../reporting/snapshot/display-names.ts';
+import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { ResponseCollector, type PeerResponse } from './response-collector.ts';
+import type { MetricsRecorder } from './metrics-recorder.ts';
+import { type ExpectedPeer, findMissing, LagTable } from './lag-table.ts';
+import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.ts';
 import type {
   Checkup,
   ClusterPeer,
@@ -16,17 +16,17 @@ import type {
   NodeSummary,
   Trace,
   WriteId,
-} from '../../contract/schemas/diagnostics.js';
-import type { FaultInjector } from './fault-injector.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { CHECKUP_TIMEOUT_MS, checkLinks, type Checkups, type CheckupContext } from './checkup.js';
-import { fetchSummary } from './fetch-summary.js';
-import type { ClientTable } from './client-table.js';
-import type { ProvenanceLog } from './provenance-log.js';
-import type { ClientList } from '../../contract/schemas/clients.js';
-import type { ClientSource } from './client-usage.js';
-import { markCaller, mergeClients } from './merge-clients.js';
-import type { CallRecorder } from './call-recorder.js';
+} from '../../contract/schemas/diagnostics.ts';
+import type { FaultInjector } from './fault-injector.ts';
+import type { PeerId } from '../../model/base/ids.ts';
+import { CHECKUP_TIMEOUT_MS, checkLinks, type Checkups, type CheckupContext } from './checkup.ts';
+import { fetchSummary } from './fetch-summary.ts';
+import type { ClientTable } from './client-table.ts';
+import type { ProvenanceLog } from './provenance-log.ts';
+import type { ClientList } from '../../contract/schemas/clients.ts';
+import type { ClientSource } from './client-usage.ts';
+import { markCaller, mergeClients } from './merge-clients.ts';
+import type { CallRecorder } from './call-recorder.ts';
 
 /**
  * A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. Each response adds

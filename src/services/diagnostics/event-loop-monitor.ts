@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { PeerSummary } from '../../contract/schemas/diagnostics.js';
+import type { PeerSummary } from '../../contract/schemas/diagnostics.ts';
 
 const PROBE_INTERVAL_MS = 25;
 /** The event loop was blocked if it has worked this long between two probes. */

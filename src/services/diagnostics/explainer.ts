@@ -1,18 +1,18 @@
 import { Buffer } from 'node:buffer';
-import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
-import type { Cell } from '../../model/cell.js';
-import type { Entry } from '../../model/entry.js';
-import { EPHEMERAL_EXPIRY, getHostPeer } from '../../model/ephemeral-keys.js';
-import { type ReadClock, getExpiry, filterVisible, hasValue } from '../../model/ttl.js';
-import { toSetMemberKey } from '../../model/policies/set.js';
-import { stampMillis } from '../../model/timestamp.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import { decodeWriteValue, formatWriteId, measureOversizedValue } from '../kv/reads/rows.js';
-import type { ExplainedArrival, ExplainedWrite, ReplacedWrite } from '../../contract/schemas/kv-replies.js';
-import type { Explanation, CurrentWrite } from '../../contract/types/explain-key-result.js';
-import type { Arrival, ProvenanceLog, ReplacedEntry } from './provenance-log.js';
-import { encodeReadContext, type Reader } from '../kv/reads/reader.js';
-import type { Engine } from '../../runtime/engine.js';
+import { withoutShadowed } from '../../model/renewals-and-invalidations.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { Entry } from '../../model/entry.ts';
+import { EPHEMERAL_EXPIRY, getHostPeer } from '../../model/ephemeral-keys.ts';
+import { type ReadClock, getExpiry, filterVisible, hasValue } from '../../model/ttl.ts';
+import { toSetMemberKey } from '../../model/policies/set.ts';
+import { stampMillis } from '../../model/timestamp.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import { decodeWriteValue, formatWriteId, measureOversizedValue } from '../kv/reads/rows.ts';
+import type { ExplainedArrival, ExplainedWrite, ReplacedWrite } from '../../contract/schemas/kv-replies.ts';
+import type { Explanation, CurrentWrite } from '../../contract/types/explain-key-result.ts';
+import type { Arrival, ProvenanceLog, ReplacedEntry } from './provenance-log.ts';
+import { encodeReadContext, type Reader } from '../kv/reads/reader.ts';
+import type { Engine } from '../../runtime/engine.ts';
 
 /** The maximum number of members of a set that an explanation lists. */
 const MAX_SET_MEMBERS = 100;

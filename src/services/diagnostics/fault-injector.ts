@@ -1,6 +1,6 @@
-import type { TracedWrite } from '../../protocol/messages.js';
-import type { Fault } from '../../contract/demo-fault.js';
-import type { DemoTopology } from '../../contract/schemas/diagnostics.js';
+import type { TracedWrite } from '../../protocol/messages.ts';
+import type { Fault } from '../../contract/demo-fault.ts';
+import type { DemoTopology } from '../../contract/schemas/diagnostics.ts';
 
 /**
  * Injects faults into the peers of a demo cluster. It can only be supplied in code, by the program that opens

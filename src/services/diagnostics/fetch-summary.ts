@@ -2,13 +2,13 @@ import { once } from 'node:events';
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
-import { createDialFailure, type DialFailure } from '../../model/links/dial-failures.js';
-import { describeDialFailure } from '../../net/disconnect-reasons.js';
-import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
-import { PEERS_PATH } from '../../net/url-paths.js';
-import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
-import { HTTP_STATUS } from '../../model/base/http-status.js';
-import { createDialOptions } from '../../contract/host-lookup.js';
+import { createDialFailure, type DialFailure } from '../../model/links/dial-failures.ts';
+import { describeDialFailure } from '../../net/disconnect-reasons.ts';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.ts';
+import { PEERS_PATH } from '../../net/url-paths.ts';
+import { MAX_SUMMARY_BYTES } from '../../protocol/limits.ts';
+import { HTTP_STATUS } from '../../model/base/http-status.ts';
+import { createDialOptions } from '../../contract/host-lookup.ts';
 
 /** The unvalidated response body, or the reason why there is none. */
 type FetchResult = { readonly text: string } | DialFailure;

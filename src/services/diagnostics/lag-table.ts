@@ -1,10 +1,10 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { computeMedianOffset } from '../../replica/core/clock-offset.js';
-import { INDEXES_PER_EPOCH } from '../../replica/consensus/recoveries.js';
-import type { PeerResponse } from './response-collector.js';
-import type { ClusterPeer } from '../../contract/schemas/diagnostics.js';
-import type { DialCode } from '../../model/links/dial-failures.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { computeMedianOffset } from '../../replica/core/clock-offset.ts';
+import { INDEXES_PER_EPOCH } from '../../replica/consensus/recoveries.ts';
+import type { PeerResponse } from './response-collector.ts';
+import type { ClusterPeer } from '../../contract/schemas/diagnostics.ts';
+import type { DialCode } from '../../model/links/dial-failures.ts';
 
 /**
  * The maximum number of `Watermark` snapshots kept for a lagging peer. The table keeps the oldest snapshot

@@ -3,11 +3,11 @@ import { randomUUID } from 'node:crypto';
 import { open, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Checkup } from '../../contract/schemas/diagnostics.js';
-import { toRumeurError } from '../../model/base/errors.js';
-import { ignoreUndeletable, ignoreUnsupported, readDiskSpace } from '../../storage/optional-file-features.js';
-import { MAX_FLUSH_MS } from '../../contract/limits.js';
-import { startDiskTimer } from '../../storage/flush-times.js';
+import type { Checkup } from '../../contract/schemas/diagnostics.ts';
+import { toRumeurError } from '../../model/base/errors.ts';
+import { ignoreUndeletable, ignoreUnsupported, readDiskSpace } from '../../storage/optional-file-features.ts';
+import { MAX_FLUSH_MS } from '../../contract/limits.ts';
+import { startDiskTimer } from '../../storage/flush-times.ts';
 
 /** A slow flush is repeated after a pause, until the test has lasted `MAX_REPEAT_MS`. */
 const REPEAT_PAUSE_MS = 250;

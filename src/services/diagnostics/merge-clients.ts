@@ -1,8 +1,8 @@
-import type { ClientList } from '../../contract/schemas/clients.js';
-import { compareClients, MAX_RECENT_CLEARS } from './client-table.js';
-import type { ClientSource } from './client-usage.js';
-import { type ExpectedPeer, findMissing } from './lag-table.js';
-import type { PeerResponse } from './response-collector.js';
+import type { ClientList } from '../../contract/schemas/clients.ts';
+import { compareClients, MAX_RECENT_CLEARS } from './client-table.ts';
+import type { ClientSource } from './client-usage.ts';
+import { type ExpectedPeer, findMissing } from './lag-table.ts';
+import type { PeerResponse } from './response-collector.ts';
 
 /** Combines the clients that the peers have reported. */
 export function mergeClients(

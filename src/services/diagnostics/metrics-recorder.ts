@@ -1,12 +1,12 @@
-import { LAG_THRESHOLD_MS, MAX_LISTED_PEERS } from '../../contract/limits.js';
+import { LAG_THRESHOLD_MS, MAX_LISTED_PEERS } from '../../contract/limits.ts';
 import type {
   LatencySummary,
   MetricsSample,
   RecentMetrics,
   ClusterPeer,
-} from '../../contract/schemas/diagnostics.js';
-import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.js';
-import type { CallMetrics } from './call-recorder.js';
+} from '../../contract/schemas/diagnostics.ts';
+import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.ts';
+import type { CallMetrics } from './call-recorder.ts';
 
 export const SAMPLE_INTERVAL_MS = 2_000;
 const MAX_SAMPLES = 300;

@@ -1,19 +1,19 @@
 import * as z from 'zod';
-import { isDotText } from '../../model/vector/dot.js';
-import { MAX_SHARDS } from '../../model/placement/stored-names.js';
-import { DEFAULT_LISTED_CLIENTS, MAX_LISTED_CLIENTS } from '../../contract/limits.js';
-import { KEY } from '../../contract/shared-arguments.js';
-import { andThen } from '../../contract/maybe-promise.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import { defineArgument, flagOption, integerOption } from '../../contract/parameter-builders.js';
-import { FAULT } from '../../contract/demo-fault.js';
-import type { CurrentWrite } from '../../contract/types/explain-key-result.js';
-import { readWithConsistency } from '../consensus/linearizable-read.js';
-import { type AuthContext, defineOperation, type Operation } from '../define-operation.js';
-import type { ExplainedValue, ValueOf } from '../../contract/operations/operation-map.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import type { PeerSummary } from '../../contract/schemas/diagnostics.js';
-import { ALL_KEYS, CLUSTER } from '../../model/security/grant.js';
+import { isDotText } from '../../model/vector/dot.ts';
+import { MAX_SHARDS } from '../../model/placement/stored-names.ts';
+import { DEFAULT_LISTED_CLIENTS, MAX_LISTED_CLIENTS } from '../../contract/limits.ts';
+import { KEY } from '../../contract/shared-arguments.ts';
+import { andThen } from '../../contract/maybe-promise.ts';
+import { getBucket, pickOptions } from '../../contract/shared-options.ts';
+import { defineArgument, flagOption, integerOption } from '../../contract/parameter-builders.ts';
+import { FAULT } from '../../contract/demo-fault.ts';
+import type { CurrentWrite } from '../../contract/types/explain-key-result.ts';
+import { readWithConsistency } from '../consensus/linearizable-read.ts';
+import { type AuthContext, defineOperation, type Operation } from '../define-operation.ts';
+import type { ExplainedValue, ValueOf } from '../../contract/operations/operation-map.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import type { PeerSummary } from '../../contract/schemas/diagnostics.ts';
+import { ALL_KEYS, CLUSTER } from '../../model/security/grant.ts';
 
 const VERSION = defineArgument({
   name: 'version',

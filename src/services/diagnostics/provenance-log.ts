@@ -1,22 +1,22 @@
 import { Buffer } from 'node:buffer';
 import { StringDecoder } from 'node:string_decoder';
 import QuickLRU from 'quick-lru';
-import { copyString } from '../../model/base/bytes.js';
-import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { type Cell, isPermanent, without } from '../../model/cell.js';
-import type { Dot } from '../../model/vector/dot.js';
-import type { Entry } from '../../model/entry.js';
-import { isPermanentChecksum } from '../../model/entry-checksum.js';
-import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.js';
-import { hasValue } from '../../model/ttl.js';
-import type { Stamp } from '../../model/timestamp.js';
-import { FrameEntry } from '../../protocol/frame/frame.js';
-import type { CellUpdate, ChangeSource } from '../../replica/core/inputs-and-effects.js';
-import { type FrameUpdate, isChange } from '../../replica/core/frame-update.js';
-import { FileRemovedError } from '../../storage/log/file-system.js';
-import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
-import { getOrCreate } from '../../model/base/collections.js';
+import { copyString } from '../../model/base/bytes.ts';
+import { type Rate, TokenBucket } from '../../model/base/token-bucket.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { type Cell, isPermanent, without } from '../../model/cell.ts';
+import type { Dot } from '../../model/vector/dot.ts';
+import type { Entry } from '../../model/entry.ts';
+import { isPermanentChecksum } from '../../model/entry-checksum.ts';
+import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.ts';
+import { hasValue } from '../../model/ttl.ts';
+import type { Stamp } from '../../model/timestamp.ts';
+import { FrameEntry } from '../../protocol/frame/frame.ts';
+import type { CellUpdate, ChangeSource } from '../../replica/core/inputs-and-effects.ts';
+import { type FrameUpdate, isChange } from '../../replica/core/frame-update.ts';
+import { FileRemovedError } from '../../storage/log/file-system.ts';
+import { findLargest, type TableRegistry } from '../../model/base/table-registry.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
 
 /**
  * The minimum number of recent `Run` records that the log retains. The log retains up to twice this number.

@@ -1,8 +1,8 @@
 import type * as z from 'zod';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import { type NodeSummary, nodeSummary } from '../../contract/schemas/diagnostics.js';
-import { isJson } from '../../model/base/is-json.js';
-import { MAX_MEMBERS } from '../../protocol/limits.js';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import { type NodeSummary, nodeSummary } from '../../contract/schemas/diagnostics.ts';
+import { isJson } from '../../model/base/is-json.ts';
+import { MAX_MEMBERS } from '../../protocol/limits.ts';
 
 /** A peer's summary, with decoded vectors and its estimated clock offset. */
 export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'shortened' | 'clock'> {

@@ -1,13 +1,13 @@
-import { quote } from '../../contract/did-you-mean.js';
-import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import type { Cell } from '../../model/cell.js';
-import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.js';
-import { splitSetMemberKey } from '../../model/policies/set.js';
-import { hasValue } from '../../model/ttl.js';
-import { FrameUpdate, isChange } from '../../replica/core/frame-update.js';
-import type { CellUpdate, ChangeList, LogEvent } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/engine.js';
+import { quote } from '../../contract/did-you-mean.ts';
+import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.ts';
+import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import type { Cell } from '../../model/cell.ts';
+import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.ts';
+import { splitSetMemberKey } from '../../model/policies/set.ts';
+import { hasValue } from '../../model/ttl.ts';
+import { FrameUpdate, isChange } from '../../replica/core/frame-update.ts';
+import type { CellUpdate, ChangeList, LogEvent } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine, EngineListener } from '../../runtime/engine.ts';
 
 /** The log is synchronous, and a reader cannot follow more lines. */
 const MAX_LOGGED_WRITES_PER_SECOND = 20;

@@ -1,15 +1,15 @@
-import type { BucketName } from '../../model/base/ids.js';
-import { dotFromText } from '../../model/vector/dot.js';
-import type { TracedWrite } from '../../protocol/messages.js';
-import type { ExpectedPeer } from './lag-table.js';
-import type { PeerResponse } from './response-collector.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import { dotFromText } from '../../model/vector/dot.ts';
+import type { TracedWrite } from '../../protocol/messages.ts';
+import type { ExpectedPeer } from './lag-table.ts';
+import type { PeerResponse } from './response-collector.ts';
 import type {
   Propagation,
   Trace,
   TracedArrival,
   WriteId,
   WriteArrival,
-} from '../../contract/schemas/diagnostics.js';
+} from '../../contract/schemas/diagnostics.ts';
 
 /** The index of a write that the status request did not list. */
 const NOT_REQUESTED = -1;

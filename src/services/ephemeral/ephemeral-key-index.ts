@@ -1,7 +1,7 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Owner } from '../../model/entry-metadata.js';
-import type { Version } from '../../model/renewals-and-invalidations.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Owner } from '../../model/entry-metadata.ts';
+import type { Version } from '../../model/renewals-and-invalidations.ts';
 
 /** A key whose stored value is ephemeral and has not expired. */
 export interface EphemeralKey {

@@ -1,7 +1,7 @@
 import { nanoid } from 'nanoid';
-import { getHostPeer, HOST_HEARTBEAT_MS } from '../../model/ephemeral-keys.js';
-import type { ReadClock } from '../../model/ttl.js';
-import type { Engine } from '../../runtime/engine.js';
+import { getHostPeer, HOST_HEARTBEAT_MS } from '../../model/ephemeral-keys.ts';
+import type { ReadClock } from '../../model/ttl.ts';
+import type { Engine } from '../../runtime/engine.ts';
 
 /** Silence is counted in timer ticks, so that a pause of this process does not count against other hosts. */
 const TICK_MS = 250;

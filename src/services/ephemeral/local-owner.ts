@@ -1,6 +1,6 @@
-import type { Owner } from '../../model/entry-metadata.js';
-import type { EphemeralKey } from './ephemeral-key-index.js';
-import { toUserName } from '../../model/placement/stored-names.js';
+import type { Owner } from '../../model/entry-metadata.ts';
+import type { EphemeralKey } from './ephemeral-key-index.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
 
 /** The maximum number of ephemeral keys of one client connection. */
 export const MAX_KEYS_PER_CLIENT = 10_000;

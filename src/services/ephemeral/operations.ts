@@ -1,16 +1,16 @@
 import * as z from 'zod';
-import { flagOption, textOption } from '../../contract/parameter-builders.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { createRecreationError } from '../../model/ephemeral-keys.js';
-import { isDotText } from '../../model/vector/dot.js';
-import type { PutOp } from '../../model/write-op.js';
-import { type Caller, defineOperation, type Operation } from '../define-operation.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
-import { MAX_CLAIMS } from './remote-keys.js';
-import { formatRecreationToken, parseRecreationToken, type RecreationToken } from './recreation-token.js';
-import type { ReplyOf } from '../../contract/operations/operation-map.js';
+import { flagOption, textOption } from '../../contract/parameter-builders.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { createRecreationError } from '../../model/ephemeral-keys.ts';
+import { isDotText } from '../../model/vector/dot.ts';
+import type { PutOp } from '../../model/write-op.ts';
+import { type Caller, defineOperation, type Operation } from '../define-operation.ts';
+import { getBucket, pickOptions } from '../../contract/shared-options.ts';
+import { callHolder, definePeerOperation } from '../placement/peer-operation.ts';
+import { MAX_CLAIMS } from './remote-keys.ts';
+import { formatRecreationToken, parseRecreationToken, type RecreationToken } from './recreation-token.ts';
+import type { ReplyOf } from '../../contract/operations/operation-map.ts';
 
 /** The options that `set` has for ephemeral keys. */
 export const EPHEMERAL_OPTIONS = {

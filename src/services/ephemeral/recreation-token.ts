@@ -2,11 +2,11 @@
  * A `restoreToken` lets the owner of an ephemeral value write it again over another connection. It is not
  * signed, because a forged token can do no more than a plain `set`.
  */
-import type { SetResult } from '../../contract/types/options.js';
-import type { Version } from '../../model/renewals-and-invalidations.js';
-import { stampFromText, stampToText } from '../../model/timestamp.js';
-import { dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
-import { invalidArgument } from '../../model/base/errors.js';
+import type { SetResult } from '../../contract/types/options.ts';
+import type { Version } from '../../model/renewals-and-invalidations.ts';
+import { stampFromText, stampToText } from '../../model/timestamp.ts';
+import { dotFromText, dotToText, isDotText } from '../../model/vector/dot.ts';
+import { invalidArgument } from '../../model/base/errors.ts';
 
 export interface RecreationToken {
   /** The stored name. A bucket that is deleted and created again has another one. */

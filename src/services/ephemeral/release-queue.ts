@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Engine } from '../../runtime/engine.js';
-import type { EphemeralKey } from './ephemeral-key-index.js';
-import { findCopyError } from '../kv/reads/find-copy-error.js';
+import type { Engine } from '../../runtime/engine.ts';
+import type { EphemeralKey } from './ephemeral-key-index.ts';
+import { findCopyError } from '../kv/reads/find-copy-error.ts';
 
 const MAX_KEYS_PER_COMMIT = 250;
 /** The commits of a round share one flush, so that releases keep up with clients that write in parallel. */

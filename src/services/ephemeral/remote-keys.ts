@@ -1,9 +1,9 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { FairShare } from '../../model/base/fair-share.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Owner } from '../../model/entry-metadata.js';
-import { type LocalOwner, toKeyId } from './local-owner.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { FairShare } from '../../model/base/fair-share.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Owner } from '../../model/entry-metadata.ts';
+import { type LocalOwner, toKeyId } from './local-owner.ts';
 
 /** The maximum number of keys in one call to a holder. */
 export const MAX_CLAIMS = 250;

@@ -1,7 +1,7 @@
-import { resolveExpiry, withIdempotencyKey } from '../../contract/shared-arguments.js';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
-import type { InvalidateFilter } from '../../contract/wildcard-pattern.js';
-import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.js';
+import { resolveExpiry, withIdempotencyKey } from '../../contract/shared-arguments.ts';
+import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import type { InvalidateFilter } from '../../contract/wildcard-pattern.ts';
+import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.ts';
 import type {
   SnapshotHandle,
   SetMemberRange,
@@ -11,42 +11,42 @@ import type {
   ScanRange,
   Siblings,
   WriteResult,
-} from '../../contract/types/rows.js';
-import type { KeySize } from '../../contract/schemas/kv-replies.js';
-import type { BucketInfo } from '../../contract/schemas/status.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.js';
-import type { SetMembersOp } from '../../model/consensus/leader-command-types.js';
-import type { Policy } from '../../model/policies/policy.js';
-import { getZoneCount, type Quorum } from '../../model/quorum.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { StoredValue } from '../../model/base/stored-value.js';
-import { type IncrementOp, type RawWriteOp, toTextOp } from '../../model/write-op.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/engine.js';
-import type { ConsensusService } from '../consensus/consensus-service.js';
-import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
-import type { LatencyTracker } from '../status/latency-tracker.js';
-import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.js';
-import { ConsensusEngine } from './engines/consensus-engine.js';
-import { SetEngine } from './engines/set-engine.js';
-import { SiblingsEngine } from './engines/siblings-engine.js';
-import type { ReaderProvider } from './reads/reader-provider.js';
-import type { ReadBudget } from './reads/read-budget.js';
-import { formatWriteId, toWriteResults } from './reads/rows.js';
-import { Snapshots } from './snapshots/snapshots.js';
-import { Invalidations } from './tags/invalidations.js';
-import { collectDots, type QuorumOutcome, type QuorumTarget } from './writes/write-quorum.js';
-import type { CopyChange } from '../../model/placement/placement-view.js';
-import { findCopyError } from './reads/find-copy-error.js';
-import { createNotServingError } from '../../model/placement/not-serving-error.js';
-import { retryWhileCatchingUp } from './retry-while-catching-up.js';
-import { createRenewalCheck, findRepairError } from './reads/partial-batches.js';
-import { PendingValues } from './writes/pending-values.js';
-import { LoadLeases } from './writes/load-leases.js';
-import type { RuleFilter } from './tags/invalidation-rules.js';
+} from '../../contract/types/rows.ts';
+import type { KeySize } from '../../contract/schemas/kv-replies.ts';
+import type { BucketInfo } from '../../contract/schemas/status.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.ts';
+import type { SetMembersOp } from '../../model/consensus/leader-command-types.ts';
+import type { Policy } from '../../model/policies/policy.ts';
+import { getZoneCount, type Quorum } from '../../model/quorum.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import type { StoredValue } from '../../model/base/stored-value.ts';
+import { type IncrementOp, type RawWriteOp, toTextOp } from '../../model/write-op.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine, EngineListener } from '../../runtime/engine.ts';
+import type { ConsensusService } from '../consensus/consensus-service.ts';
+import type { EphemeralService } from '../ephemeral/ephemeral-service.ts';
+import type { LatencyTracker } from '../status/latency-tracker.ts';
+import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.ts';
+import { ConsensusEngine } from './engines/consensus-engine.ts';
+import { SetEngine } from './engines/set-engine.ts';
+import { SiblingsEngine } from './engines/siblings-engine.ts';
+import type { ReaderProvider } from './reads/reader-provider.ts';
+import type { ReadBudget } from './reads/read-budget.ts';
+import { formatWriteId, toWriteResults } from './reads/rows.ts';
+import { Snapshots } from './snapshots/snapshots.ts';
+import { Invalidations } from './tags/invalidations.ts';
+import { collectDots, type QuorumOutcome, type QuorumTarget } from './writes/write-quorum.ts';
+import type { CopyChange } from '../../model/placement/placement-view.ts';
+import { findCopyError } from './reads/find-copy-error.ts';
+import { createNotServingError } from '../../model/placement/not-serving-error.ts';
+import { retryWhileCatchingUp } from './retry-while-catching-up.ts';
+import { createRenewalCheck, findRepairError } from './reads/partial-batches.ts';
+import { PendingValues } from './writes/pending-values.ts';
+import { LoadLeases } from './writes/load-leases.ts';
+import type { RuleFilter } from './tags/invalidation-rules.ts';
 
 const USE_PLAIN_GET = 'read this bucket with a plain get';
 

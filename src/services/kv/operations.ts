@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { parseDotWriterId } from '../../model/vector/dot.js';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { parseDotWriterId } from '../../model/vector/dot.ts';
 import {
   AMOUNT,
   CHANGES,
@@ -13,39 +13,39 @@ import {
   parseWriteOptions,
   STORED_VALUE,
   withIdempotencyKey,
-} from '../../contract/shared-arguments.js';
-import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limits.js';
-import { andThen } from '../../contract/maybe-promise.js';
-import type { Reply } from '../../contract/operation.js';
-import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
-import type { Argument } from '../../contract/parameter-builders.js';
-import { parseList } from '../../contract/key-value-validation.js';
-import { listVisibleBuckets } from '../auth/allow-all.js';
-import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.js';
-import { type Caller, defineOperation, type HandlerReply, type Operation } from '../define-operation.js';
-import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.js';
-import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
+} from '../../contract/shared-arguments.ts';
+import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limits.ts';
+import { andThen } from '../../contract/maybe-promise.ts';
+import type { Reply } from '../../contract/operation.ts';
+import { getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
+import type { Argument } from '../../contract/parameter-builders.ts';
+import { parseList } from '../../contract/key-value-validation.ts';
+import { listVisibleBuckets } from '../auth/allow-all.ts';
+import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.ts';
+import { type Caller, defineOperation, type HandlerReply, type Operation } from '../define-operation.ts';
+import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.ts';
+import type { Page, Row, WriteResult } from '../../contract/types/rows.ts';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
 import {
   createLeaseError,
   type PutOp,
   type RawWriteOp,
   toTextPut,
   type WriteOp,
-} from '../../model/write-op.js';
-import type { StoredValue } from '../../model/base/stored-value.js';
-import { countKeys } from '../placement/count-keys.js';
-import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js';
-import { runInvalidate } from './writes/bulk-delete-checks.js';
-import { checkAttachments } from './reads/check-attachments.js';
-import type { ReadBudget } from './reads/read-budget.js';
-import { routeClear, withClearReport } from './writes/clear-reports.js';
-import { CLEAR_ACKS, clearRange } from './writes/clear-range.js';
-import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
-import { checkSince, isBehindCacheFeed, SINCE_OPTIONS } from '../watch/check-since.js';
-import type { SetResult } from '../../contract/types/options.js';
-import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.js';
-import type { SetMembersOp } from '../../model/consensus/leader-command-types.js';
+} from '../../model/write-op.ts';
+import type { StoredValue } from '../../model/base/stored-value.ts';
+import { countKeys } from '../placement/count-keys.ts';
+import { routeCount, routeKeyList, routeScan } from '../placement/route-call.ts';
+import { runInvalidate } from './writes/bulk-delete-checks.ts';
+import { checkAttachments } from './reads/check-attachments.ts';
+import type { ReadBudget } from './reads/read-budget.ts';
+import { routeClear, withClearReport } from './writes/clear-reports.ts';
+import { CLEAR_ACKS, clearRange } from './writes/clear-range.ts';
+import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.ts';
+import { checkSince, isBehindCacheFeed, SINCE_OPTIONS } from '../watch/check-since.ts';
+import type { SetResult } from '../../contract/types/options.ts';
+import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.ts';
+import type { SetMembersOp } from '../../model/consensus/leader-command-types.ts';
 
 const KEYS: Argument<string[]> = {
   name: '[keys]',

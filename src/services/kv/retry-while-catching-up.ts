@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { RumeurError } from '../../model/base/errors.js';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import { RumeurError } from '../../model/base/errors.ts';
 
 /** How long a call waits for writes that are in transit, in milliseconds. */
 const MAX_CATCH_UP_WAIT_MS = 2_000;

@@ -1,11 +1,11 @@
 /** The reads behind `du`. They take the sizes from the index, and send no values. */
-import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES } from '../../contract/limits.js';
-import { andThen } from '../../contract/maybe-promise.js';
-import { KEY, parseRange } from '../../contract/shared-arguments.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import { defineOperation, type Operation } from '../define-operation.js';
-import { routeScan } from '../placement/route-call.js';
-import { toPageReply } from './operations.js';
+import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES } from '../../contract/limits.ts';
+import { andThen } from '../../contract/maybe-promise.ts';
+import { KEY, parseRange } from '../../contract/shared-arguments.ts';
+import { getBucket, pickOptions } from '../../contract/shared-options.ts';
+import { defineOperation, type Operation } from '../define-operation.ts';
+import { routeScan } from '../placement/route-call.ts';
+import { toPageReply } from './operations.ts';
 
 export const SIZE_OPERATIONS: readonly Operation[] = [
   defineOperation({

@@ -1,21 +1,21 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import TinyQueue from 'tinyqueue';
-import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { ShardedMap } from '../../model/base/sharded-map.js';
-import { copyString } from '../../model/base/bytes.js';
-import { type Cell, isPermanent } from '../../model/cell.js';
-import { isExpiringChecksum } from '../../model/entry-checksum.js';
-import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import { type WallClock, findLastExpiry, getExpiry, hasValue } from '../../model/ttl.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
-import type { Entry } from '../../model/entry.js';
-import type { Engine, EngineListener, ReadableState } from '../../runtime/engine.js';
-import { FrameUpdate } from '../../replica/core/frame-update.js';
-import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
-import type { CopyChange } from '../../model/placement/placement-view.js';
-import { getOrCreate } from '../../model/base/collections.js';
+import { withoutShadowed } from '../../model/renewals-and-invalidations.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { ShardedMap } from '../../model/base/sharded-map.ts';
+import { copyString } from '../../model/base/bytes.ts';
+import { type Cell, isPermanent } from '../../model/cell.ts';
+import { isExpiringChecksum } from '../../model/entry-checksum.ts';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
+import { type WallClock, findLastExpiry, getExpiry, hasValue } from '../../model/ttl.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { StoreView } from '../../replica/state/store-interface.ts';
+import type { Entry } from '../../model/entry.ts';
+import type { Engine, EngineListener, ReadableState } from '../../runtime/engine.ts';
+import { FrameUpdate } from '../../replica/core/frame-update.ts';
+import type { ChangeList } from '../../replica/core/inputs-and-effects.ts';
+import type { CopyChange } from '../../model/placement/placement-view.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
 
 /** The maximum number of expirations to emit, or entries to scan, before yielding to the event loop. */
 const MAX_KEYS_PER_TURN = 1_000;

@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import type { PeerVectors } from '../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../runtime/engine.js';
-import { MAX_LAG_WAIT_MS } from '../call-waits.js';
-import { listMissingWrites } from '../cluster/missing-writes.js';
+import type { PeerVectors } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { MAX_LAG_WAIT_MS } from '../call-waits.ts';
+import { listMissingWrites } from '../cluster/missing-writes.ts';
 
 /** How long a neighbour may be silent, as for a visible write. */
 const MAX_SILENCE_MS = 1_000;

@@ -6,14 +6,14 @@
  * catch-up that starts after its arrival. Links deliver in order, so the vectors of the neighbours then include
  * every write that was confirmed before the read. The wait is bounded, and never fails a read.
  */
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { namesKeys } from '../../contract/operations/operation-table.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { getLagWaitMs, LAG_WAIT_SHARE, MAX_LAG_WAIT_MS, type WaitingCaller } from '../call-waits.js';
-import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
-import { catchUpAfterLag } from './catch-up-after-lag.js';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import { namesKeys } from '../../contract/operations/operation-table.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import type { Engine, EngineListener } from '../../runtime/engine.ts';
+import { getLagWaitMs, LAG_WAIT_SHARE, MAX_LAG_WAIT_MS, type WaitingCaller } from '../call-waits.ts';
+import type { WaitingCall, WaitingCalls } from '../waiting-calls.ts';
+import { catchUpAfterLag } from './catch-up-after-lag.ts';
 
 /** Beyond this number of waiting calls, further calls run without their catch-up. */
 export const MAX_LAGGED_CALLS = 50_000;

@@ -1,10 +1,10 @@
 /** The reasons to refuse a decommission. A check changes nothing, so the dry run makes all of them. */
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/engine.js';
-import { listCompleteHolders } from '../cluster/last-copies.js';
-import { formatPeerNames, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { parseStoredName, toUserName } from '../../model/placement/stored-names.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { listCompleteHolders } from '../cluster/last-copies.ts';
+import { formatPeerNames, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.ts';
 
 const SILENT_HINT =
   'start or connect these peers, or run the command at a peer that reaches them. Remove one that is permanently lost with `removePeer <peer> --evict`';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import type { Config } from '../../config/config.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { Engine } from '../../runtime/engine.js';
-import { readIfExists, writeAtomically } from '../../security/key-files.js';
-import { START_OVER_HINT } from '../../model/base/absent-peer-hints.js';
+import type { Config } from '../../config/config.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { readIfExists, writeAtomically } from '../../security/key-files.ts';
+import { START_OVER_HINT } from '../../model/base/absent-peer-hints.ts';
 
 const STAGES = ['draining', 'handed-over', 'done'] as const;
 export type DecommissionStage = (typeof STAGES)[number];

@@ -3,17 +3,17 @@
  * it and performs the first of them, so the caller can repeat the call after any interruption. All checks are
  * part of the planning, so a dry run fails whenever the command would be refused.
  */
-import type { Config } from '../../config/config.js';
-import { waitAtMost } from '../../contract/abort.js';
-import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { listStoredNames } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { ClusterService } from '../cluster/cluster-service.js';
-import type { Admissions } from '../cluster/admissions.js';
-import type { NamedPeer, Survey } from '../cluster/survey.js';
-import type { Caller } from '../define-operation.js';
+import type { Config } from '../../config/config.ts';
+import { waitAtMost } from '../../contract/abort.ts';
+import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { listStoredNames } from '../../model/placement/stored-names.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { ClusterService } from '../cluster/cluster-service.ts';
+import type { Admissions } from '../cluster/admissions.ts';
+import type { NamedPeer, Survey } from '../cluster/survey.ts';
+import type { Caller } from '../define-operation.ts';
 import {
   checkCopiesOfDeadPeer,
   checkMajority,
@@ -22,13 +22,13 @@ import {
   checkRecordsKnown,
   checkShardCanMove,
   isShard,
-} from './decommission-checks.js';
-import type { DecommissionState } from './decommission-state.js';
-import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js';
-import { releaseWriterIds } from './release-writer-ids.js';
-import { handOver } from './handover.js';
-import { planVoterChanges } from './voter-changes.js';
-import { pollUntil } from '../../contract/poll-until.js';
+} from './decommission-checks.ts';
+import type { DecommissionState } from './decommission-state.ts';
+import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.ts';
+import { releaseWriterIds } from './release-writer-ids.ts';
+import { handOver } from './handover.ts';
+import { planVoterChanges } from './voter-changes.ts';
+import { pollUntil } from '../../contract/poll-until.ts';
 
 const POLL_MS = 50;
 const EVICT_STEP = 'evict it from the cluster';

@@ -1,5 +1,5 @@
-import { waitAtMost } from '../../contract/abort.js';
-import type { Engine } from '../../runtime/engine.js';
+import { waitAtMost } from '../../contract/abort.ts';
+import type { Engine } from '../../runtime/engine.ts';
 
 /** A stalled disk must not keep the peer from stopping. */
 const MAX_RELEASE_WAIT_MS = 1_000;

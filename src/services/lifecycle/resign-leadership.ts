@@ -1,8 +1,8 @@
-import { waitAtMost } from '../../contract/abort.js';
-import { pollUntil } from '../../contract/poll-until.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { ConsensusService } from '../consensus/consensus-service.js';
-import { askNeighbours } from './handover.js';
+import { waitAtMost } from '../../contract/abort.ts';
+import { pollUntil } from '../../contract/poll-until.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { ConsensusService } from '../consensus/consensus-service.ts';
+import { askNeighbours } from './handover.ts';
 
 /** Allows two round trips on the slowest supported link. A frozen neighbour must not delay the stop further. */
 const MAX_RESIGN_WAIT_MS = 2_500;

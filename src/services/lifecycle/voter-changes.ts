@@ -1,16 +1,16 @@
 /** Plans the replacement of a peer as a voter, in all leader buckets of the cluster. */
-import { waitAtMost } from '../../contract/abort.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Leadership } from '../../model/consensus/leadership.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { formatPeerNames, isVoter, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.js';
-import { READ_VOTERS } from '../consensus/read-voters.js';
-import type { Caller } from '../define-operation.js';
-import { findOperation } from '../dispatcher.js';
-import { callHolder } from '../placement/peer-operation.js';
-import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js';
-import { retry } from '../../contract/retry.js';
+import { waitAtMost } from '../../contract/abort.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { formatPeerNames, isVoter, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.ts';
+import { READ_VOTERS } from '../consensus/read-voters.ts';
+import type { Caller } from '../define-operation.ts';
+import { findOperation } from '../dispatcher.ts';
+import { callHolder } from '../placement/peer-operation.ts';
+import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.ts';
+import { retry } from '../../contract/retry.ts';
 
 /** How long an eviction waits for its voter changes. That is enough for an election. */
 const MAX_EVICTION_WAIT_MS = 4_000;

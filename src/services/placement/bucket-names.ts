@@ -2,23 +2,23 @@
  * Maps the bucket name that a user gives, `orders` or `orders@<id>`, to a definition and its stored names.
  * The stored name of a shard and the name of a system bucket select nothing.
  */
-import type { Config } from '../../config/config.js';
-import { explainNewBucket } from '../../model/placement/bucket-hints.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, isBucketName } from '../../model/base/ids.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
-import { createConflictError } from '../../model/placement/conflict-error.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
+import type { Config } from '../../config/config.ts';
+import { explainNewBucket } from '../../model/placement/bucket-hints.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { type BucketName, isBucketName } from '../../model/base/ids.ts';
+import type { PlacementView } from '../../model/placement/placement-view.ts';
+import { createConflictError } from '../../model/placement/conflict-error.ts';
+import type { BucketDefinition } from '../../model/placement/statements.ts';
 import {
   type BucketRef,
   listStoredNames,
   toQualifiedName,
   toUserName,
-} from '../../model/placement/stored-names.js';
-import type { Policy } from '../../model/policies/policy.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { CatchUpState } from '../status/catch-up-state.js';
+} from '../../model/placement/stored-names.ts';
+import type { Policy } from '../../model/policies/policy.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { CatchUpState } from '../status/catch-up-state.ts';
 
 const MAX_NAMES_IN_HINT = 20;
 const MAX_QUOTED_LENGTH = 100;

@@ -1,16 +1,16 @@
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { Reply } from '../../contract/operation.js';
-import type { Options } from '../../contract/shared-options.js';
-import { toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Delivery } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/engine.js';
-import type { Caller, Operation, RoutedCall, Router } from '../define-operation.js';
-import { toForwardedSession } from '../sessions/session-request.js';
-import type { Forwarder } from './forwarding/forwarder.js';
-import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
-import { measureArguments } from '../../contract/measure-arguments.js';
-import { getHolderWaitMs } from '../call-waits.js';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { Reply } from '../../contract/operation.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import { toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Delivery } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine, EngineListener } from '../../runtime/engine.ts';
+import type { Caller, Operation, RoutedCall, Router } from '../define-operation.ts';
+import { toForwardedSession } from '../sessions/session-request.ts';
+import type { Forwarder } from './forwarding/forwarder.ts';
+import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.ts';
+import { measureArguments } from '../../contract/measure-arguments.ts';
+import { getHolderWaitMs } from '../call-waits.ts';
 
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
 export class BucketRouter implements Router, EngineListener {
@@ -103,7 +103,7 @@ export class BucketRouter implements Router, EngineListener {
   }
 
   async #loadForwarder(): Promise<Forwarder> {
-    const { Forwarder } = await import('./forwarding/forwarder.js');
+    const { Forwarder } = await import('./forwarding/forwarder.ts');
     this.#forwarder = new Forwarder(this.#engine, this.#getBaseCaller());
     if (this.#isStopping) await this.#forwarder.channels.drain();
     return this.#forwarder;

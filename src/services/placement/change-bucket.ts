@@ -1,22 +1,22 @@
 /** Creates, updates and deletes buckets. This module is loaded on first use. */
-import type { BucketDetails, BucketIdentity } from '../../contract/schemas/buckets.js';
+import type { BucketDetails, BucketIdentity } from '../../contract/schemas/buckets.ts';
 import type {
   CreateBucketOptions,
   DeleteBucketOptions,
   UpdateBucketOptions,
-} from '../../contract/types/buckets.js';
-import { invalidArgument, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { type BucketName, DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
-import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
-import { checkCopiesAreLost, checkInMemoryVotersAreGone } from '../cluster/recovery-checks.js';
-import type { Caller } from '../define-operation.js';
-import { LIST_KEYS } from '../kv/operations.js';
-import type { Services } from '../services.js';
-import { checkSealable, sealBucket } from '../transactions/seal-bucket.js';
-import { type StepService, withoutConnection } from '../transactions/send-step.js';
-import { identifyBucket, isAvailable } from './describe-bucket.js';
-import { pollUntil } from '../../contract/poll-until.js';
+} from '../../contract/types/buckets.ts';
+import { invalidArgument, RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { type BucketName, DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.ts';
+import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
+import { checkCopiesAreLost, checkInMemoryVotersAreGone } from '../cluster/recovery-checks.ts';
+import type { Caller } from '../define-operation.ts';
+import { LIST_KEYS } from '../kv/operations.ts';
+import type { Services } from '../services.ts';
+import { checkSealable, sealBucket } from '../transactions/seal-bucket.ts';
+import { type StepService, withoutConnection } from '../transactions/send-step.ts';
+import { identifyBucket, isAvailable } from './describe-bucket.ts';
+import { pollUntil } from '../../contract/poll-until.ts';
 
 const DEFAULT_VOTERS = 3;
 /** How long `createBucket` waits until the bucket is usable through this peer, in milliseconds. */

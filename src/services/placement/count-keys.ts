@@ -1,12 +1,12 @@
 /** Counts the keys of buckets at their holders. */
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { Caller } from '../define-operation.js';
-import type { ResolvedBucket } from './bucket-names.js';
-import { definePeerOperation } from './peer-operation.js';
-import type { BucketListing } from '../../contract/operations/operation-map.js';
-import type { BucketInfo } from '../../contract/schemas/status.js';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import { getBucket, pickOptions } from '../../contract/shared-options.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Caller } from '../define-operation.ts';
+import type { ResolvedBucket } from './bucket-names.ts';
+import { definePeerOperation } from './peer-operation.ts';
+import type { BucketListing } from '../../contract/operations/operation-map.ts';
+import type { BucketInfo } from '../../contract/schemas/status.ts';
 
 /** A listing of buckets must not wait long for a holder, because a peer that is cut off needs it too. */
 const MAX_HOLDER_WAIT_MS = 500;

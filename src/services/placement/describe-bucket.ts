@@ -4,13 +4,13 @@ import type {
   BucketHolder,
   BucketIdentity,
   BucketWarning,
-} from '../../contract/schemas/buckets.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { createConflictError } from '../../model/placement/conflict-error.js';
-import { parseStoredName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { ResolvedBucket } from './bucket-names.js';
+} from '../../contract/schemas/buckets.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { createConflictError } from '../../model/placement/conflict-error.ts';
+import { parseStoredName } from '../../model/placement/stored-names.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { ResolvedBucket } from './bucket-names.ts';
 
 export const identifyBucket = ({ name, id, policy, definition }: ResolvedBucket): BucketIdentity => ({
   name,

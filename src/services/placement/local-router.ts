@@ -1,9 +1,9 @@
-import type { BucketName } from '../../model/base/ids.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { parseStoredName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { Router } from '../define-operation.js';
-import { formatShard } from './describe-bucket.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { parseStoredName } from '../../model/placement/stored-names.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { Router } from '../define-operation.ts';
+import { formatShard } from './describe-bucket.ts';
 
 /** Creates a router that never forwards. A snapshot uses one, because a holder's reply is not part of it. */
 export const createLocalRouter = (engine: Engine): Router => ({

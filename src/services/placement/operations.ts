@@ -5,12 +5,12 @@ import {
   defineOption,
   flagOption,
   integerOption,
-} from '../../contract/parameter-builders.js';
-import { MAX_REPLICAS } from '../../model/placement/statements.js';
-import { MAX_SHARDS } from '../../model/placement/stored-names.js';
-import { POLICIES } from '../../model/policies/policy.js';
-import { MAX_VOTERS } from '../../protocol/limits.js';
-import { defineOperation, type Operation } from '../define-operation.js';
+} from '../../contract/parameter-builders.ts';
+import { MAX_REPLICAS } from '../../model/placement/statements.ts';
+import { MAX_SHARDS } from '../../model/placement/stored-names.ts';
+import { POLICIES } from '../../model/policies/policy.ts';
+import { MAX_VOTERS } from '../../protocol/limits.ts';
+import { defineOperation, type Operation } from '../define-operation.ts';
 
 const MAX_SELECTORS = 64;
 const MAX_SELECTOR_LENGTH = 256;
@@ -51,7 +51,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/buckets/{name}' },
     uses: ['engine', 'placement', 'catchUp'],
     handler: async (caller, [name], options) => {
-      const { createBucket } = await import('./change-bucket.js');
+      const { createBucket } = await import('./change-bucket.ts');
       return { value: await createBucket(caller, name, options) };
     },
   }),
@@ -87,7 +87,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     http: { method: 'PUT', path: '/buckets/{name}' },
     uses: ['cluster', 'engine', 'placement'],
     handler: async ({ services }, [name], options) => {
-      const { updateBucket } = await import('./change-bucket.js');
+      const { updateBucket } = await import('./change-bucket.ts');
       return { value: await updateBucket(services, name, options) };
     },
   }),
@@ -105,7 +105,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     http: { method: 'DELETE', path: '/buckets/{name}' },
     uses: ['consensus', 'engine', 'kv', 'placement', 'sessions'],
     handler: async (caller, [name], options) => {
-      const { deleteBucket } = await import('./change-bucket.js');
+      const { deleteBucket } = await import('./change-bucket.ts');
       return { value: await deleteBucket(caller, name, options) };
     },
   }),

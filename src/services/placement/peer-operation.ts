@@ -1,13 +1,13 @@
 /** Operations that a peer runs at a holder for its own purposes. Clients cannot call them. */
 import * as z from 'zod';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { Reply } from '../../contract/operation.js';
-import type { Argument, OptionSet } from '../../contract/parameter-builders.js';
-import type { Options } from '../../contract/shared-options.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { type Caller, type Definition, buildOperation, type Operation } from '../define-operation.js';
-import type { ServiceName } from '../services.js';
-import { getHolderWaitMs } from '../call-waits.js';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { Reply } from '../../contract/operation.ts';
+import type { Argument, OptionSet } from '../../contract/parameter-builders.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { type Caller, type Definition, buildOperation, type Operation } from '../define-operation.ts';
+import type { ServiceName } from '../services.ts';
+import { getHolderWaitMs } from '../call-waits.ts';
 
 /** The fields of a `Definition` that a peer operation sets. The others matter only to clients. */
 type PeerOperationField = 'name' | 'args' | 'options' | 'access' | 'uses' | 'handler';

@@ -1,12 +1,12 @@
-import type { Config } from '../../config/config.js';
-import type { BucketDetails } from '../../contract/schemas/buckets.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Engine } from '../../runtime/engine.js';
-import { BucketNames } from './bucket-names.js';
-import { describeBucket, listHolders } from './describe-bucket.js';
-import { findPlacementWarnings } from './placement-warnings.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { CatchUpState } from '../status/catch-up-state.js';
+import type { Config } from '../../config/config.ts';
+import type { BucketDetails } from '../../contract/schemas/buckets.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { BucketNames } from './bucket-names.ts';
+import { describeBucket, listHolders } from './describe-bucket.ts';
+import { findPlacementWarnings } from './placement-warnings.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { CatchUpState } from '../status/catch-up-state.ts';
 
 /**
  * Maps the user's bucket names to stored names and their holders. The other services know only stored names.

@@ -1,11 +1,11 @@
 /** Finds settings that are valid, but that do not place a bucket as the operator probably intended. */
-import type { Config } from '../../config/config.js';
-import type { BucketDetails, BucketWarning } from '../../contract/schemas/buckets.js';
-import { describeConfigDifference } from '../../model/placement/config-buckets.js';
-import { matchesSelectors } from '../../model/placement/selectors.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { ResolvedBucket } from './bucket-names.js';
-import type { BucketName } from '../../model/base/ids.js';
+import type { Config } from '../../config/config.ts';
+import type { BucketDetails, BucketWarning } from '../../contract/schemas/buckets.ts';
+import { describeConfigDifference } from '../../model/placement/config-buckets.ts';
+import { matchesSelectors } from '../../model/placement/selectors.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { ResolvedBucket } from './bucket-names.ts';
+import type { BucketName } from '../../model/base/ids.ts';
 
 export function* findPlacementWarnings(
   { placement, inspector, peerId }: Engine,

@@ -1,9 +1,9 @@
 /** Enforces a `ReplayCondition`. Only the peer knows where a write runs, because a client's probe may be stale. */
-import { CONDITION_NOT_MET, type ReplayCondition } from '../../contract/client-handshake.js';
-import { getBucket, type Options } from '../../contract/shared-options.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { Operation } from '../define-operation.js';
-import type { PlacementService } from './placement-service.js';
+import { CONDITION_NOT_MET, type ReplayCondition } from '../../contract/client-handshake.ts';
+import { getBucket, type Options } from '../../contract/shared-options.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Operation } from '../define-operation.ts';
+import type { PlacementService } from './placement-service.ts';
 
 /** The options of a call in the router. A client cannot set `staysLocal`, which forbids forwarding. */
 export type RoutingOptions = Options & { readonly staysLocal?: true };

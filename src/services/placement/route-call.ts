@@ -1,17 +1,17 @@
 /** Selects the shards of a call, and combines their replies. An unsharded bucket has one stored name. */
-import { MAX_PAGE_BYTES, DEFAULT_PAGE_ROWS } from '../../contract/limits.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { Reply } from '../../contract/operation.js';
-import type { Options } from '../../contract/shared-options.js';
-import { JsonText } from '../../contract/value-codec.js';
-import { quote } from '../../contract/did-you-mean.js';
-import { compareUtf8 } from '../../model/base/compare-utf8.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { findHashTag, findShard } from '../../model/base/find-shard.js';
-import type { BucketCall, Caller, CallRouter, Operation } from '../caller.js';
-import type { ReplyOf, ValueOf } from '../../contract/operations/operation-map.js';
+import { MAX_PAGE_BYTES, DEFAULT_PAGE_ROWS } from '../../contract/limits.ts';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { Reply } from '../../contract/operation.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import { JsonText } from '../../contract/value-codec.ts';
+import { quote } from '../../contract/did-you-mean.ts';
+import { compareUtf8 } from '../../model/base/compare-utf8.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { findHashTag, findShard } from '../../model/base/find-shard.ts';
+import type { BucketCall, Caller, CallRouter, Operation } from '../caller.ts';
+import type { ReplyOf, ValueOf } from '../../contract/operations/operation-map.ts';
 
 /** The lower bound of each shard's share of a page's size limit. */
 const MIN_SHARD_PAGE_BYTES = 2 ** 14;

@@ -1,10 +1,10 @@
 import * as z from 'zod';
-import { RumeurError } from '../../model/base/errors.js';
-import { KEY, VALUE } from '../../contract/shared-arguments.js';
-import { pickOptions } from '../../contract/shared-options.js';
-import type { Argument } from '../../contract/parameter-builders.js';
-import { defineOperation, type Operation } from '../define-operation.js';
-import { defineStopOperation, getSubscriptions } from '../watch/operations.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { KEY, VALUE } from '../../contract/shared-arguments.ts';
+import { pickOptions } from '../../contract/shared-options.ts';
+import type { Argument } from '../../contract/parameter-builders.ts';
+import { defineOperation, type Operation } from '../define-operation.ts';
+import { defineStopOperation, getSubscriptions } from '../watch/operations.ts';
 
 const TOPIC: Argument<string> = { ...KEY, name: 'topic', example: 'orders.new' };
 

@@ -1,12 +1,12 @@
-import { createMatcher } from '../../contract/wildcard-pattern.js';
-import type { TopicMessage } from '../../contract/types/watch-and-topic-events.js';
-import type { RumeurError } from '../../model/base/errors.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { Delivery } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';
-import type { Backlog } from '../../contract/stream-buffer.js';
-import { SubscriberStalls } from './subscriber-stalls.js';
+import { createMatcher } from '../../contract/wildcard-pattern.ts';
+import type { TopicMessage } from '../../contract/types/watch-and-topic-events.ts';
+import type { RumeurError } from '../../model/base/errors.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import type { Delivery } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine, EngineListener } from '../../runtime/engine.ts';
+import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.ts';
+import type { Backlog } from '../../contract/stream-buffer.ts';
+import { SubscriberStalls } from './subscriber-stalls.ts';
 
 interface TopicListener {
   /** Returns `undefined` if no publisher may wait for this subscriber, as for a JWT, which may be hostile. */

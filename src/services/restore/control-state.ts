@@ -1,8 +1,8 @@
-import { invalidArgument, type RumeurError } from '../../model/base/errors.js';
-import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { PolicyName } from '../../model/policies/policy.js';
-import { getPolicy } from '../../model/policies/get-policy.js';
+import { invalidArgument, type RumeurError } from '../../model/base/errors.ts';
+import { CONNECTORS_BUCKET } from '../../model/base/ids.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { PolicyName } from '../../model/policies/policy.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
 
 /**
  * Whether a bucket holds the state of connectors. An old copy of that state would repeat requests, such as a

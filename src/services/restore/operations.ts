@@ -1,22 +1,22 @@
 /* The operations behind `rumeur restore`. The restore service is loaded on the first call. */
 import * as z from 'zod';
-import { MAX_LIST } from '../../contract/limits.js';
+import { MAX_LIST } from '../../contract/limits.ts';
 import {
   boundedString,
   defineArgument,
   flagOption,
   integerOption,
   textOption,
-} from '../../contract/parameter-builders.js';
-import { getBucket, OPTIONS, pickOptions } from '../../contract/shared-options.js';
-import { isId, MAX_KEY_BYTES, type WriterId } from '../../model/base/ids.js';
-import { MAX_SHARDS } from '../../model/placement/stored-names.js';
-import { MAX_WRITER_IDS } from '../../protocol/limits.js';
-import { type Caller, defineOperation, type Operation } from '../define-operation.js';
-import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
-import { routeCheck, routeEntries, routePrune } from './restore-routes.js';
-import { RESTORE_OUTCOMES, type RestoreEntry, type RestoreResult } from '../../contract/types/restore.js';
-import { startWait } from '../cluster/sync-wait.js';
+} from '../../contract/parameter-builders.ts';
+import { getBucket, OPTIONS, pickOptions } from '../../contract/shared-options.ts';
+import { isId, MAX_KEY_BYTES, type WriterId } from '../../model/base/ids.ts';
+import { MAX_SHARDS } from '../../model/placement/stored-names.ts';
+import { MAX_WRITER_IDS } from '../../protocol/limits.ts';
+import { type Caller, defineOperation, type Operation } from '../define-operation.ts';
+import { checkSelectors } from '../kv/writes/bulk-delete-checks.ts';
+import { routeCheck, routeEntries, routePrune } from './restore-routes.ts';
+import { RESTORE_OUTCOMES, type RestoreEntry, type RestoreResult } from '../../contract/types/restore.ts';
+import { startWait } from '../cluster/sync-wait.ts';
 
 /** Leaves room for the restores that continue a sequence number. */
 const MAX_TOTAL_SEQ = 2 ** 52;

@@ -1,13 +1,13 @@
 /* Decides what a restore does to one key. After the plan is applied, a second plan writes nothing. */
-import type { Cell } from '../../model/cell.js';
-import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.js';
-import type { Policy } from '../../model/policies/policy.js';
-import { STAMP_ZERO } from '../../model/timestamp.js';
-import { filterVisible, type ReadClock } from '../../model/ttl.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { LocalOp, WriteContext } from '../../model/write-op.js';
-import type { RestoreEntry, RestoreOutcome } from '../../contract/types/restore.js';
-import { toRestoreEntries } from './restore-entries.js';
+import type { Cell } from '../../model/cell.ts';
+import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.ts';
+import type { Policy } from '../../model/policies/policy.ts';
+import { STAMP_ZERO } from '../../model/timestamp.ts';
+import { filterVisible, type ReadClock } from '../../model/ttl.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { LocalOp, WriteContext } from '../../model/write-op.ts';
+import type { RestoreEntry, RestoreOutcome } from '../../contract/types/restore.ts';
+import { toRestoreEntries } from './restore-entries.ts';
 
 interface KeyPlan {
   readonly outcome: RestoreOutcome;

@@ -1,13 +1,13 @@
 /* Builds and validates restore entries. The CLI and the peer share this file. */
-import { checkKey } from '../../contract/key-value-validation.js';
-import { STORED_CODEC } from '../../contract/value-codec.js';
-import type { Cell } from '../../model/cell.js';
-import type { Policy } from '../../model/policies/policy.js';
-import { listTotals } from '../../model/policies/counter.js';
-import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.js';
-import { findLastExpiry } from '../../model/ttl.js';
-import type { RestoreLimits, RestoreEntry } from '../../contract/types/restore.js';
-import { invalidArgument } from '../../model/base/errors.js';
+import { checkKey } from '../../contract/key-value-validation.ts';
+import { STORED_CODEC } from '../../contract/value-codec.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { Policy } from '../../model/policies/policy.ts';
+import { listTotals } from '../../model/policies/counter.ts';
+import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.ts';
+import { findLastExpiry } from '../../model/ttl.ts';
+import type { RestoreLimits, RestoreEntry } from '../../contract/types/restore.ts';
+import { invalidArgument } from '../../model/base/errors.ts';
 
 /** Converts the visible writes of a key to what a reader sees: each sibling, or the sum of a counter. */
 export function toRestoreEntries(

@@ -1,17 +1,17 @@
 /** Routes the calls of a restore to the shards of a bucket, and combines their replies. */
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { splitSetMemberKey } from '../../model/policies/set.js';
-import type { CallRouter } from '../define-operation.js';
-import { gather, pickShard, routeByKey } from '../placement/route-call.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { splitSetMemberKey } from '../../model/policies/set.ts';
+import type { CallRouter } from '../define-operation.ts';
+import { gather, pickShard, routeByKey } from '../placement/route-call.ts';
 import {
   type RestoreCheck,
   addOutcomes,
   type RestoreEntry,
   type RestoreReport,
-} from '../../contract/types/restore.js';
-import type { ReplyOf } from '../../contract/operations/operation-map.js';
-import { invalidArgument } from '../../model/base/errors.js';
+} from '../../contract/types/restore.ts';
+import type { ReplyOf } from '../../contract/operations/operation-map.ts';
+import { invalidArgument } from '../../model/base/errors.ts';
 
 /** Asks a holder of every shard, so that a restore starts only if it can reach them all. */
 export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (call) => {

@@ -1,33 +1,33 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Config } from '../../config/config.js';
-import { getBucket } from '../../contract/shared-options.js';
-import { compareUtf8 } from '../../model/base/compare-utf8.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { getCellKey } from '../../model/cell.js';
-import type { LeaderOp } from '../../model/consensus/leader-command-types.js';
-import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
-import type { IndexRange } from '../../model/base/key-range.js';
-import { MAX_RESET_TOTALS } from '../../model/policies/counter.js';
-import type { LocalOp } from '../../model/write-op.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
-import type { KvDependencies } from '../kv/engines/bucket-engine.js';
-import type { KvService } from '../kv/kv-service.js';
-import { writeInParts } from '../kv/writes/write-in-parts.js';
+import type { Config } from '../../config/config.ts';
+import { getBucket } from '../../contract/shared-options.ts';
+import { compareUtf8 } from '../../model/base/compare-utf8.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { getCellKey } from '../../model/cell.ts';
+import type { LeaderOp } from '../../model/consensus/leader-command-types.ts';
+import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.ts';
+import type { IndexRange } from '../../model/base/key-range.ts';
+import { MAX_RESET_TOTALS } from '../../model/policies/counter.ts';
+import type { LocalOp } from '../../model/write-op.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { StoreView } from '../../replica/state/store-interface.ts';
+import type { KvDependencies } from '../kv/engines/bucket-engine.ts';
+import type { KvService } from '../kv/kv-service.ts';
+import { writeInParts } from '../kv/writes/write-in-parts.ts';
 import {
   type RestoreCheck,
   type RestoreResult,
   addOutcome,
   type RestoreEntry,
   type RestoreReport,
-} from '../../contract/types/restore.js';
-import { createControlBucketError, isControlBucket } from './control-state.js';
-import { planKey } from './plan-key.js';
-import { parseKeyEntries } from './restore-entries.js';
-import { checkSync } from '../cluster/check-sync.js';
-import type { SyncWait } from '../cluster/sync-wait.js';
+} from '../../contract/types/restore.ts';
+import { createControlBucketError, isControlBucket } from './control-state.ts';
+import { planKey } from './plan-key.ts';
+import { parseKeyEntries } from './restore-entries.ts';
+import { checkSync } from '../cluster/check-sync.ts';
+import type { SyncWait } from '../cluster/sync-wait.ts';
 
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
 const MAX_SCANNED_KEYS = 256;

@@ -1,14 +1,14 @@
 /** Determines the recent writes on which the result of a call depends. The session adds them as rows. */
-import type { OperationSpec, Reply } from '../../contract/operation.js';
-import type { WriterId } from '../../model/base/ids.js';
-import { add, atMost, type Intervals, upTo } from '../../model/base/intervals.js';
-import { isRecent, limitIntervals, mergeRow, type SessionRow } from '../../model/base/session-token.js';
-import type { Cell } from '../../model/cell.js';
-import type { Cause } from '../../model/entry-metadata.js';
-import { stampMillis } from '../../model/timestamp.js';
-import { type Dot, dotFromText } from '../../model/vector/dot.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { Engine } from '../../runtime/engine.js';
+import type { OperationSpec, Reply } from '../../contract/operation.ts';
+import type { WriterId } from '../../model/base/ids.ts';
+import { add, atMost, type Intervals, upTo } from '../../model/base/intervals.ts';
+import { isRecent, limitIntervals, mergeRow, type SessionRow } from '../../model/base/session-token.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { Cause } from '../../model/entry-metadata.ts';
+import { stampMillis } from '../../model/timestamp.ts';
+import { type Dot, dotFromText } from '../../model/vector/dot.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { Engine } from '../../runtime/engine.ts';
 
 export interface CompletedCall {
   readonly operation: OperationSpec;

@@ -1,16 +1,16 @@
-import type { SessionUpdate } from '../../contract/client-handshake.js';
-import { type OperationSpec, type Reply, usesSession } from '../../contract/operation.js';
+import type { SessionUpdate } from '../../contract/client-handshake.ts';
+import { type OperationSpec, type Reply, usesSession } from '../../contract/operation.ts';
 import {
   formatWithin,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
   type SessionRow,
-} from '../../model/base/session-token.js';
-import { SessionState } from '../../model/base/sessions/session-state.js';
-import type { Dot } from '../../model/vector/dot.js';
-import { type CallerSession, formatRequest, type SessionRequest } from './session-request.js';
-import type { SessionService } from './session-service.js';
-import { MAX_SESSION_WAIT_MS } from '../call-waits.js';
+} from '../../model/base/session-token.ts';
+import { SessionState } from '../../model/base/sessions/session-state.ts';
+import type { Dot } from '../../model/vector/dot.ts';
+import { type CallerSession, formatRequest, type SessionRequest } from './session-request.ts';
+import type { SessionService } from './session-service.ts';
+import { MAX_SESSION_WAIT_MS } from '../call-waits.ts';
 
 /** The cache of requests is cleared after their texts have reached this total length. */
 const MAX_CACHED_REQUEST_LENGTH = 65_536;

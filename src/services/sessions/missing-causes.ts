@@ -1,13 +1,13 @@
-import type { BucketName } from '../../model/base/ids.js';
-import { highest, within } from '../../model/base/intervals.js';
-import { isRecent } from '../../model/base/session-token.js';
-import { mergeCauses } from '../../model/causal-dependencies.js';
-import type { Cause } from '../../model/entry-metadata.js';
-import { stampMillis } from '../../model/timestamp.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import { FrameUpdate } from '../../replica/core/frame-update.js';
-import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../runtime/engine.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import { highest, within } from '../../model/base/intervals.ts';
+import { isRecent } from '../../model/base/session-token.ts';
+import { mergeCauses } from '../../model/causal-dependencies.ts';
+import type { Cause } from '../../model/entry-metadata.ts';
+import { stampMillis } from '../../model/timestamp.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import { FrameUpdate } from '../../replica/core/frame-update.ts';
+import type { ChangeList } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine } from '../../runtime/engine.ts';
 
 /** The limit on the stored entries whose causes are read after a start, for each bucket. */
 const MAX_LOADED_ENTRIES = 20_000;

@@ -1,9 +1,9 @@
 /** The option `session` inside a peer and between peers: a token, with a prefix if it is a plain client's. */
-import type { OperationSpec } from '../../contract/operation.js';
-import { getBucket, type Options } from '../../contract/shared-options.js';
-import { has } from '../../model/base/intervals.js';
-import { parseSession, type Session, type SessionRow } from '../../model/base/session-token.js';
-import type { Dot } from '../../model/vector/dot.js';
+import type { OperationSpec } from '../../contract/operation.ts';
+import { getBucket, type Options } from '../../contract/shared-options.ts';
+import { has } from '../../model/base/intervals.ts';
+import { parseSession, type Session, type SessionRow } from '../../model/base/session-token.ts';
+import type { Dot } from '../../model/vector/dot.ts';
 
 const PLAIN_PREFIX = 'plain:';
 

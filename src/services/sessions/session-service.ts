@@ -1,12 +1,12 @@
 import QuickLRU from 'quick-lru';
-import { waitAtMost } from '../../contract/abort.js';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
-import type { Reply } from '../../contract/operation.js';
-import type { SpecWithTraits } from '../../contract/operations/operation-table.js';
-import { getBucket, type Options } from '../../contract/shared-options.js';
-import type { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { has, highest, within } from '../../model/base/intervals.js';
+import { waitAtMost } from '../../contract/abort.ts';
+import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import type { Reply } from '../../contract/operation.ts';
+import type { SpecWithTraits } from '../../contract/operations/operation-table.ts';
+import { getBucket, type Options } from '../../contract/shared-options.ts';
+import type { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { has, highest, within } from '../../model/base/intervals.ts';
 import {
   addRows,
   createInvalidSessionError,
@@ -21,20 +21,20 @@ import {
   type SessionRow,
   toRowKey,
   toToken,
-} from '../../model/base/session-token.js';
-import { listUnseen } from '../../model/base/sessions/session-state.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { CopyChange } from '../../model/placement/placement-view.js';
-import { stampMillis } from '../../model/timestamp.js';
-import type { Dot } from '../../model/vector/dot.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { findCopyError } from '../kv/reads/find-copy-error.js';
-import type { ReaderProvider } from '../kv/reads/reader-provider.js';
-import type { CatchUpState } from '../status/catch-up-state.js';
-import { CallRows, type CompletedCall, keepLaterTime, listWrittenDots } from './call-rows.js';
-import { MissingCauses } from './missing-causes.js';
+} from '../../model/base/session-token.ts';
+import { listUnseen } from '../../model/base/sessions/session-state.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import type { CopyChange } from '../../model/placement/placement-view.ts';
+import { stampMillis } from '../../model/timestamp.ts';
+import type { Dot } from '../../model/vector/dot.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { ChangeList } from '../../replica/core/inputs-and-effects.ts';
+import type { Engine, EngineListener } from '../../runtime/engine.ts';
+import { findCopyError } from '../kv/reads/find-copy-error.ts';
+import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
+import type { CatchUpState } from '../status/catch-up-state.ts';
+import { CallRows, type CompletedCall, keepLaterTime, listWrittenDots } from './call-rows.ts';
+import { MissingCauses } from './missing-causes.ts';
 import {
   type CallerSession,
   CONNECTION_SESSION,
@@ -43,12 +43,12 @@ import {
   hasWrite,
   parseRequest,
   type SessionRequest,
-} from './session-request.js';
-import { getSessionWaitMs, MAX_SESSION_WAIT_MS, type WaitingCaller } from '../call-waits.js';
-import type { WaitingCalls } from '../waiting-calls.js';
-import { SessionWaiters } from './session-waiters.js';
-import { TokenScope } from './token-scope.js';
-import { WriteCauses } from './write-causes.js';
+} from './session-request.ts';
+import { getSessionWaitMs, MAX_SESSION_WAIT_MS, type WaitingCaller } from '../call-waits.ts';
+import type { WaitingCalls } from '../waiting-calls.ts';
+import { SessionWaiters } from './session-waiters.ts';
+import { TokenScope } from './token-scope.ts';
+import { WriteCauses } from './write-causes.ts';
 
 const MAX_CACHED_TOKENS = 128;
 

@@ -1,9 +1,9 @@
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { FairShare } from '../../model/base/fair-share.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { WaitingCall, WaitingCalls } from '../waiting-calls.js';
+import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { FairShare } from '../../model/base/fair-share.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { WaitingCall, WaitingCalls } from '../waiting-calls.ts';
 
 export const MAX_SESSION_WAITS = 2_048;
 

@@ -1,7 +1,7 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { createInvalidSessionError, hashText, type Session } from '../../model/base/session-token.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { CatchUpState } from '../status/catch-up-state.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { createInvalidSessionError, hashText, type Session } from '../../model/base/session-token.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { CatchUpState } from '../status/catch-up-state.ts';
 
 /** How long a view is reused, in milliseconds. Its cost grows with the number of peers. */
 const REFRESH_MS = 100;

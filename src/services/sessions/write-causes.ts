@@ -1,11 +1,11 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { atMost, highest, pairs } from '../../model/base/intervals.js';
-import { isRecent, type Session } from '../../model/base/session-token.js';
-import { mergeCauses } from '../../model/causal-dependencies.js';
-import type { Cause } from '../../model/entry-metadata.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { Engine } from '../../runtime/engine.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { atMost, highest, pairs } from '../../model/base/intervals.ts';
+import { isRecent, type Session } from '../../model/base/session-token.ts';
+import { mergeCauses } from '../../model/causal-dependencies.ts';
+import type { Cause } from '../../model/entry-metadata.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { Engine } from '../../runtime/engine.ts';
 
 interface RunningWrites {
   calls: number;

@@ -7,12 +7,12 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Config } from '../../config/config.js';
-import type { DnsStatus, NotReady } from '../../contract/schemas/status.js';
-import { describeWait } from '../../contract/wait-errors.js';
-import { RumeurError } from '../../model/base/errors.js';
-import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
+import type { Config } from '../../config/config.ts';
+import type { DnsStatus, NotReady } from '../../contract/schemas/status.ts';
+import { describeWait } from '../../contract/wait-errors.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { Engine, EngineListener } from '../../runtime/engine.ts';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
 export const MAX_UNREACHABLE_WAIT_MS = 10_000;

@@ -1,17 +1,17 @@
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
-import type { Readiness } from '../../contract/types/health.js';
-import type { NotReady } from '../../contract/schemas/status.js';
-import { describeWait } from '../../contract/wait-errors.js';
-import type { Engine } from '../../runtime/engine.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { ConsensusService } from '../consensus/consensus-service.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.ts';
+import type { Readiness } from '../../contract/types/health.ts';
+import type { NotReady } from '../../contract/schemas/status.ts';
+import { describeWait } from '../../contract/wait-errors.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { ConsensusService } from '../consensus/consensus-service.ts';
 import {
   CATCHING_UP_TEXT,
   type CatchUpState,
   describeVersionRefusal,
   MAX_UNREACHABLE_WAIT_MS,
-} from './catch-up-state.js';
-import { START_OVER_HINT } from '../../model/base/absent-peer-hints.js';
+} from './catch-up-state.ts';
+import { START_OVER_HINT } from '../../model/base/absent-peer-hints.ts';
 
 /**
  * The time that a peer has to recover from an internal error, in milliseconds. After that, its liveness check

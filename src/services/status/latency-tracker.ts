@@ -1,8 +1,8 @@
-import { type Stamp, stampMillis } from '../../model/timestamp.js';
-import type { LatencyStats, Percentiles } from '../../contract/schemas/status.js';
-import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
-import { ERROR_STATUSES } from '../../model/base/error-table.js';
-import { MINUTE_MS } from '../../model/base/time-units.js';
+import { type Stamp, stampMillis } from '../../model/timestamp.ts';
+import type { LatencyStats, Percentiles } from '../../contract/schemas/status.ts';
+import { type ErrorCode, toRumeurError } from '../../model/base/errors.ts';
+import { ERROR_STATUSES } from '../../model/base/error-table.ts';
+import { MINUTE_MS } from '../../model/base/time-units.ts';
 
 const MIN_SERVER_ERROR_STATUS = 500;
 

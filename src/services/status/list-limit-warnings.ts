@@ -1,6 +1,6 @@
-import type { LimitWarning } from '../../contract/schemas/shared-reply-fields.js';
-import { CAPACITIES, isCapacity, WARNING_USAGE } from '../../model/base/table-definitions.js';
-import type { TableUsage } from '../../model/base/table-registry.js';
+import type { LimitWarning } from '../../contract/schemas/shared-reply-fields.ts';
+import { CAPACITIES, isCapacity, WARNING_USAGE } from '../../model/base/table-definitions.ts';
+import type { TableUsage } from '../../model/base/table-registry.ts';
 
 /** Returns a warning for each capacity that is close to its limit. */
 export function listLimitWarnings(tables: readonly TableUsage[]): LimitWarning[] {

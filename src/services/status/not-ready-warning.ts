@@ -1,8 +1,8 @@
-import type { NotReady } from '../../contract/schemas/status.js';
-import { NOT_READY_HINT } from '../../contract/wait-errors.js';
-import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
-import type { EngineListener } from '../../runtime/engine.js';
-import { MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.js';
+import type { NotReady } from '../../contract/schemas/status.ts';
+import { NOT_READY_HINT } from '../../contract/wait-errors.ts';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
+import type { EngineListener } from '../../runtime/engine.ts';
+import { MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.ts';
 
 /** A peer that becomes ready at the end of its bounded wait needs no warning. */
 const MARGIN_MS = 100;

@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
-import { RumeurError } from '../../model/base/errors.js';
-import { CONNECTORS_BUCKET, DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { ALL_KEYS } from '../../model/security/grant.js';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
-import type { ConnectorStatus } from '../../contract/schemas/connectors.js';
-import type { Status } from '../../contract/schemas/status.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import type { AuthContext } from '../define-operation.js';
-import { defineOperation, type Operation } from '../define-operation.js';
-import type { Services } from '../services.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { CONNECTORS_BUCKET, DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import { ALL_KEYS } from '../../model/security/grant.ts';
+import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import type { ConnectorStatus } from '../../contract/schemas/connectors.ts';
+import type { Status } from '../../contract/schemas/status.ts';
+import { getBucket, pickOptions } from '../../contract/shared-options.ts';
+import type { AuthContext } from '../define-operation.ts';
+import { defineOperation, type Operation } from '../define-operation.ts';
+import type { Services } from '../services.ts';
 
 const MAX_LISTED_KEYS = 1000;
 const LIST_KEYS_TIMEOUT_MS = 250;

@@ -1,11 +1,11 @@
-import type { PeerReport } from '../../contract/types/peer-report.js';
+import type { PeerReport } from '../../contract/types/peer-report.ts';
 import {
   buildPeerReport,
   type Permissions,
   type Reach,
   summarizeReach,
-} from '../../reporting/snapshot/build-peer-report.js';
-import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.js';
+} from '../../reporting/snapshot/build-peer-report.ts';
+import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.ts';
 
 /** How long probes without a list of peers reuse one `Reach`. Its cost grows with the number of peers. */
 const REACH_TTL_MS = 100;

@@ -1,8 +1,8 @@
-import type { Config } from '../../config/config.js';
-import type { BucketHolder, NamedBucketWarning, PlacementSummary } from '../../contract/schemas/buckets.js';
-import type { Status } from '../../contract/schemas/status.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { PlacementService } from '../placement/placement-service.js';
+import type { Config } from '../../config/config.ts';
+import type { BucketHolder, NamedBucketWarning, PlacementSummary } from '../../contract/schemas/buckets.ts';
+import type { Status } from '../../contract/schemas/status.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { PlacementService } from '../placement/placement-service.ts';
 
 /**
  * Condenses the buckets that are not plain into the fields of a status. It omits the warnings of a bucket that

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { NotReady, Status } from '../../contract/schemas/status.js';
-import type { Readiness } from '../../contract/types/health.js';
-import { createWaitError } from '../../contract/wait-errors.js';
-import { buildStatus } from '../../reporting/snapshot/build-status.js';
-import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.js';
-import { HealthChecker, type HealthDependencies } from './health-checker.js';
-import { PeerReporter } from './peer-reporter.js';
-import { type SnapshotSources, takeSnapshot } from './take-snapshot.js';
+import type { NotReady, Status } from '../../contract/schemas/status.ts';
+import type { Readiness } from '../../contract/types/health.ts';
+import { createWaitError } from '../../contract/wait-errors.ts';
+import { buildStatus } from '../../reporting/snapshot/build-status.ts';
+import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.ts';
+import { HealthChecker, type HealthDependencies } from './health-checker.ts';
+import { PeerReporter } from './peer-reporter.ts';
+import { type SnapshotSources, takeSnapshot } from './take-snapshot.ts';
 
 const POLL_INTERVAL_MS = 20;
 

@@ -1,31 +1,31 @@
 /** The one place that reads the engine and the services for a report. See `StatusSnapshot`. */
 import process from 'node:process';
-import type { Config } from '../../config/config.js';
-import { allowsUnauthenticated } from '../../config/security-mode.js';
-import { MAX_LISTED_PEERS } from '../../contract/limits.js';
-import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
-import type { PeerInfo, Status } from '../../contract/schemas/status.js';
-import { VERSION } from '../../model/base/package-version.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { Leadership } from '../../model/consensus/leadership.js';
-import { parseStoredName } from '../../model/placement/stored-names.js';
-import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
-import type { AdvertisedAddress } from '../../net/advertised-address.js';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../protocol/limits.js';
-import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
-import type { LocalCopy, StatusSnapshot } from '../../reporting/snapshot/status-snapshot.js';
-import type { Engine } from '../../runtime/engine.js';
-import type { Keyring } from '../../security/keyring.js';
-import type { ThrottledCallers } from '../auth/throttled-callers.js';
-import type { ConsensusService } from '../consensus/consensus-service.js';
-import type { EventLoopMonitor } from '../diagnostics/event-loop-monitor.js';
-import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
-import type { ReaderProvider } from '../kv/reads/reader-provider.js';
-import type { PlacementService } from '../placement/placement-service.js';
-import type { HealthChecker } from './health-checker.js';
-import type { LatencyTracker } from './latency-tracker.js';
-import { listLimitWarnings } from './list-limit-warnings.js';
-import { reportPlacement } from './placement-report.js';
+import type { Config } from '../../config/config.ts';
+import { allowsUnauthenticated } from '../../config/security-mode.ts';
+import { MAX_LISTED_PEERS } from '../../contract/limits.ts';
+import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.ts';
+import type { PeerInfo, Status } from '../../contract/schemas/status.ts';
+import { VERSION } from '../../model/base/package-version.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import type { Leadership } from '../../model/consensus/leadership.ts';
+import { parseStoredName } from '../../model/placement/stored-names.ts';
+import type { PendingTransaction } from '../../model/transactions/transaction-types.ts';
+import type { AdvertisedAddress } from '../../net/advertised-address.ts';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../protocol/limits.ts';
+import { hasUncoveredDeletes } from '../../replica/core/bucket-state.ts';
+import type { LocalCopy, StatusSnapshot } from '../../reporting/snapshot/status-snapshot.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import type { Keyring } from '../../security/keyring.ts';
+import type { ThrottledCallers } from '../auth/throttled-callers.ts';
+import type { ConsensusService } from '../consensus/consensus-service.ts';
+import type { EventLoopMonitor } from '../diagnostics/event-loop-monitor.ts';
+import type { EphemeralService } from '../ephemeral/ephemeral-service.ts';
+import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
+import type { PlacementService } from '../placement/placement-service.ts';
+import type { HealthChecker } from './health-checker.ts';
+import type { LatencyTracker } from './latency-tracker.ts';
+import { listLimitWarnings } from './list-limit-warnings.ts';
+import { reportPlacement } from './placement-report.ts';
 
 /** The parts of a peer that have state to report. */
 export interface SnapshotSources {

@@ -1,17 +1,17 @@
 /** Drives the coordinator of a transaction. See docs/internals/transactions.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { OpResultRow } from '../../model/consensus/op-result-row.js';
+import type { OpResultRow } from '../../model/consensus/op-result-row.ts';
 import { nanoid } from 'nanoid';
-import type { Reply } from '../../contract/operation.js';
-import { resolveExpiry } from '../../contract/shared-arguments.js';
-import { getBucket, type Options } from '../../contract/shared-options.js';
-import type { TransactionResult } from '../../contract/types/transactions.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
-import { getMaxTransferMs } from '../../model/base/supported-links.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import { coordinate } from '../../model/transactions/coordinator.js';
+import type { Reply } from '../../contract/operation.ts';
+import { resolveExpiry } from '../../contract/shared-arguments.ts';
+import { getBucket, type Options } from '../../contract/shared-options.ts';
+import type { TransactionResult } from '../../contract/types/transactions.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { NEW_SESSION_TOKEN } from '../../model/base/session-token.ts';
+import { getMaxTransferMs } from '../../model/base/supported-links.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import { coordinate } from '../../model/transactions/coordinator.ts';
 import {
   type InBucket,
   MAX_PREPARE_PAUSE_MS,
@@ -21,13 +21,13 @@ import {
   type TransactionPlan,
   type TransactionStep,
   type VersionCheck,
-} from '../../model/transactions/transaction-types.js';
-import { estimateOpSize } from '../../model/write-op.js';
-import type { Caller } from '../define-operation.js';
-import { LIST_KEYS } from '../kv/operations.js';
-import type { ParsedItem } from './items.js';
-import { sendStep, type StepService, withoutConnection } from './send-step.js';
-import type { ReplyOf } from '../../contract/operations/operation-map.js';
+} from '../../model/transactions/transaction-types.ts';
+import { estimateOpSize } from '../../model/write-op.ts';
+import type { Caller } from '../define-operation.ts';
+import { LIST_KEYS } from '../kv/operations.ts';
+import type { ParsedItem } from './items.ts';
+import { sendStep, type StepService, withoutConnection } from './send-step.ts';
+import type { ReplyOf } from '../../contract/operations/operation-map.ts';
 
 /** The interval between the attempts of a commit. */
 const RETRY_MS = 25;

@@ -1,8 +1,8 @@
 /** The argument of `txn`. It is one flat list, so that the transports treat it like a batch. */
 import * as z from 'zod';
-import { quote } from '../../contract/did-you-mean.js';
-import { checkItem, parseList } from '../../contract/key-value-validation.js';
-import { MAX_LIST } from '../../contract/limits.js';
+import { quote } from '../../contract/did-you-mean.ts';
+import { checkItem, parseList } from '../../contract/key-value-validation.ts';
+import { MAX_LIST } from '../../contract/limits.ts';
 import {
   type Argument,
   checkOption,
@@ -11,12 +11,12 @@ import {
   type InferOptions,
   type ParseContext,
   textOption,
-} from '../../contract/parameter-builders.js';
-import { isDot, KEY, parseWriteOptions, VALUE } from '../../contract/shared-arguments.js';
-import { pickOptions } from '../../contract/shared-options.js';
-import type { RawOption } from '../../contract/value-codec.js';
-import type { TransactionOp, VersionCheck } from '../../model/transactions/transaction-types.js';
-import { invalidArgument } from '../../model/base/errors.js';
+} from '../../contract/parameter-builders.ts';
+import { isDot, KEY, parseWriteOptions, VALUE } from '../../contract/shared-arguments.ts';
+import { pickOptions } from '../../contract/shared-options.ts';
+import type { RawOption } from '../../contract/value-codec.ts';
+import type { TransactionOp, VersionCheck } from '../../model/transactions/transaction-types.ts';
+import { invalidArgument } from '../../model/base/errors.ts';
 
 /** A validated check or write. `bucket` is the user's name. */
 export type ParsedItem = (VersionCheck | TransactionOp) & { readonly bucket: string | undefined };

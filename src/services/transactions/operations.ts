@@ -1,13 +1,13 @@
 /** The entry points of transactions. */
 import * as z from 'zod';
-import { pickOptions } from '../../contract/shared-options.js';
-import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
-import { toRumeurError } from '../../model/base/errors.js';
-import { type Caller, defineOperation, type Operation } from '../define-operation.js';
-import { commitTransaction } from './commit-transaction.js';
-import { ITEMS } from './items.js';
-import type { StepService } from './send-step.js';
-import { TransactionRecovery } from './transaction-recovery.js';
+import { pickOptions } from '../../contract/shared-options.ts';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
+import { toRumeurError } from '../../model/base/errors.ts';
+import { type Caller, defineOperation, type Operation } from '../define-operation.ts';
+import { commitTransaction } from './commit-transaction.ts';
+import { ITEMS } from './items.ts';
+import type { StepService } from './send-step.ts';
+import { TransactionRecovery } from './transaction-recovery.ts';
 
 export const TRANSACTION_OPERATIONS: readonly Operation[] = [
   defineOperation({

@@ -2,12 +2,12 @@
  * Prepares a leader bucket for its deletion (rule "seal before delete" in docs/internals/transactions.md).
  * The steps go to the bucket's leader, so the result is the same at every peer.
  */
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { toUserName } from '../../model/placement/stored-names.js';
-import type { Caller } from '../define-operation.js';
-import { sendStep, type StepService } from './send-step.js';
-import { pollUntil } from '../../contract/poll-until.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
+import type { Caller } from '../define-operation.ts';
+import { sendStep, type StepService } from './send-step.ts';
+import { pollUntil } from '../../contract/poll-until.ts';
 
 /** How long each of the two phases waits. That is enough for an election, or for recovery. */
 const MAX_WAIT_MS = 5_000;

@@ -1,15 +1,15 @@
 /** Sends the steps of the coordinator and of recovery to their buckets. */
-import type { Reply } from '../../contract/operation.js';
-import type { Options } from '../../contract/shared-options.js';
-import { toRumeurError } from '../../model/base/errors.js';
-import type { CommandResult } from '../../model/consensus/leader-command-types.js';
-import { parseStoredName } from '../../model/placement/stored-names.js';
-import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
-import { createResponseSchema } from '../../protocol/forwarded-command-codec.js';
-import type { Caller, RoutedCall } from '../define-operation.js';
-import type { ServiceName } from '../services.js';
-import { proposeStep, TRANSACTION_STEP } from './step-operation.js';
-import { getHolderWaitMs } from '../call-waits.js';
+import type { Reply } from '../../contract/operation.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import { toRumeurError } from '../../model/base/errors.ts';
+import type { CommandResult } from '../../model/consensus/leader-command-types.ts';
+import { parseStoredName } from '../../model/placement/stored-names.ts';
+import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.ts';
+import { createResponseSchema } from '../../protocol/forwarded-command-codec.ts';
+import type { Caller, RoutedCall } from '../define-operation.ts';
+import type { ServiceName } from '../services.ts';
+import { proposeStep, TRANSACTION_STEP } from './step-operation.ts';
+import { getHolderWaitMs } from '../call-waits.ts';
 
 const RESPONSE = createResponseSchema();
 

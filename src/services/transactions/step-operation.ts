@@ -1,11 +1,11 @@
-import type { Reply } from '../../contract/operation.js';
-import { defineArgument } from '../../contract/parameter-builders.js';
-import { type Options, pickOptions } from '../../contract/shared-options.js';
-import type { CommandResult, LeaderCommand } from '../../model/consensus/leader-command-types.js';
-import { createTransactionCommandSchema } from '../../protocol/forwarded-command-codec.js';
-import type { Caller } from '../define-operation.js';
-import { definePeerOperation } from '../placement/peer-operation.js';
-import { getLeaderWaitMs } from '../call-waits.js';
+import type { Reply } from '../../contract/operation.ts';
+import { defineArgument } from '../../contract/parameter-builders.ts';
+import { type Options, pickOptions } from '../../contract/shared-options.ts';
+import type { CommandResult, LeaderCommand } from '../../model/consensus/leader-command-types.ts';
+import { createTransactionCommandSchema } from '../../protocol/forwarded-command-codec.ts';
+import type { Caller } from '../define-operation.ts';
+import { definePeerOperation } from '../placement/peer-operation.ts';
+import { getLeaderWaitMs } from '../call-waits.ts';
 
 const STEP_ARGUMENT = defineArgument({
   name: 'command',

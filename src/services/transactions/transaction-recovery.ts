@@ -1,16 +1,16 @@
 /** Drives the recovery of overdue transactions. See docs/internals/transactions.md. */
-import { LogThrottle } from '../../model/base/log-throttle.js';
-import { RumeurError } from '../../model/base/errors.js';
-import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
-import { recover } from '../../model/transactions/recovery.js';
+import { LogThrottle } from '../../model/base/log-throttle.ts';
+import { RumeurError } from '../../model/base/errors.ts';
+import { parseStoredName, toUserName } from '../../model/placement/stored-names.ts';
+import { recover } from '../../model/transactions/recovery.ts';
 import type {
   PendingTransaction,
   StepReply,
   TransactionStep,
-} from '../../model/transactions/transaction-types.js';
-import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
-import type { Caller } from '../define-operation.js';
-import { sendStep, type StepService } from './send-step.js';
+} from '../../model/transactions/transaction-types.ts';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
+import type { Caller } from '../define-operation.ts';
+import { sendStep, type StepService } from './send-step.ts';
 
 export class TransactionRecovery {
   readonly #caller: Caller<StepService>;

@@ -1,9 +1,9 @@
-import { toSetMemberKey } from '../../model/policies/set.js';
-import type { Removal } from '../../model/removal.js';
-import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
-import { measureChange } from './row-change.js';
-import type { Watcher } from './watchers.js';
-import type { ReaderKind } from './cursor-codec.js';
+import { toSetMemberKey } from '../../model/policies/set.ts';
+import type { Removal } from '../../model/removal.ts';
+import type { RowChange } from '../../contract/types/watch-and-topic-events.ts';
+import { measureChange } from './row-change.ts';
+import type { Watcher } from './watchers.ts';
+import type { ReaderKind } from './cursor-codec.ts';
 
 /** The maximum number of removals buffered per reader. The reader finds further ones by a scan. */
 const MAX_BUFFERED_REMOVALS = 20_000;

@@ -1,11 +1,11 @@
-import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
-import { textOption } from '../../contract/parameter-builders.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.js';
-import { pickShards } from '../placement/route-call.js';
-import type { Services } from '../services.js';
-import { splitCursor } from './sharded-feed.js';
+import { getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
+import { textOption } from '../../contract/parameter-builders.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.ts';
+import { pickShards } from '../placement/route-call.ts';
+import type { Services } from '../services.ts';
+import { splitCursor } from './sharded-feed.ts';
 
 /** The options with which a read names a position in a feed. */
 export const SINCE_OPTIONS = {

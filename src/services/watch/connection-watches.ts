@@ -1,20 +1,20 @@
 import { nanoid } from 'nanoid';
-import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import {
   type RowChange,
   type FeedBatch,
   toFeedItems,
   type TopicMessage,
-} from '../../contract/types/watch-and-topic-events.js';
-import type { StreamItem } from '../../contract/invoker.js';
-import { formatStoredChange } from '../../contract/value-codec.js';
-import { type Backlog, createOverflowError } from '../../contract/stream-buffer.js';
-import type { Caller } from '../define-operation.js';
-import { openFeed, type StreamService } from './routed-streams.js';
-import { RoutedWatch } from './routed-watch.js';
-import { splitItems } from './split-items.js';
-import { unlessAborted } from '../../contract/abort.js';
-import type { Options } from '../../contract/shared-options.js';
+} from '../../contract/types/watch-and-topic-events.ts';
+import type { StreamItem } from '../../contract/invoker.ts';
+import { formatStoredChange } from '../../contract/value-codec.ts';
+import { type Backlog, createOverflowError } from '../../contract/stream-buffer.ts';
+import type { Caller } from '../define-operation.ts';
+import { openFeed, type StreamService } from './routed-streams.ts';
+import { RoutedWatch } from './routed-watch.ts';
+import { splitItems } from './split-items.ts';
+import { unlessAborted } from '../../contract/abort.ts';
+import type { Options } from '../../contract/shared-options.ts';
 
 /**
  * Above this backlog, the feed of a cache or a view reads only as fast as the link sends. It can then notice that

@@ -1,11 +1,11 @@
 import { crc32 } from 'node:zlib';
-import { PARTIAL_MARK } from '../../contract/types/watch-and-topic-events.js';
-import { invalidArgument, RumeurError } from '../../model/base/errors.js';
-import { type Dot, dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
-import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { decodeVector, encodeVector, readTableName, type WriterTable } from './vector-codec.js';
-import { toUserName } from '../../model/placement/stored-names.js';
+import { PARTIAL_MARK } from '../../contract/types/watch-and-topic-events.ts';
+import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { type Dot, dotFromText, dotToText, isDotText } from '../../model/vector/dot.ts';
+import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { decodeVector, encodeVector, readTableName, type WriterTable } from './vector-codec.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
 
 /**
  * The position of a feed reader. Like the replication state of a peer, it consists of a version vector and a

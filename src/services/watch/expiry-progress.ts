@@ -3,16 +3,16 @@
  * record it. Every cursor therefore also holds a time, and the feed scans the stored values that have expired
  * since. The bucket's removal history lists the values that are no longer stored.
  */
-import type { WriterId } from '../../model/base/ids.js';
-import type { Entry } from '../../model/entry.js';
-import { type Removal, toRemoval } from '../../model/removal.js';
-import { getExpiry, type ReadClock } from '../../model/ttl.js';
-import type { Dot } from '../../model/vector/dot.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
-import type { ExpiryTimes } from '../kv/ttl-tracker.js';
-import type { ExpiryPosition } from './cursor-codec.js';
-import type { BufferedChanges } from './change-buffer.js';
+import type { WriterId } from '../../model/base/ids.ts';
+import type { Entry } from '../../model/entry.ts';
+import { type Removal, toRemoval } from '../../model/removal.ts';
+import { getExpiry, type ReadClock } from '../../model/ttl.ts';
+import type { Dot } from '../../model/vector/dot.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { StoreView } from '../../replica/state/store-interface.ts';
+import type { ExpiryTimes } from '../kv/ttl-tracker.ts';
+import type { ExpiryPosition } from './cursor-codec.ts';
+import type { BufferedChanges } from './change-buffer.ts';
 
 const MAX_SCANNED_PER_PAGE = 1000;
 /** While nothing expires, the time in a cursor advances in steps, so that an idle cursor rarely changes. */

@@ -1,9 +1,9 @@
-import { raiseFloor, splitFloor } from '../../contract/cursor-floor.js';
-import { compareWrites, type Entry } from '../../model/entry.js';
-import { atLeast, atMost, highest } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
+import { raiseFloor, splitFloor } from '../../contract/cursor-floor.ts';
+import { compareWrites, type Entry } from '../../model/entry.ts';
+import { atLeast, atMost, highest } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { StoreView } from '../../replica/state/store-interface.ts';
 import {
   MAX_SCANS,
   type FeedCursor,
@@ -13,10 +13,10 @@ import {
   type ScanProgress,
   type FeedScope,
   type TablesByVector,
-} from './cursor-codec.js';
-import { ExpiryProgress } from './expiry-progress.js';
-import { OpenBatches } from './open-batches.js';
-import type { WriterTables } from './writer-tables.js';
+} from './cursor-codec.ts';
+import { ExpiryProgress } from './expiry-progress.ts';
+import { OpenBatches } from './open-batches.ts';
+import type { WriterTables } from './writer-tables.ts';
 
 /**
  * If a bucket has at most this many writers, a cursor lists exactly which writes its reader has received.

@@ -1,24 +1,24 @@
-import { has, highest } from '../../model/base/intervals.js';
-import type { Cell } from '../../model/cell.js';
-import { dotFromText, isSameDot } from '../../model/vector/dot.js';
-import { compareWrites, type Entry } from '../../model/entry.js';
-import type { Removal } from '../../model/removal.js';
-import { getExpiry } from '../../model/ttl.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import { buildClaims } from '../../replica/anti-entropy/delta-source.js';
-import { MissingEntries } from '../../replica/anti-entropy/missing-entries.js';
-import { BatchCutter } from '../../protocol/atomic-batch-size.js';
-import { isDelete, measureChange, readRowChange, toRemovalRow, toRowChange } from './row-change.js';
-import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
-import type { BufferedChanges } from './change-buffer.js';
-import { createCursorExpiredError, type FeedScope, type ReaderKind } from './cursor-codec.js';
-import type { ExpiryState } from './expiry-progress.js';
-import { FeedProgress, type FeedStart, type WritePosition } from './feed-progress.js';
-import type { BatchArrivals } from './open-batches.js';
-import { type ListingUsage, PrefixListing } from './prefix-listing.js';
-import { VisibilityChanges, type VisibilitySource } from './visibility-changes.js';
-import type { WriterTables } from './writer-tables.js';
+import { has, highest } from '../../model/base/intervals.ts';
+import type { Cell } from '../../model/cell.ts';
+import { dotFromText, isSameDot } from '../../model/vector/dot.ts';
+import { compareWrites, type Entry } from '../../model/entry.ts';
+import type { Removal } from '../../model/removal.ts';
+import { getExpiry } from '../../model/ttl.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import { buildClaims } from '../../replica/anti-entropy/delta-source.ts';
+import { MissingEntries } from '../../replica/anti-entropy/missing-entries.ts';
+import { BatchCutter } from '../../protocol/atomic-batch-size.ts';
+import { isDelete, measureChange, readRowChange, toRemovalRow, toRowChange } from './row-change.ts';
+import type { RowChange } from '../../contract/types/watch-and-topic-events.ts';
+import type { BufferedChanges } from './change-buffer.ts';
+import { createCursorExpiredError, type FeedScope, type ReaderKind } from './cursor-codec.ts';
+import type { ExpiryState } from './expiry-progress.ts';
+import { FeedProgress, type FeedStart, type WritePosition } from './feed-progress.ts';
+import type { BatchArrivals } from './open-batches.ts';
+import { type ListingUsage, PrefixListing } from './prefix-listing.ts';
+import { VisibilityChanges, type VisibilitySource } from './visibility-changes.ts';
+import type { WriterTables } from './writer-tables.ts';
 
 /**
  * The limits of one page: the number of writes scanned, and the number of characters returned. A page is read

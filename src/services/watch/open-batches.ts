@@ -3,16 +3,16 @@
  * and reports the current state of their keys. That state can include a value of a much older batch: as a
  * renewal, a sibling or a part of a total. The batch is then open until the scan has passed it.
  */
-import { highest } from '../../model/base/intervals.js';
-import type { Cell } from '../../model/cell.js';
-import type { Entry } from '../../model/entry.js';
-import { getVersion, type Version } from '../../model/renewals-and-invalidations.js';
-import { STAMP_ZERO, type Stamp } from '../../model/timestamp.js';
-import { isSameDot } from '../../model/vector/dot.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import { REPORT_DELAY_MS } from '../kv/reads/partial-batches.js';
-import type { OpenBatchPosition } from './cursor-codec.js';
+import { highest } from '../../model/base/intervals.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { Entry } from '../../model/entry.ts';
+import { getVersion, type Version } from '../../model/renewals-and-invalidations.ts';
+import { STAMP_ZERO, type Stamp } from '../../model/timestamp.ts';
+import { isSameDot } from '../../model/vector/dot.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import { REPORT_DELAY_MS } from '../kv/reads/partial-batches.ts';
+import type { OpenBatchPosition } from './cursor-codec.ts';
 
 /** What this peer knows about batches that have not arrived. */
 export interface BatchArrivals {

@@ -1,15 +1,15 @@
 import * as z from 'zod';
-import { RumeurError } from '../../model/base/errors.js';
-import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
-import { MAX_TTL_MS } from '../../contract/limits.js';
-import { boundedString, defineArgument, integerOption } from '../../contract/parameter-builders.js';
-import { quote } from '../../contract/did-you-mean.js';
-import { checkKeyPart } from '../../contract/key-value-validation.js';
-import { type Caller, defineOperation, type Operation, type Subscriptions } from '../define-operation.js';
-import { findStart, resolveStreamBucket, routeRetain } from './routed-streams.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { ReplyOf } from '../../contract/operations/operation-map.js';
-import type { Policy } from '../../model/policies/policy.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
+import { MAX_TTL_MS } from '../../contract/limits.ts';
+import { boundedString, defineArgument, integerOption } from '../../contract/parameter-builders.ts';
+import { quote } from '../../contract/did-you-mean.ts';
+import { checkKeyPart } from '../../contract/key-value-validation.ts';
+import { type Caller, defineOperation, type Operation, type Subscriptions } from '../define-operation.ts';
+import { findStart, resolveStreamBucket, routeRetain } from './routed-streams.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { ReplyOf } from '../../contract/operations/operation-map.ts';
+import type { Policy } from '../../model/policies/policy.ts';
 
 const WATCH_ID = defineArgument({
   name: 'id',

@@ -1,12 +1,12 @@
 import TinyQueue from 'tinyqueue';
-import { findByDot, getCellKey } from '../../model/cell.js';
-import { compareWrites, type Entry } from '../../model/entry.js';
-import type { IndexRange } from '../../model/base/key-range.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { MissingEntries } from '../../replica/anti-entropy/missing-entries.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
-import { processHeap } from '../../runtime/js-heap.js';
+import { findByDot, getCellKey } from '../../model/cell.ts';
+import { compareWrites, type Entry } from '../../model/entry.ts';
+import type { IndexRange } from '../../model/base/key-range.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
+import { MissingEntries } from '../../replica/anti-entropy/missing-entries.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { StoreView } from '../../replica/state/store-interface.ts';
+import { processHeap } from '../../runtime/js-heap.ts';
 
 /** The heap that a listed write takes. It shares its key with the index. */
 const LISTED_WRITE_BYTES = 100;

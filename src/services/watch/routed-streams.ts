@@ -4,20 +4,20 @@
  * so the router can repeat it at another holder, and a slow reader causes no buffering.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { whenAborted } from '../../contract/abort.js';
-import type { Reply } from '../../contract/operation.js';
-import { isOutage, resumeStream } from '../../contract/resume-stream.js';
-import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
-import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { CallRouter, Caller } from '../define-operation.js';
-import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
-import { joinCursors, mergeFeeds, splitCursor } from './sharded-feed.js';
-import { pickShards } from '../placement/route-call.js';
-import type { ReplyOf } from '../../contract/operations/operation-map.js';
-import { buildInterruption } from './stream-changes.js';
+import { whenAborted } from '../../contract/abort.ts';
+import type { Reply } from '../../contract/operation.ts';
+import { isOutage, resumeStream } from '../../contract/resume-stream.ts';
+import { getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
+import type { FeedBatch } from '../../contract/types/watch-and-topic-events.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { CallRouter, Caller } from '../define-operation.ts';
+import { callHolder, definePeerOperation } from '../placement/peer-operation.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.ts';
+import { joinCursors, mergeFeeds, splitCursor } from './sharded-feed.ts';
+import { pickShards } from '../placement/route-call.ts';
+import type { ReplyOf } from '../../contract/operations/operation-map.ts';
+import { buildInterruption } from './stream-changes.ts';
 
 /** A stream that has started waits `maxMs` for a holder, which is enough for a restart. */
 export const HOLDER_WAIT = { maxMs: 60_000 };

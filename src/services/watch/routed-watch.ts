@@ -5,14 +5,14 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { isRestart } from '../../model/outage-error.js';
-import type { Caller } from '../define-operation.js';
-import { isUnavailable, openFeed, pullFeed, type StreamScope, type StreamService } from './routed-streams.js';
-import { toStoreKey } from './change-buffer.js';
-import { WrittenChanges } from './written-changes.js';
+import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { isRestart } from '../../model/outage-error.ts';
+import type { Caller } from '../define-operation.ts';
+import { isUnavailable, openFeed, pullFeed, type StreamScope, type StreamService } from './routed-streams.ts';
+import { toStoreKey } from './change-buffer.ts';
+import { WrittenChanges } from './written-changes.ts';
 
 /** Building a cursor for every change would cost more than sending the change. */
 const CHANGES_PER_CURSOR = 1000;

@@ -1,18 +1,18 @@
-import { sealEntry } from '../../model/entry.js';
-import type { Removal } from '../../model/removal.js';
-import { type Cell, hasPermanent } from '../../model/cell.js';
-import { EPHEMERAL_EXPIRY, getOwner } from '../../model/ephemeral-keys.js';
-import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import { isSameDot } from '../../model/vector/dot.js';
-import type { ReadClock } from '../../model/ttl.js';
-import { splitSetMemberKey } from '../../model/policies/set.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
-import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
-import { addMetadata, setWrittenAt, formatWriteId, measureTags, readVisibleValue } from '../kv/reads/rows.js';
-import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
-import type { Policy } from '../../model/policies/policy.js';
-import { toUserName } from '../../model/placement/stored-names.js';
+import { sealEntry } from '../../model/entry.ts';
+import type { Removal } from '../../model/removal.ts';
+import { type Cell, hasPermanent } from '../../model/cell.ts';
+import { EPHEMERAL_EXPIRY, getOwner } from '../../model/ephemeral-keys.ts';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
+import { isSameDot } from '../../model/vector/dot.ts';
+import type { ReadClock } from '../../model/ttl.ts';
+import { splitSetMemberKey } from '../../model/policies/set.ts';
+import type { BucketState } from '../../replica/core/bucket-state.ts';
+import type { StoreView } from '../../replica/state/store-interface.ts';
+import type { CellUpdate } from '../../replica/core/inputs-and-effects.ts';
+import { addMetadata, setWrittenAt, formatWriteId, measureTags, readVisibleValue } from '../kv/reads/rows.ts';
+import type { RowChange } from '../../contract/types/watch-and-topic-events.ts';
+import type { Policy } from '../../model/policies/policy.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
 
 /** The approximate size of a change without its key, value and tags. */
 const CHANGE_CHARACTERS = 100;

@@ -5,16 +5,16 @@
  */
 import { Buffer } from 'node:buffer';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
-import { raiseFloor, splitFloor } from '../../contract/cursor-floor.js';
+import { raiseFloor, splitFloor } from '../../contract/cursor-floor.ts';
 import {
   type FeedBatch,
   isPartialCursor,
   PARTIAL_MARK,
-} from '../../contract/types/watch-and-topic-events.js';
-import type { Options } from '../../contract/shared-options.js';
-import { toRumeurError } from '../../model/base/errors.js';
-import { checkCursorBucket, createInvalidCursorError, toCursorBucket } from './cursor-codec.js';
-import { ConditionVariable } from '../../contract/condition-variable.js';
+} from '../../contract/types/watch-and-topic-events.ts';
+import type { Options } from '../../contract/shared-options.ts';
+import { toRumeurError } from '../../model/base/errors.ts';
+import { checkCursorBucket, createInvalidCursorError, toCursorBucket } from './cursor-codec.ts';
+import { ConditionVariable } from '../../contract/condition-variable.ts';
 
 /** One merged batch contains at most this many batches of shards. */
 const MAX_MERGED_BATCHES = 16;

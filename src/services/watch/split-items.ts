@@ -1,4 +1,4 @@
-import type { StreamItem } from '../../contract/invoker.js';
+import type { StreamItem } from '../../contract/invoker.ts';
 
 /**
  * The approximate size at which an event of a feed is full, in characters. A browser sees progress only between two

@@ -1,6 +1,6 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import { ChangeBuffer, type StartWatch } from './change-buffer.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import { ChangeBuffer, type StartWatch } from './change-buffer.ts';
 
 const MAX_STARTING_WATCHES = 8_192;
 /** The first pull follows once every shard has returned a cursor, which may need a dial. */

@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { toRumeurError } from '../../model/base/errors.js';
-import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
-import { ChangeBuffer, type StartWatch } from './change-buffer.js';
-import { createPeerBehindError } from './cursor-codec.js';
-import type { FeedState, FeedPage, FeedReader } from './feed-reader.js';
+import { toRumeurError } from '../../model/base/errors.ts';
+import type { FeedBatch } from '../../contract/types/watch-and-topic-events.ts';
+import { ChangeBuffer, type StartWatch } from './change-buffer.ts';
+import { createPeerBehindError } from './cursor-codec.ts';
+import type { FeedState, FeedPage, FeedReader } from './feed-reader.ts';
 
 /**
  * Milliseconds between heartbeats on an idle feed. Heartbeats keep the client's cursor up to date and prevent

@@ -7,10 +7,10 @@
  * row for that writer, and a row without numbers removes the writer. A writer that is in the table is written
  * as its index in the table's sorted list of writers.
  */
-import { lowerBound } from '../../model/base/collections.js';
-import { isId, type WriterId } from '../../model/base/ids.js';
-import { type Intervals, isIntervals, NO_INTERVALS } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
+import { lowerBound } from '../../model/base/collections.ts';
+import { isId, type WriterId } from '../../model/base/ids.ts';
+import { type Intervals, isIntervals, NO_INTERVALS } from '../../model/base/intervals.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
 
 /** The largest base that `toString` supports. */
 export const RADIX = 36;

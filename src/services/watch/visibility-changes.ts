@@ -1,5 +1,5 @@
-import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
-import type { BucketName } from '../../model/base/ids.js';
+import type { RowChange } from '../../contract/types/watch-and-topic-events.ts';
+import type { BucketName } from '../../model/base/ids.ts';
 
 /** The maximum size of the rows returned at once, in characters. */
 const MAX_CHARACTERS = 2 ** 16;

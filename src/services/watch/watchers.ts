@@ -1,16 +1,16 @@
-import { RumeurError } from '../../model/base/errors.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { findByDot } from '../../model/cell.js';
-import { type Removal, toRemoval } from '../../model/removal.js';
-import type { ReadClock } from '../../model/ttl.js';
-import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
-import { PrefixIndex } from '../../model/base/prefix-index.js';
-import { readVisibleValue } from '../kv/reads/rows.js';
-import { toRowChange } from './row-change.js';
-import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
-import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { Policy } from '../../model/policies/policy.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { findByDot } from '../../model/cell.ts';
+import { type Removal, toRemoval } from '../../model/removal.ts';
+import type { ReadClock } from '../../model/ttl.ts';
+import type { CellUpdate } from '../../replica/core/inputs-and-effects.ts';
+import { PrefixIndex } from '../../model/base/prefix-index.ts';
+import { readVisibleValue } from '../kv/reads/rows.ts';
+import { toRowChange } from './row-change.ts';
+import type { RowChange } from '../../contract/types/watch-and-topic-events.ts';
+import type { TableRegistry } from '../../model/base/table-registry.ts';
+import type { Policy } from '../../model/policies/policy.ts';
 
 export interface Watcher {
   readonly prefix: string;

@@ -11,16 +11,16 @@
  */
 import { Buffer } from 'node:buffer';
 import QuickLRU from 'quick-lru';
-import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import { getOrCreate } from '../../model/base/collections.js';
-import { isId, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.js';
-import { type Cell, hasPermanent, getCellKey } from '../../model/cell.js';
-import { type Intervals, isIntervals } from '../../model/base/intervals.js';
-import type { PutOp } from '../../model/write-op.js';
-import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
-import { encodeVector, RADIX, WriterTable } from './vector-codec.js';
-import type { IndexRange } from '../../model/base/key-range.js';
+import { TokenBucket, type Rate } from '../../model/base/token-bucket.ts';
+import { getOrCreate } from '../../model/base/collections.ts';
+import { isId, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.ts';
+import { type Cell, hasPermanent, getCellKey } from '../../model/cell.ts';
+import { type Intervals, isIntervals } from '../../model/base/intervals.ts';
+import type { PutOp } from '../../model/write-op.ts';
+import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.ts';
+import type { StoreView } from '../../replica/state/store-interface.ts';
+import { encodeVector, RADIX, WriterTable } from './vector-codec.ts';
+import type { IndexRange } from '../../model/base/key-range.ts';
 
 /** The maximum length of one encoded vector in a cursor. A cursor holds at most three vectors. */
 const MAX_VECTOR_CHARACTERS = 550;

@@ -1,4 +1,4 @@
-import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { type RumeurError, toRumeurError } from '../../model/base/errors.ts';
 
 /**
  * Holds the events of one watch until the writes that they report are in the log.

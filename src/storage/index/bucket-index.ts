@@ -1,10 +1,10 @@
-import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
-import type { WriterId } from '../../model/base/ids.js';
-import { ShardedMap } from '../../model/base/sharded-map.js';
-import type { IndexRange } from '../../model/base/key-range.js';
-import { RESERVED_PREFIX } from '../../model/policies/leader.js';
-import { SortedKeys } from '../../model/base/sorted-keys.js';
-import { type FrameLocation, WriterFrames } from './writer-frames.js';
+import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.ts';
+import type { WriterId } from '../../model/base/ids.ts';
+import { ShardedMap } from '../../model/base/sharded-map.ts';
+import type { IndexRange } from '../../model/base/key-range.ts';
+import { RESERVED_PREFIX } from '../../model/policies/leader.ts';
+import { SortedKeys } from '../../model/base/sorted-keys.ts';
+import { type FrameLocation, WriterFrames } from './writer-frames.ts';
 
 /** The slots of the current writes of a key. Most keys have exactly one. */
 export type Slots = number | readonly number[];

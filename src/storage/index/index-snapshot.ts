@@ -1,8 +1,8 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
-import type { Cell } from '../../model/cell.js';
-import type { StoreSnapshot } from '../../replica/state/store-interface.js';
-import type { FrameLocation } from './writer-frames.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { Cell } from '../../model/cell.ts';
+import type { StoreSnapshot } from '../../replica/state/store-interface.ts';
+import type { FrameLocation } from './writer-frames.ts';
 
 /** The maximum number of saved keys with several entries. Each takes about 400 bytes. */
 const MAX_SAVED_CELLS = 2 ** 18;

@@ -1,17 +1,17 @@
 import QuickLRU from 'quick-lru';
-import { getOrCreate, lowerBound } from '../../model/base/collections.js';
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { type Cell, EMPTY_CELL, LARGE_CELL_ENTRIES } from '../../model/cell.js';
-import { isPermanentChecksum } from '../../model/entry-checksum.js';
-import { type Dot, isSameDot } from '../../model/vector/dot.js';
-import { compareEntries, type Entry } from '../../model/entry.js';
-import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
-import type { IndexRange } from '../../model/base/key-range.js';
-import type { StampRange, StoreSnapshot, StoreView } from '../../replica/state/store-interface.js';
-import { BucketIndex, type Slots } from './bucket-index.js';
-import type { FrameLocation } from './writer-frames.js';
-import { IndexSnapshot } from './index-snapshot.js';
-import { SlotTable } from './slot-table.js';
+import { getOrCreate, lowerBound } from '../../model/base/collections.ts';
+import type { BucketName, WriterId } from '../../model/base/ids.ts';
+import { type Cell, EMPTY_CELL, LARGE_CELL_ENTRIES } from '../../model/cell.ts';
+import { isPermanentChecksum } from '../../model/entry-checksum.ts';
+import { type Dot, isSameDot } from '../../model/vector/dot.ts';
+import { compareEntries, type Entry } from '../../model/entry.ts';
+import { type Frame, FrameEntry } from '../../protocol/frame/frame.ts';
+import type { IndexRange } from '../../model/base/key-range.ts';
+import type { StampRange, StoreSnapshot, StoreView } from '../../replica/state/store-interface.ts';
+import { BucketIndex, type Slots } from './bucket-index.ts';
+import type { FrameLocation } from './writer-frames.ts';
+import { IndexSnapshot } from './index-snapshot.ts';
+import { SlotTable } from './slot-table.ts';
 
 /**
  * How the writes of a frame are added to the index:

@@ -1,15 +1,15 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import type { BucketName } from '../../model/base/ids.js';
-import { type Cell, hasPermanent, isPermanent } from '../../model/cell.js';
-import { isPermanentChecksum } from '../../model/entry-checksum.js';
-import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import { FIRST_USER_KEY } from '../../model/policies/leader.js';
-import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import { RangeHashTree } from '../../replica/state/range-hash-tree.js';
-import type { StoredBucket } from '../../replica/state/store-interface.js';
-import { countFrameWrite, type WriteTotals } from '../../replica/state/write-totals.js';
-import type { IndexObserver } from './log-index.js';
+import { getOrCreate } from '../../model/base/collections.ts';
+import type { BucketName } from '../../model/base/ids.ts';
+import { type Cell, hasPermanent, isPermanent } from '../../model/cell.ts';
+import { isPermanentChecksum } from '../../model/entry-checksum.ts';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
+import { FIRST_USER_KEY } from '../../model/policies/leader.ts';
+import { withoutShadowed } from '../../model/renewals-and-invalidations.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import { RangeHashTree } from '../../replica/state/range-hash-tree.ts';
+import type { StoredBucket } from '../../replica/state/store-interface.ts';
+import { countFrameWrite, type WriteTotals } from '../../replica/state/write-totals.ts';
+import type { IndexObserver } from './log-index.ts';
 
 interface BucketTotals extends WriteTotals {
   /** The number of permanent writes, excluding idempotency records. */

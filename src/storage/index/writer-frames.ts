@@ -1,8 +1,8 @@
-import { lowerBound } from '../../model/base/collections.js';
-import type { Entry } from '../../model/entry.js';
-import type { DotOrder, StampRange } from '../../replica/state/store-interface.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import { maxStamp, type Stamp } from '../../model/timestamp.js';
+import { lowerBound } from '../../model/base/collections.ts';
+import type { Entry } from '../../model/entry.ts';
+import type { DotOrder, StampRange } from '../../replica/state/store-interface.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import { maxStamp, type Stamp } from '../../model/timestamp.ts';
 
 /** The position of a frame in the log, and how many of its writes are current. */
 export interface FrameLocation {

@@ -3,16 +3,16 @@ import { realpathSync } from 'node:fs';
 import { constants, type FileHandle, open, readFile, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { createHash } from 'node:crypto';
-import { getErrorCode } from '../disk-errors.js';
+import { getErrorCode } from '../disk-errors.ts';
 import {
   closeLivenessSocket,
   inUseError,
   openLivenessSocket,
   parsePid,
   probeLiveness,
-} from './liveness-socket.js';
-import { createLockSocket } from './lock-socket.js';
-import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
+} from './liveness-socket.ts';
+import { createLockSocket } from './lock-socket.ts';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
 const FLOCK_PLATFORMS = new Set(['darwin', 'freebsd', 'openbsd', 'netbsd']);
 

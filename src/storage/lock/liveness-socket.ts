@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import process from 'node:process';
-import { getErrorCode } from '../disk-errors.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { getErrorCode } from '../disk-errors.ts';
+import { RumeurError } from '../../model/base/errors.ts';
 
 /** How long to wait for the holder's pid. The holder may be suspended or busy. */
 const PROBE_TIMEOUT_MS = 200;

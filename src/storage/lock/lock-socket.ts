@@ -2,15 +2,15 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
-import { getErrorCode } from '../disk-errors.js';
+import { getErrorCode } from '../disk-errors.ts';
 import {
   closeLivenessSocket,
   inUseError,
   type LockHolderStatus,
   openLivenessSocket,
   probeLiveness,
-} from './liveness-socket.js';
-import { PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.js';
+} from './liveness-socket.ts';
+import { PRIVATE_FOLDER_MODE } from '../../model/base/file-modes.ts';
 
 /*
  * The lock holder listens on a socket in the folder `in-use`. To take the lock, a process (the contender)

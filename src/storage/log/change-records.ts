@@ -1,12 +1,12 @@
-import { without } from '../../model/cell.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import { FrameBuilder } from '../../protocol/frame/frame-builder.js';
-import { type CellChange, type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
-import type { LogIndex } from '../index/log-index.js';
-import type { FrameLocation } from '../index/writer-frames.js';
-import type { StoreMetadata } from '../metadata/store-metadata.js';
-import type { ChangeMetadata } from '../metadata/metadata-records.js';
-import { encodeRemovals } from '../metadata/stored-removals.js';
+import { without } from '../../model/cell.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import { FrameBuilder } from '../../protocol/frame/frame-builder.ts';
+import { type CellChange, type StoreBatch, wipesBucket } from '../../replica/state/store-interface.ts';
+import type { LogIndex } from '../index/log-index.ts';
+import type { FrameLocation } from '../index/writer-frames.ts';
+import type { StoreMetadata } from '../metadata/store-metadata.ts';
+import type { ChangeMetadata } from '../metadata/metadata-records.ts';
+import { encodeRemovals } from '../metadata/stored-removals.ts';
 
 /** The content of a change record. */
 interface Change {

@@ -1,8 +1,8 @@
-import { Frame } from '../../protocol/frame/frame.js';
-import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
-import type { LogIndex } from '../index/log-index.js';
-import type { FrameLocation } from '../index/writer-frames.js';
-import { FrameBuilder } from '../../protocol/frame/frame-builder.js';
+import { Frame } from '../../protocol/frame/frame.ts';
+import { TARGET_FRAME_BYTES } from '../../protocol/limits.ts';
+import type { LogIndex } from '../index/log-index.ts';
+import type { FrameLocation } from '../index/writer-frames.ts';
+import { FrameBuilder } from '../../protocol/frame/frame-builder.ts';
 
 export interface CompactionLimits {
   /** Compaction starts when the size of the log exceeds `2 * liveBytes + slackBytes`. */

@@ -16,12 +16,12 @@ import {
 import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
-import { getErrorCode, ShortWriteError } from '../disk-errors.js';
-import { formatInode, isUndeletable, isUnsupported } from '../optional-file-features.js';
-import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
-import { parseSegmentNumber } from './segment-frame-source.js';
-import { FlushTimes, startDiskTimer } from '../flush-times.js';
-import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.js';
+import { getErrorCode, ShortWriteError } from '../disk-errors.ts';
+import { formatInode, isUndeletable, isUnsupported } from '../optional-file-features.ts';
+import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.ts';
+import { parseSegmentNumber } from './segment-frame-source.ts';
+import { FlushTimes, startDiskTimer } from '../flush-times.ts';
+import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR, O_WRONLY } = constants;
 /** On macOS and Windows, `O_DSYNC` promises less than `fdatasync`. See docs/internals/log-format.md. */

@@ -1,17 +1,17 @@
 import type { Buffer } from 'node:buffer';
-import type { Frame } from '../../protocol/frame/frame.js';
-import { isDiskFullError, ShortWriteError } from '../disk-errors.js';
-import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.js';
-import type { CorruptionHandler } from './corruption-error.js';
-import type { IoCallback, FileSystem } from './file-system.js';
-import type { LogContents } from './replay.js';
-import { encodeHeader, sealHeader } from './record-codec.js';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import { isDiskFullError, ShortWriteError } from '../disk-errors.ts';
+import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.ts';
+import type { CorruptionHandler } from './corruption-error.ts';
+import type { IoCallback, FileSystem } from './file-system.ts';
+import type { LogContents } from './replay.ts';
+import { encodeHeader, sealHeader } from './record-codec.ts';
 import {
   closeMarkerFileName,
   segmentFileName,
   parseSegmentNumber,
   SegmentFrameSource,
-} from './segment-frame-source.js';
+} from './segment-frame-source.ts';
 
 /** A checkpoint without the fields that are only known when it is written. */
 export type DraftCheckpoint = Omit<Checkpoint, 'inode' | 'segments' | 'quarantined'>;

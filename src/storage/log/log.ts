@@ -1,18 +1,18 @@
 import { Buffer } from 'node:buffer';
-import { type WriterId, type PeerId } from '../../model/base/ids.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import { type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
-import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
-import type { StoreMetadata } from '../metadata/store-metadata.js';
-import { type ChangeMetadata, LOG_FORMAT } from '../metadata/metadata-records.js';
-import { encodeRemovals } from '../metadata/stored-removals.js';
-import type { CorruptionHandler } from './corruption-error.js';
-import { applyChange, commitBatch } from './change-records.js';
-import { type CompactionLimits, Compactor } from './compactor.js';
-import { type IoCallback, FileRemovedError, type FileSystem } from './file-system.js';
-import type { LogContents } from './replay.js';
-import { closeMarkerFileName, segmentFileName } from './segment-frame-source.js';
-import { LogWriter } from './log-writer.js';
+import { type WriterId, type PeerId } from '../../model/base/ids.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import { type StoreBatch, wipesBucket } from '../../replica/state/store-interface.ts';
+import { FRAME_BYTES, type LogIndex } from '../index/log-index.ts';
+import type { StoreMetadata } from '../metadata/store-metadata.ts';
+import { type ChangeMetadata, LOG_FORMAT } from '../metadata/metadata-records.ts';
+import { encodeRemovals } from '../metadata/stored-removals.ts';
+import type { CorruptionHandler } from './corruption-error.ts';
+import { applyChange, commitBatch } from './change-records.ts';
+import { type CompactionLimits, Compactor } from './compactor.ts';
+import { type IoCallback, FileRemovedError, type FileSystem } from './file-system.ts';
+import type { LogContents } from './replay.ts';
+import { closeMarkerFileName, segmentFileName } from './segment-frame-source.ts';
+import { LogWriter } from './log-writer.ts';
 
 export interface LogLimits extends CompactionLimits {
   /** The minimum size of a full segment. A large log, or one with many writer ids, has larger segments. */

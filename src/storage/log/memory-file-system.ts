@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { lowerBound } from '../../model/base/collections.js';
-import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
+import { lowerBound } from '../../model/base/collections.ts';
+import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.ts';
 
 /** The appended buffers of a file, and the offset of each. */
 interface MemoryFile {

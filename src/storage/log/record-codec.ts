@@ -1,10 +1,10 @@
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import { Frame } from '../../protocol/frame/frame.js';
-import { FRAME_LENGTH_OFFSET, readHeaderSize } from '../../protocol/frame/layout.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
-import { type ChangeMetadata, type Checkpoint, isEmpty } from '../metadata/metadata-records.js';
-import type { FileSystem } from './file-system.js';
+import { Frame } from '../../protocol/frame/frame.ts';
+import { FRAME_LENGTH_OFFSET, readHeaderSize } from '../../protocol/frame/layout.ts';
+import { MalformedMessage } from '../../protocol/codec/fields.ts';
+import { type ChangeMetadata, type Checkpoint, isEmpty } from '../metadata/metadata-records.ts';
+import type { FileSystem } from './file-system.ts';
 
 const MAGIC = Buffer.from('RLOG');
 const HEADER_BYTES = 32;

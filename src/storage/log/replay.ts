@@ -1,23 +1,23 @@
-import { RumeurError } from '../../model/base/errors.js';
-import type { WriterId, PeerId } from '../../model/base/ids.js';
-import { LogIndex } from '../index/log-index.js';
-import { ReplayTotals } from '../index/replay-totals.js';
-import { LOG_FORMAT, type Checkpoint } from '../metadata/metadata-records.js';
-import { StoreMetadata } from '../metadata/store-metadata.js';
-import { decodeRemovals } from '../metadata/stored-removals.js';
-import { applyChange } from './change-records.js';
-import { CorruptionError, CorruptionHandler } from './corruption-error.js';
-import { type FileIdentity, type FileSystem, INODE_MARKER_PREFIX, isSameInode } from './file-system.js';
-import { type LogRecord, RecordReader } from './record-codec.js';
+import { RumeurError } from '../../model/base/errors.ts';
+import type { WriterId, PeerId } from '../../model/base/ids.ts';
+import { LogIndex } from '../index/log-index.ts';
+import { ReplayTotals } from '../index/replay-totals.ts';
+import { LOG_FORMAT, type Checkpoint } from '../metadata/metadata-records.ts';
+import { StoreMetadata } from '../metadata/store-metadata.ts';
+import { decodeRemovals } from '../metadata/stored-removals.ts';
+import { applyChange } from './change-records.ts';
+import { CorruptionError, CorruptionHandler } from './corruption-error.ts';
+import { type FileIdentity, type FileSystem, INODE_MARKER_PREFIX, isSameInode } from './file-system.ts';
+import { type LogRecord, RecordReader } from './record-codec.ts';
 import {
   closeMarkerFileName,
   segmentFileName,
   parseSegmentNumber,
   SegmentFrameSource,
   unloadFrames,
-} from './segment-frame-source.js';
-import { wipesBucket } from '../../replica/state/store-interface.js';
-import { EMPTY_HARD_STATE } from '../../replica/core/raft-hard-state.js';
+} from './segment-frame-source.ts';
+import { wipesBucket } from '../../replica/state/store-interface.ts';
+import { EMPTY_HARD_STATE } from '../../replica/core/raft-hard-state.ts';
 
 /** The state loaded by replaying the log. A `Log` is constructed from it. */
 export interface LogContents {

@@ -1,8 +1,8 @@
 import type { Buffer } from 'node:buffer';
-import type { FrameSource } from '../../protocol/frame/frame.js';
-import { CorruptionError, type CorruptionHandler } from './corruption-error.js';
-import { FileRemovedError, type FileSystem } from './file-system.js';
-import type { LogRecord } from './record-codec.js';
+import type { FrameSource } from '../../protocol/frame/frame.ts';
+import { CorruptionError, type CorruptionHandler } from './corruption-error.ts';
+import { FileRemovedError, type FileSystem } from './file-system.ts';
+import type { LogRecord } from './record-codec.ts';
 
 export const segmentFileName = (segment: number): string => `${segment}.log`;
 export const closeMarkerFileName = (segment: number): string => `${segment}.closed`;

@@ -1,19 +1,19 @@
-import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
-import { internId } from '../../model/base/intern-id.js';
-import { highest, type Intervals, isPrefix, upTo } from '../../model/base/intervals.js';
-import { type Stamp, stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { AddressRecord } from '../../protocol/address-book.js';
-import type { Generation } from '../../protocol/generation.js';
-import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../protocol/member-records.js';
-import type { RaftLogChange, StoredRaftLog } from '../../replica/core/raft-hard-state.js';
+import type { BucketName, WriterId, PeerId } from '../../model/base/ids.ts';
+import { internId } from '../../model/base/intern-id.ts';
+import { highest, type Intervals, isPrefix, upTo } from '../../model/base/intervals.ts';
+import { type Stamp, stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { AddressRecord } from '../../protocol/address-book.ts';
+import type { Generation } from '../../protocol/generation.ts';
+import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../protocol/member-records.ts';
+import type { RaftLogChange, StoredRaftLog } from '../../replica/core/raft-hard-state.ts';
 import type {
   CopyRow,
   StoredCopy,
   StoredWriterHistory,
   SyncTarget,
   VectorMerge,
-} from '../../replica/state/store-interface.js';
+} from '../../replica/state/store-interface.ts';
 
 /*
  * The metadata of log records. It is JSON so that other tools can read a log. docs/internals/log-format.md

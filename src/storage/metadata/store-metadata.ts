@@ -1,10 +1,10 @@
-import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
-import { equal, type Intervals, subtract, within } from '../../model/base/intervals.js';
-import { RecentWriters, VersionVector } from '../../model/vector/version-vector.js';
-import { type Stamp, STAMP_ZERO, stampToText } from '../../model/timestamp.js';
-import type { AddressRecord } from '../../protocol/address-book.js';
-import type { Frame } from '../../protocol/frame/frame.js';
-import type { Generation } from '../../protocol/generation.js';
+import type { BucketName, WriterId, PeerId } from '../../model/base/ids.ts';
+import { equal, type Intervals, subtract, within } from '../../model/base/intervals.ts';
+import { RecentWriters, VersionVector } from '../../model/vector/version-vector.ts';
+import { type Stamp, STAMP_ZERO, stampToText } from '../../model/timestamp.ts';
+import type { AddressRecord } from '../../protocol/address-book.ts';
+import type { Frame } from '../../protocol/frame/frame.ts';
+import type { Generation } from '../../protocol/generation.ts';
 import {
   type CopyRow,
   type StoreBatch,
@@ -14,8 +14,8 @@ import {
   type SyncTargetRow,
   type VectorMerge,
   wipesBucket,
-} from '../../replica/state/store-interface.js';
-import type { MemberRecord } from '../../protocol/member-records.js';
+} from '../../replica/state/store-interface.ts';
+import type { MemberRecord } from '../../protocol/member-records.ts';
 import {
   type BaseVectors,
   type ChangeMetadata,
@@ -34,9 +34,9 @@ import {
   decodeVector,
   encodeVector,
   isEmpty,
-} from './metadata-records.js';
-import { StoredRemovals } from './stored-removals.js';
-import { applyRaftLogChange, type StoredRaftLog } from '../../replica/core/raft-hard-state.js';
+} from './metadata-records.ts';
+import { StoredRemovals } from './stored-removals.ts';
+import { applyRaftLogChange, type StoredRaftLog } from '../../replica/core/raft-hard-state.ts';
 
 /** The maximum number of recently active writer ids that a checkpoint stores for each bucket. */
 const MAX_STORED_WRITERS = 128;

@@ -1,10 +1,10 @@
 import { Buffer } from 'node:buffer';
-import type { BucketName } from '../../model/base/ids.js';
-import type { ForgottenRemovals, Removal, RemovalList } from '../../model/removal.js';
-import { stampToText } from '../../model/timestamp.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
-import type { RemovalChange } from '../../replica/state/store-interface.js';
-import { type EncodedRemovals, parseStamp, toVectorRows } from './metadata-records.js';
+import type { BucketName } from '../../model/base/ids.ts';
+import type { ForgottenRemovals, Removal, RemovalList } from '../../model/removal.ts';
+import { stampToText } from '../../model/timestamp.ts';
+import { VersionVector } from '../../model/vector/version-vector.ts';
+import type { RemovalChange } from '../../replica/state/store-interface.ts';
+import { type EncodedRemovals, parseStamp, toVectorRows } from './metadata-records.ts';
 
 /** The approximate size of an encoded removal without its key, in bytes. */
 const REMOVAL_BYTES = 64;

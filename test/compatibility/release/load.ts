@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { readErrorCode } from '../sample/feature.js';
-import { PATIENT } from '../sample/sample-cluster.js';
+import type { Database } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { readErrorCode } from '../sample/feature.ts';
+import { PATIENT } from '../sample/sample-cluster.ts';
 
 export const LOAD_PREFIX = 'load:';
 /** A plain, a leader and a sharded bucket. */

@@ -1,16 +1,16 @@
 /** Three secure peers of the last release, with every kind of data. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ConnectorStatus, Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import type { TestPeer } from '../../tools/test-peer.js';
-import type { Build } from '../build.js';
-import { ADAPTER_FEATURES } from '../sample/adapter-features.js';
-import { type Caller, type Feature, type Notes, writeFeatures } from '../sample/feature.js';
-import { EXPIRING_FEATURES, LASTING_FEATURES } from '../sample/peer-features.js';
-import { PATIENT, type SampleCluster, waitForSync } from '../sample/sample-cluster.js';
-import { createBuckets, listConfigBuckets, PLACED_LABELS, writeValues } from '../sample/values.js';
+import type { ConnectorStatus, Database } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import type { TestPeer } from '../../tools/test-peer.ts';
+import type { Build } from '../build.ts';
+import { ADAPTER_FEATURES } from '../sample/adapter-features.ts';
+import { type Caller, type Feature, type Notes, writeFeatures } from '../sample/feature.ts';
+import { EXPIRING_FEATURES, LASTING_FEATURES } from '../sample/peer-features.ts';
+import { PATIENT, type SampleCluster, waitForSync } from '../sample/sample-cluster.ts';
+import { createBuckets, listConfigBuckets, PLACED_LABELS, writeValues } from '../sample/values.ts';
 
 const LARGE_BYTES = 700_000;
 /** An election on a busy machine would fail a write of the samples. */

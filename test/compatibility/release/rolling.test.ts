@@ -1,17 +1,17 @@
 /** Follows docs/guides/upgrade.md under load. Every client is one of the last release. The tests run in order. */
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
-import type { Database } from '../../../src/index.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { cli, type TestPeer } from '../../tools/test-peer.js';
-import { type Build, CURRENT_BUILD } from '../build.js';
-import { buildLastRelease } from '../build-release.js';
-import { expectFeatures, expectNoAlarm } from '../sample/expectations.js';
-import { type Notes, readErrorCode } from '../sample/feature.js';
-import { PATIENT, SampleCluster, waitForSync } from '../sample/sample-cluster.js';
-import { readRows, type Rows, waitForBuckets } from '../sample/values.js';
-import { Load, LOAD_BUCKETS, LOAD_PREFIX } from './load.js';
-import { ALL_FEATURES, startRelease } from './release-cluster.js';
+import type { Database } from '../../../src/index.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { cli, type TestPeer } from '../../tools/test-peer.ts';
+import { type Build, CURRENT_BUILD } from '../build.ts';
+import { buildLastRelease } from '../build-release.ts';
+import { expectFeatures, expectNoAlarm } from '../sample/expectations.ts';
+import { type Notes, readErrorCode } from '../sample/feature.ts';
+import { PATIENT, SampleCluster, waitForSync } from '../sample/sample-cluster.ts';
+import { readRows, type Rows, waitForBuckets } from '../sample/values.ts';
+import { Load, LOAD_BUCKETS, LOAD_PREFIX } from './load.ts';
+import { ALL_FEATURES, startRelease } from './release-cluster.ts';
 
 /** The errors that the cluster client may report while a peer or the leader is away. */
 const TRANSIENT = new Set([

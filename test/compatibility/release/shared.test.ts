@@ -3,11 +3,11 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { type Build, CURRENT_BUILD } from '../build.js';
-import { buildLastRelease } from '../build-release.js';
-import { PATIENT, SampleCluster } from '../sample/sample-cluster.js';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { type Build, CURRENT_BUILD } from '../build.ts';
+import { buildLastRelease } from '../build-release.ts';
+import { PATIENT, SampleCluster } from '../sample/sample-cluster.ts';
 
 type Call = (name: string, ...args: unknown[]) => Promise<unknown>;
 

@@ -1,13 +1,13 @@
 /** The current build opens the data directories of a whole cluster of the last release. */
 import { afterEach, expect, test } from '@jest/globals';
-import type { Database } from '../../../src/index.js';
-import type { TestPeer } from '../../tools/test-peer.js';
-import { CURRENT_BUILD } from '../build.js';
-import { buildLastRelease } from '../build-release.js';
-import { expectFeatures, expectNoAlarm, startCurrent } from '../sample/expectations.js';
-import { SampleCluster, waitForSync } from '../sample/sample-cluster.js';
-import { readRows, waitForBuckets } from '../sample/values.js';
-import { ALL_FEATURES, startRelease } from './release-cluster.js';
+import type { Database } from '../../../src/index.ts';
+import type { TestPeer } from '../../tools/test-peer.ts';
+import { CURRENT_BUILD } from '../build.ts';
+import { buildLastRelease } from '../build-release.ts';
+import { expectFeatures, expectNoAlarm, startCurrent } from '../sample/expectations.ts';
+import { SampleCluster, waitForSync } from '../sample/sample-cluster.ts';
+import { readRows, waitForBuckets } from '../sample/values.ts';
+import { ALL_FEATURES, startRelease } from './release-cluster.ts';
 
 /** A lone peer lacks some shards, and shows the last writes of a leader bucket only when a leader confirms them. */
 const LOCAL_BUCKETS = ['default', 'first', 'carts', 'hits', 'tags', 'later', 'placed'];

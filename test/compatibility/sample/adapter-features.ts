@@ -3,9 +3,9 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { Keyv } from 'keyv';
 import { createStorage } from 'unstorage';
-import type { FastifyWindow } from '../../../src/integrations/fastify-rate-limit.js';
-import type { Caller, Feature } from './feature.js';
-import { LONG_TTL_MS } from './values.js';
+import type { FastifyWindow } from '../../../src/integrations/fastify-rate-limit.ts';
+import type { Caller, Feature } from './feature.ts';
+import { LONG_TTL_MS } from './values.ts';
 
 const BUCKET = { bucket: 'features' };
 const LONG_KEY = 'long'.repeat(400);

@@ -2,10 +2,10 @@
 import { deserialize, serialize } from 'node:v8';
 import 'fake-indexeddb/auto';
 import { deleteDB, openDB } from 'idb';
-import type { LocalBucket } from '../../../src/local/index.js';
-import { eventually } from '../../tools/eventually.js';
-import type { Caller } from './feature.js';
-import { PATIENT } from './sample-cluster.js';
+import type { LocalBucket } from '../../../src/local/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import type { Caller } from './feature.ts';
+import { PATIENT } from './sample-cluster.ts';
 
 export const DEVICE_RANGE = { bucket: 'locks', prefix: 'todos/' };
 /** What the device shows, and what the peer holds after the upload. */

@@ -1,11 +1,11 @@
 import { expect } from '@jest/globals';
-import type { Database } from '../../../src/index.js';
-import { findFreePorts } from '../../tools/ports.js';
-import type { TestPeer } from '../../tools/test-peer.js';
-import { CURRENT_BUILD } from '../build.js';
-import { LONE_PEER_CONFIG } from '../freeze-release.js';
-import type { Caller, Feature, Notes } from './feature.js';
-import type { SampleCluster } from './sample-cluster.js';
+import type { Database } from '../../../src/index.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import type { TestPeer } from '../../tools/test-peer.ts';
+import { CURRENT_BUILD } from '../build.ts';
+import { LONE_PEER_CONFIG } from '../freeze-release.ts';
+import type { Caller, Feature, Notes } from './feature.ts';
+import type { SampleCluster } from './sample-cluster.ts';
 
 /** The log events that report damaged, missing or conflicting data. */
 const ALARMS =

@@ -1,7 +1,7 @@
-import type { Database } from '../../../src/index.js';
-import type { TestPeer } from '../../tools/test-peer.js';
-import type { Build } from '../build.js';
-import type { SampleCluster } from './sample-cluster.js';
+import type { Database } from '../../../src/index.ts';
+import type { TestPeer } from '../../tools/test-peer.ts';
+import type { Build } from '../build.ts';
+import type { SampleCluster } from './sample-cluster.ts';
 
 /** A client and its peer. */
 export interface Caller {

@@ -1,7 +1,7 @@
 /** What peers store besides values. */
-import type { Database } from '../../../src/index.js';
-import { type Caller, type Feature, readErrorCode } from './feature.js';
-import { CREATED_BUCKETS, LONG_TTL_MS } from './values.js';
+import type { Database } from '../../../src/index.ts';
+import { type Caller, type Feature, readErrorCode } from './feature.ts';
+import { CREATED_BUCKETS, LONG_TTL_MS } from './values.ts';
 
 const BUCKET = { bucket: 'features' };
 const LOCKS = { bucket: 'locks' };

@@ -2,10 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ConfigInput, Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import type { Build } from '../build.js';
+import type { ConfigInput, Database } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import type { Build } from '../build.ts';
 
 export const PATIENT = { withinMs: 60_000, everyMs: 100 };
 const CALL_TIMEOUT_MS = 20_000;

@@ -1,9 +1,9 @@
 /** Values of every kind, in buckets of every kind. */
 import { Buffer } from 'node:buffer';
 import { createHash, randomBytes } from 'node:crypto';
-import type { BucketPolicy, ConfigInput, Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { PATIENT } from './sample-cluster.js';
+import type { BucketPolicy, ConfigInput, Database } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PATIENT } from './sample-cluster.ts';
 
 /** Ten years, the longest TTL, so that a frozen sample lasts. */
 export const LONG_TTL_MS = 3650 * 86_400_000;

@@ -1,10 +1,10 @@
 import { afterAll, describe } from '@jest/globals';
 import type { AbstractDatabaseOptions } from 'abstract-level';
 import { createRequire } from 'node:module';
-import { RumeurLevel } from '../../../src/integrations/level.js';
-import { connect } from '../../../src/client/connect.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { tape } from './tape.js';
+import { RumeurLevel } from '../../../src/integrations/level.ts';
+import { connect } from '../../../src/client/connect.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { tape } from './tape.ts';
 
 /** The abstract-level test suite, which ships without type declarations. */
 const suite = createRequire(import.meta.url)('abstract-level/test') as (options: {

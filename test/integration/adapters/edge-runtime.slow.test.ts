@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
-import { ROOT } from '../../tools/markdown.js';
+import { ROOT } from '../../tools/markdown.ts';
 
 const LIST_MISSING_EXPORTS = `
   import { readFileSync } from 'node:fs';

@@ -2,14 +2,14 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import express from 'express';
 import session, { type SessionData } from 'express-session';
 import { EventEmitter, once } from 'node:events';
-import { connect } from '../../../src/client/connect.js';
-import type { Database } from '../../../src/index.js';
-import { RumeurStore, type SessionStoreOptions } from '../../../src/integrations/express-session.js';
-import { eventually } from '../../tools/eventually.js';
-import { openVoters } from '../../tools/voters.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { listen, type ExpressServer } from './express-server.js';
-import { openPair, type ProxiedPair } from './peer-pair.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database } from '../../../src/index.ts';
+import { RumeurStore, type SessionStoreOptions } from '../../../src/integrations/express-session.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { openVoters } from '../../tools/voters.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { listen, type ExpressServer } from './express-server.ts';
+import { openPair, type ProxiedPair } from './peer-pair.ts';
 
 declare module 'express-session' {
   interface SessionData {

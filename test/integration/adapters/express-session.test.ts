@@ -3,11 +3,11 @@ import session from 'express-session';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { LongInteger } from '../../../src/contract/long-integer.js';
-import { RumeurStore } from '../../../src/integrations/express-session.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { useMovableClock } from './stores/movable-clock.js';
+import { LongInteger } from '../../../src/contract/long-integer.ts';
+import { RumeurStore } from '../../../src/integrations/express-session.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useMovableClock } from './stores/movable-clock.ts';
 
 declare module 'express-session' {
   interface SessionData {

@@ -1,9 +1,9 @@
 /** keyv-5.test.ts covers Keyv 5. */
 import { afterAll, expect, test } from '@jest/globals';
 import Keyv from 'keyv';
-import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { RumeurKeyvStore } from '../../../src/integrations/keyv.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 const peer = await fixture.openWith({ storage: 'memory' });

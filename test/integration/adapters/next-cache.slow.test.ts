@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { text } from 'node:stream/consumers';
-import { connect } from '../../../src/client/connect.js';
-import type { Peer } from '../../../src/index.js';
-import { readNextClock } from '../../../src/integrations/next/cache-store.js';
-import { DatabaseStore } from '../../../src/integrations/next/database-store.js';
-import { createCacheHandler, createUseCacheHandler } from '../../../src/integrations/next/index.js';
-import { DAY_MS } from '../../../src/integrations/next/revalidations.js';
-import type { UseCacheEntry, UseCacheHandler } from '../../../src/integrations/next/use-cache-handler.js';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Peer } from '../../../src/index.ts';
+import { readNextClock } from '../../../src/integrations/next/cache-store.ts';
+import { DatabaseStore } from '../../../src/integrations/next/database-store.ts';
+import { createCacheHandler, createUseCacheHandler } from '../../../src/integrations/next/index.ts';
+import { DAY_MS } from '../../../src/integrations/next/revalidations.ts';
+import type { UseCacheEntry, UseCacheHandler } from '../../../src/integrations/next/use-cache-handler.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 /** Two in-process peers, whose only link passes through a proxy. */
 export interface ProxiedPair {

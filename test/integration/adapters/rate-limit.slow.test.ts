@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
-import { connect } from '../../../src/client/connect.js';
-import type { Database, Peer } from '../../../src/index.js';
-import { RateLimiter, RumeurRateLimitStore } from '../../../src/integrations/rate-limit.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { openVoters, waitForLeader } from '../../tools/voters.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { listen } from './express-server.js';
-import { openPair } from './peer-pair.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database, Peer } from '../../../src/index.ts';
+import { RateLimiter, RumeurRateLimitStore } from '../../../src/integrations/rate-limit.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { openVoters, waitForLeader } from '../../tools/voters.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { listen } from './express-server.ts';
+import { openPair } from './peer-pair.ts';
 
 const HOUR_MS = 3_600_000;
 const LIMIT = { limit: 2, windowMs: HOUR_MS };

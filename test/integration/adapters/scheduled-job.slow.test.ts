@@ -2,11 +2,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { readPage, ROOT } from '../../tools/markdown.js';
-import { openVoters } from '../../tools/voters.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { readPage, ROOT } from '../../tools/markdown.ts';
+import { openVoters } from '../../tools/voters.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const GUIDE = readPage('docs/guides/locks.md').text;
 /** The source of `runIfDue`, up to the first closing brace that is not indented. */

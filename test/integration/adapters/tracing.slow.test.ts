@@ -2,10 +2,10 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { connect } from '../../../src/client/connect-node.js';
-import { type Database, openShared, type Peer, type TracedCall } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect-node.ts';
+import { type Database, openShared, type Peer, type TracedCall } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const CONFIG = {
   port: 0,

@@ -2,13 +2,13 @@
 import { afterAll, describe, expect, jest, test } from '@jest/globals';
 import type { SessionData } from 'express-session';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { RumeurError } from '../../../src/index.js';
-import { RumeurStore } from '../../../src/integrations/express-session.js';
-import { RumeurSessionStore } from '../../../src/integrations/fastify-session.js';
-import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
-import { RateLimiter } from '../../../src/integrations/rate-limit.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { createApp, logIn } from './stores/fastify-app.js';
+import { RumeurError } from '../../../src/index.ts';
+import { RumeurStore } from '../../../src/integrations/express-session.ts';
+import { RumeurSessionStore } from '../../../src/integrations/fastify-session.ts';
+import { RumeurKeyvStore } from '../../../src/integrations/keyv.ts';
+import { RateLimiter } from '../../../src/integrations/rate-limit.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { createApp, logIn } from './stores/fastify-app.ts';
 
 const fixture = new PeerFixture();
 const peer = await fixture.openWith({ buckets: { limits: { policy: 'counter' } } });

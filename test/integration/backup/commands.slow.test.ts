@@ -5,12 +5,12 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { verifyBackup } from '../../../src/backup/format/read-backup.js';
-import { getKeyFilePaths } from '../../../src/security/key-files.js';
-import { streamBytes } from '../../tools/backup.js';
-import { eventually } from '../../tools/eventually.js';
-import { CLI, cli, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import { verifyBackup } from '../../../src/backup/format/read-backup.ts';
+import { getKeyFilePaths } from '../../../src/security/key-files.ts';
+import { streamBytes } from '../../tools/backup.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { CLI, cli, Cluster, NODE, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 let cluster: Cluster;
 let folder: string;

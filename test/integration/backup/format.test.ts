@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
-import { verifyBackup } from '../../../src/backup/format/read-backup.js';
-import { streamBytes, takeBackup } from '../../tools/backup.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { openSamplePeer, readCells } from './sample-data.js';
+import { verifyBackup } from '../../../src/backup/format/read-backup.ts';
+import { streamBytes, takeBackup } from '../../tools/backup.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { openSamplePeer, readCells } from './sample-data.ts';
 
 async function backUpSamplePeer(): Promise<Uint8Array> {
   await using fixture = new PeerFixture();

@@ -1,9 +1,9 @@
-import { readBackup } from '../../../src/backup/format/read-backup.js';
-import type { Peer } from '../../../src/index.js';
-import type { Cell } from '../../../src/model/cell.js';
-import { streamBytes } from '../../tools/backup.js';
-import { findFreePorts } from '../../tools/ports.js';
-import type { PeerFixture } from '../../tools/peer-fixture.js';
+import { readBackup } from '../../../src/backup/format/read-backup.ts';
+import type { Peer } from '../../../src/index.ts';
+import type { Cell } from '../../../src/model/cell.ts';
+import { streamBytes } from '../../tools/backup.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import type { PeerFixture } from '../../tools/peer-fixture.ts';
 
 /** Opens a peer with a bucket of each policy, and with each kind of entry. `golden/v1.backup` has this data. */
 export async function openSamplePeer(fixture: PeerFixture): Promise<Peer> {

@@ -3,12 +3,12 @@ import { Buffer } from 'node:buffer';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import type { Peer } from '../../../src/index.js';
-import { takeBackup } from '../../tools/backup.js';
-import { eventually } from '../../tools/eventually.js';
-import { readCells } from './sample-data.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { takeBackup } from '../../tools/backup.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { readCells } from './sample-data.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const KEYS = Array.from({ length: 400 }, (_, i) => `key-${i}`);
 const fixture = new PeerFixture();

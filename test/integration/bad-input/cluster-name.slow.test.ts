@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
 
 /** How long the test counts connection attempts, in milliseconds. */
 const WATCHED_MS = 2500;

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { cli, type CliResult, Cluster } from '../../tools/test-peer.js';
+import { cli, type CliResult, Cluster } from '../../tools/test-peer.ts';
 
 let cluster: Cluster;
 beforeAll(() => {

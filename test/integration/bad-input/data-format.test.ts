@@ -2,12 +2,12 @@ import { afterAll, expect, test } from '@jest/globals';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
-import { newId } from '../../../src/runtime/new-id.js';
-import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.js';
-import { encodeHeader, RecordReader, sealHeader } from '../../../src/storage/log/record-codec.js';
-import { segmentFileName } from '../../../src/storage/log/segment-frame-source.js';
-import { openMemory } from '../../../src/storage/open-store.js';
+import { Peer } from '../../../src/index.ts';
+import { newId } from '../../../src/runtime/new-id.ts';
+import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.ts';
+import { encodeHeader, RecordReader, sealHeader } from '../../../src/storage/log/record-codec.ts';
+import { segmentFileName } from '../../../src/storage/log/segment-frame-source.ts';
+import { openMemory } from '../../../src/storage/open-store.ts';
 
 const SEGMENT = segmentFileName(1);
 const dataDir = mkdtempSync(join(tmpdir(), 'rumeur-format-'));

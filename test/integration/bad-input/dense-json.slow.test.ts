@@ -1,10 +1,10 @@
 /** Each message is within the size limit, but its parsed form is far larger than the peer's heap. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import { connect as connectLibrary } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { callForValue, connect, disconnected, nextEvent, sendRaw } from '../../tools/socket-client.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
+import { connect as connectLibrary } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { callForValue, connect, disconnected, nextEvent, sendRaw } from '../../tools/socket-client.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
 
 const VALUE_BYTES = 6 * 2 ** 20;
 const NESTED = '['.repeat(2_500_000) + ']'.repeat(2_500_000);

@@ -1,4 +1,4 @@
-import { describeBadInput } from '../compliance/events-bad-input.suite.js';
-import { openPeerProcess } from '../../tools/open-peer.js';
+import { describeBadInput } from '../compliance/events-bad-input.suite.ts';
+import { openPeerProcess } from '../../tools/open-peer.ts';
 
 describeBadInput('a peer process', openPeerProcess);

@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import { getBodyArgument } from '../../../src/server/http/request.js';
-import { type JsonSchema as Schema, toJsonSchema } from '../../../src/contract/parameter-builders.js';
-import { type Operation, OPERATIONS } from '../../../src/services/dispatcher.js';
-import type { BucketPolicy, ErrorCode, Peer } from '../../../src/index.js';
-import { ApiValidator } from '../../tools/api-validator.js';
-import { validRecords, validValues, invalidValues, invalidRecords } from '../../tools/schema-arbitraries.js';
-import fc, { scaleRuns } from '../../tools/properties.js';
-import { call, connect } from '../../tools/socket-client.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { ERROR_STATUSES } from '../../../src/model/base/error-table.js';
+import { getBodyArgument } from '../../../src/server/http/request.ts';
+import { type JsonSchema as Schema, toJsonSchema } from '../../../src/contract/parameter-builders.ts';
+import { type Operation, OPERATIONS } from '../../../src/services/dispatcher.ts';
+import type { BucketPolicy, ErrorCode, Peer } from '../../../src/index.ts';
+import { ApiValidator } from '../../tools/api-validator.ts';
+import { validRecords, validValues, invalidValues, invalidRecords } from '../../tools/schema-arbitraries.ts';
+import fc, { scaleRuns } from '../../tools/properties.ts';
+import { call, connect } from '../../tools/socket-client.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { ERROR_STATUSES } from '../../../src/model/base/error-table.ts';
 
 /**
  * One bucket per policy. The extra bucket `kept` is never used by generated calls, so its data must stay

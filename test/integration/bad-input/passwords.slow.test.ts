@@ -1,11 +1,11 @@
 /** Users who come from Redis paste its URL wherever Rumeur takes an address, a config or a location. */
 import { afterAll, describe, expect, test } from '@jest/globals';
 import { inspect } from 'node:util';
-import { connect } from '../../../src/client/connect.js';
-import { configFromEnv, openShared } from '../../../src/index.js';
-import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { cli } from '../../tools/test-peer.js';
+import { connect } from '../../../src/client/connect.ts';
+import { configFromEnv, openShared } from '../../../src/index.ts';
+import { RumeurKeyvStore } from '../../../src/integrations/keyv.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { cli } from '../../tools/test-peer.ts';
 
 const SECRET = 's3cr3t';
 const URLS = [

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { FuturePeer } from '../../tools/future-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { RawPeer } from '../../tools/raw-peer.js';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { FuturePeer } from '../../tools/future-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
 
 const NEXT_PROTOCOL = PROTOCOL_MAX + 1;
 

@@ -3,20 +3,20 @@ import { expect, jest, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
-import { LIBRARY_HANDSHAKE, SESSION_EVENT } from '../../../src/contract/client-handshake.js';
+import { LIBRARY_HANDSHAKE, SESSION_EVENT } from '../../../src/contract/client-handshake.ts';
 import {
   CALLS_EVENT,
   MAX_PACKET_CALLS,
   REPLIES_EVENT,
   type ReplyPacket,
-} from '../../../src/contract/pipelining.js';
-import type { ConfigInput } from '../../../src/index.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { type Ack, call, connect, disconnected, nextEvent } from '../../tools/socket-client.js';
+} from '../../../src/contract/pipelining.ts';
+import type { ConfigInput } from '../../../src/index.ts';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { formatSession, parseSession } from '../../../src/model/base/session-token.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { type Ack, call, connect, disconnected, nextEvent } from '../../tools/socket-client.ts';
 
 jest.setTimeout(60_000);
 const track = closeAfterEach();

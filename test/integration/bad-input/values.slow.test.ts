@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
-import { extractRecords } from '../../tools/export-file.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.ts';
+import { extractRecords } from '../../tools/export-file.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 
 /** Strings that often expose bugs. All are valid as keys and as property names in values. */
 const NAMES = [

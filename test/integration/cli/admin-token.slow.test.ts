@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { rmSync } from 'node:fs';
-import { getKeyFilePaths } from '../../../src/security/key-files.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Cluster } from '../../tools/test-peer.js';
+import { getKeyFilePaths } from '../../../src/security/key-files.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Cluster } from '../../tools/test-peer.ts';
 
 const cluster = new Cluster();
 afterEach(() => cluster.stop());

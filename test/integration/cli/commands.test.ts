@@ -2,10 +2,10 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { sampleRows } from '../../tools/long.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { sampleRows } from '../../tools/long.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 
 describe('commands on a running peer', () => {
   let cluster: Cluster;

@@ -2,11 +2,11 @@ import { afterEach, expect, test } from '@jest/globals';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Terminal } from '../../tools/terminal.js';
-import { CLI, cli, NODE } from '../../tools/test-peer.js';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Terminal } from '../../tools/terminal.ts';
+import { CLI, cli, NODE } from '../../tools/test-peer.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import type { SpaceReport } from '../../../src/reporting/space/measure-space.js';
-import { eventually } from '../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { cli } from '../../tools/test-peer.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
+import type { Peer } from '../../../src/index.ts';
+import type { SpaceReport } from '../../../src/reporting/space/measure-space.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
 
 const SLOW_MS = 120_000;
 /** A member is stored with a separator and the value `true`. */

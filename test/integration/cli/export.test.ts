@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, type CliResult, Cluster } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, type CliResult, Cluster } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const BYTES = Uint8Array.of(0, 255, 10);
 const BOM = '\uFEFF';

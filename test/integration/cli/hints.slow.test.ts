@@ -6,12 +6,12 @@ import {
   openShared,
   type Peer,
   type RumeurError,
-} from '../../../src/index.js';
-import { RateLimiter } from '../../../src/integrations/rate-limit.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
+} from '../../../src/index.ts';
+import { RateLimiter } from '../../../src/integrations/rate-limit.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 
 function extract(text: string, pattern: RegExp): string {
   const [, found] = pattern.exec(text) ?? [];

@@ -5,11 +5,11 @@ import { lstat, mkdir, readdir, readFile, stat, symlink, writeFile } from 'node:
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Socket } from 'socket.io-client';
-import type { BucketPolicy } from '../../../src/index.js';
-import { extractRecords } from '../../tools/export-file.js';
-import { call, connect, callForValue } from '../../tools/socket-client.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import type { BucketPolicy } from '../../../src/index.ts';
+import { extractRecords } from '../../tools/export-file.ts';
+import { call, connect, callForValue } from '../../tools/socket-client.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { cli } from '../../tools/test-peer.js';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { cli } from '../../tools/test-peer.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

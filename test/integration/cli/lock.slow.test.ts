@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { LockedJob, startLoneLeader } from '../../tools/locked-job.js';
-import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
-import { Terminal } from '../../tools/terminal.js';
+import { LockedJob, startLoneLeader } from '../../tools/locked-job.ts';
+import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.ts';
+import { Terminal } from '../../tools/terminal.ts';
 
 /** Delays each scan of the processes' environments by more than the last 5% of a TTL of 10 s. */
 const SLOW_SCAN = `const fs = require('fs');

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { extractRecords } from '../../tools/export-file.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import { extractRecords } from '../../tools/export-file.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 // Some tests start several processes in turn, and each start takes seconds on a busy machine.
 jest.setTimeout(60_000);

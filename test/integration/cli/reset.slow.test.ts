@@ -9,14 +9,14 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.js';
-import { openShared } from '../../../src/index.js';
-import { describeAbsentPeer } from '../../../src/model/base/absent-peer-hints.js';
-import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/test-peer.js';
+import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.ts';
+import { openShared } from '../../../src/index.ts';
+import { describeAbsentPeer } from '../../../src/model/base/absent-peer-hints.ts';
+import { runHealthChecks } from '../../../src/reporting/health/health-checks.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 
 const ACCEPT = '--accept-data-loss';
 const SECURE = { security: { mode: 'required' } } as const;

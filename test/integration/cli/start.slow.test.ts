@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, Cluster } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 

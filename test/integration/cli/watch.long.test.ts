@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from '@jest/globals';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLI, Cluster, NODE } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Terminal } from '../../tools/terminal.js';
+import { CLI, Cluster, NODE } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Terminal } from '../../tools/terminal.ts';
 
 const cluster = new Cluster();
 const terminals: Terminal[] = [];

@@ -1,6 +1,6 @@
 import { expect } from '@jest/globals';
-import type { CacheStats, Database } from '../../../src/index.js';
-import { eventuallyPasses } from '../../tools/eventually.js';
+import type { CacheStats, Database } from '../../../src/index.ts';
+import { eventuallyPasses } from '../../tools/eventually.ts';
 
 /** For a client with one cache rule. */
 export const getStats = (db: Database): CacheStats => db.cacheStats()[0] as CacheStats;

@@ -1,17 +1,17 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { type Database, openShared, type Peer } from '../../../src/index.js';
-import { eventuallyPasses } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { connect as connectSocket, callForError, callForValue } from '../../tools/socket-client.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { getStats, readUntilCached } from './cache-stats.js';
+import { connect } from '../../../src/client/connect.ts';
+import { type Database, openShared, type Peer } from '../../../src/index.ts';
+import { eventuallyPasses } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { connect as connectSocket, callForError, callForValue } from '../../tools/socket-client.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { getStats, readUntilCached } from './cache-stats.ts';
 import Keyv from 'keyv';
 import { createStorage } from 'unstorage';
-import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
-import { createCacheHandler } from '../../../src/integrations/next/index.js';
-import { rumeurDriver } from '../../../src/integrations/unstorage.js';
+import { RumeurKeyvStore } from '../../../src/integrations/keyv.ts';
+import { createCacheHandler } from '../../../src/integrations/next/index.ts';
+import { rumeurDriver } from '../../../src/integrations/unstorage.ts';
 
 const fixture = new PeerFixture();
 afterAll(() => fixture.close());

@@ -1,13 +1,13 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { FAST_GOSSIP, PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { openPair } from '../sessions/peer-pair.js';
-import { getStats, readUntilCached } from './cache-stats.js';
-import { connect as connectSocket, call } from '../../tools/socket-client.js';
-import { Proxy } from '../../tools/proxy.js';
+import { connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { FAST_GOSSIP, PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { openPair } from '../sessions/peer-pair.ts';
+import { getStats, readUntilCached } from './cache-stats.ts';
+import { connect as connectSocket, call } from '../../tools/socket-client.ts';
+import { Proxy } from '../../tools/proxy.ts';
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture({ gossip: FAST_GOSSIP });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Database } from '../../../src/index.js';
+import type { Database } from '../../../src/index.ts';
 
 type Methods = Record<string, (...args: unknown[]) => unknown>;
 

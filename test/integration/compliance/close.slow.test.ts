@@ -1,12 +1,12 @@
 /** The contract of `Database.close`, for every kind of handle. */
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { connect } from '../../../src/client/connect.js';
-import { type ConfigInput, type Database, openShared, type Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { getOutcomeCode } from '../../tools/voters.js';
+import { connect } from '../../../src/client/connect.ts';
+import { type ConfigInput, type Database, openShared, type Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
 
 const DEFAULTS = buildFastDefaults();
 const LONG_TTL = { ttlMs: 600_000 };

@@ -1,4 +1,4 @@
-import type { Database, ErrorCode } from '../../../src/index.js';
+import type { Database, ErrorCode } from '../../../src/index.ts';
 
 export const LIMITS = { valueBytes: 4096, valueDepth: 8 };
 

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
-import { connect } from '../../../src/client/connect.js';
+import { connect } from '../../../src/client/connect.ts';
 import {
   type AsyncStream,
   type ConfigInput,
@@ -12,15 +12,15 @@ import {
   openShared,
   type Peer,
   RumeurError,
-} from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { describeCallbacks } from './callbacks.suite.js';
-import { BAD_INPUT, LIMITS } from './database.bad-input.js';
-import { describeFlowControl } from './flow-control.suite.js';
-import { describeGetOrSet } from './get-or-set.suite.js';
-import { describeWrittenAt } from './written-at.suite.js';
+} from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { describeCallbacks } from './callbacks.suite.ts';
+import { BAD_INPUT, LIMITS } from './database.bad-input.ts';
+import { describeFlowControl } from './flow-control.suite.ts';
+import { describeGetOrSet } from './get-or-set.suite.ts';
+import { describeWrittenAt } from './written-at.suite.ts';
 
 const fixture = new PeerFixture();
 afterAll(() => fixture.close());

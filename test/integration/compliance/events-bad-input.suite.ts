@@ -8,9 +8,9 @@ import {
   nextEvent,
   sendRaw,
   callForValue,
-} from '../../tools/socket-client.js';
-import type { EventsUnderTest } from './events.suite.js';
-import { isLong } from '../../tools/long.js';
+} from '../../tools/socket-client.ts';
+import type { EventsUnderTest } from './events.suite.ts';
+import { isLong } from '../../tools/long.ts';
 
 /** Returns the JSON text of an array that is nested `levels` deep, such as `[[[]]]`. */
 const nested = (levels: number): string => '['.repeat(levels) + ']'.repeat(levels);

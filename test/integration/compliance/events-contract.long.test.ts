@@ -1,6 +1,6 @@
-import { describePolicies } from './events-policies.suite.js';
-import { describeEvents } from './events.suite.js';
-import { openPeerProcess } from '../../tools/open-peer.js';
+import { describePolicies } from './events-policies.suite.ts';
+import { describeEvents } from './events.suite.ts';
+import { openPeerProcess } from '../../tools/open-peer.ts';
 
 describeEvents('a peer process', openPeerProcess);
 describePolicies('a peer process', openPeerProcess);

@@ -1,9 +1,9 @@
-import type { ConfigInput } from '../../../src/index.js';
-import { isLong } from '../../tools/long.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { describePolicies } from './events-policies.suite.js';
-import { describeBadInput } from './events-bad-input.suite.js';
-import { describeEvents, type EventsUnderTest } from './events.suite.js';
+import type { ConfigInput } from '../../../src/index.ts';
+import { isLong } from '../../tools/long.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { describePolicies } from './events-policies.suite.ts';
+import { describeBadInput } from './events-bad-input.suite.ts';
+import { describeEvents, type EventsUnderTest } from './events.suite.ts';
 
 async function openPeer(config: Partial<ConfigInput> = {}): Promise<EventsUnderTest> {
   const fixture = new PeerFixture();

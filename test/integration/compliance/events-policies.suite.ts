@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import type { ConfigInput } from '../../../src/index.js';
-import { call, collect, connect, callForError, callForValue } from '../../tools/socket-client.js';
-import type { EventsUnderTest } from './events.suite.js';
+import type { ConfigInput } from '../../../src/index.ts';
+import { call, collect, connect, callForError, callForValue } from '../../tools/socket-client.ts';
+import type { EventsUnderTest } from './events.suite.ts';
 
 /** One bucket of each policy. */
 const BUCKETS = {

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc, { anyCharacter, scaleRuns } from '../../tools/properties.js';
+import fc, { anyCharacter, scaleRuns } from '../../tools/properties.ts';
 import type { ManagerOptions, Socket, SocketOptions } from 'socket.io-client';
-import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
-import { call, collect, connect, callForError, nextEvent, callForValue } from '../../tools/socket-client.js';
-import { isLong } from '../../tools/long.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.ts';
+import { call, collect, connect, callForError, nextEvent, callForValue } from '../../tools/socket-client.ts';
+import { isLong } from '../../tools/long.ts';
 
 /** A running Socket.IO server with default limits and an empty `default` bucket. */
 export interface EventsUnderTest {

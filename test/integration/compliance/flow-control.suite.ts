@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Database } from '../../../src/index.js';
+import type { Database } from '../../../src/index.ts';
 
 export function describeFlowControl(getDb: () => Database): void {
   describe.each(['default', 'carts', 'locks'])('unawaited calls in the bucket %s', (name) => {

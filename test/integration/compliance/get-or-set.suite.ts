@@ -1,6 +1,6 @@
 import { describe, expect, jest, test } from '@jest/globals';
 import * as z from 'zod';
-import type { Database, GetOrSetOptions } from '../../../src/index.js';
+import type { Database, GetOrSetOptions } from '../../../src/index.ts';
 
 /** Calls `getOrSet`, and waits until its loader runs. The loader returns when the test calls `finish`. */
 async function startLoad(db: Database, key: string, options?: GetOrSetOptions) {

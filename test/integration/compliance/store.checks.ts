@@ -1,8 +1,8 @@
 import { expect } from '@jest/globals';
-import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../src/model/base/ids.js';
-import type { IndexRange } from '../../../src/model/base/key-range.js';
-import type { StoreView } from '../../../src/replica/state/store-interface.js';
-import { WRITER_IDS, plain, plainRow, type StoreModel } from './store.model.js';
+import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../src/model/base/ids.ts';
+import type { IndexRange } from '../../../src/model/base/key-range.ts';
+import type { StoreView } from '../../../src/replica/state/store-interface.ts';
+import { WRITER_IDS, plain, plainRow, type StoreModel } from './store.model.ts';
 
 export const BUCKETS = [DEFAULT_BUCKET, 'other' as BucketName];
 /**

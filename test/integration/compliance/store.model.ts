@@ -1,12 +1,12 @@
 import { Buffer } from 'node:buffer';
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { type Cell, isPermanent } from '../../../src/model/cell.js';
-import { compareEntries, type Entry, sealEntry } from '../../../src/model/entry.js';
-import { SetHash } from '../../../src/model/state-hash.js';
-import { hashEntry } from '../../tools/hash-entry.js';
-import type { Stamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/hash-tree-blocks.js';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import { type Cell, isPermanent } from '../../../src/model/cell.ts';
+import { compareEntries, type Entry, sealEntry } from '../../../src/model/entry.ts';
+import { SetHash } from '../../../src/model/state-hash.ts';
+import { hashEntry } from '../../tools/hash-entry.ts';
+import type { Stamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/hash-tree-blocks.ts';
 import type {
   StoreBatch,
   DroppedRow,
@@ -14,9 +14,9 @@ import type {
   StoredBucket,
   VectorRow,
   DotOrder,
-} from '../../../src/replica/state/store-interface.js';
-import { type BlockHash, RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
-import type { IndexRange } from '../../../src/model/base/key-range.js';
+} from '../../../src/replica/state/store-interface.ts';
+import { type BlockHash, RangeHashTree } from '../../../src/replica/state/range-hash-tree.ts';
+import type { IndexRange } from '../../../src/model/base/key-range.ts';
 
 export const WRITER_IDS = ['A', 'B', 'C'].map((letter) => letter.repeat(21) as WriterId);
 

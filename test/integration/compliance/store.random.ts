@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
-import { BUCKETS, expectSame, KEYS } from './store.checks.js';
-import { comparable, WRITER_IDS, StoreModel } from './store.model.js';
-import type { StoreUnderTest } from './store.suite.js';
+import fc from '../../tools/properties.ts';
+import { BUCKETS, expectSame, KEYS } from './store.checks.ts';
+import { comparable, WRITER_IDS, StoreModel } from './store.model.ts';
+import type { StoreUnderTest } from './store.suite.ts';
 
 const OPS = fc.record({
   bucket: fc.constantFrom(...BUCKETS),

@@ -1,10 +1,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { newId } from '../../../src/runtime/new-id.js';
-import { openMemory, openStore } from '../../../src/storage/open-store.js';
-import type { Store } from '../../../src/storage/store-types.js';
-import { storeCompliance } from './store.suite.js';
+import { newId } from '../../../src/runtime/new-id.ts';
+import { openMemory, openStore } from '../../../src/storage/open-store.ts';
+import type { Store } from '../../../src/storage/store-types.ts';
+import { storeCompliance } from './store.suite.ts';
 
 storeCompliance('on disk', { isPersistent: true }, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'rumeur-store-'));

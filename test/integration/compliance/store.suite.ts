@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn, setTimeout } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { DEFAULT_BUCKET, type BucketName, type WriterId, type PeerId } from '../../../src/model/base/ids.js';
-import type { Stamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { StoreBatch } from '../../../src/replica/state/store-interface.js';
-import type { Store } from '../../../src/storage/store-types.js';
-import { BUCKETS, expectSame, KEYS } from './store.checks.js';
-import { comparable, type ModelOp, WRITER_IDS, StoreModel } from './store.model.js';
-import { testRandomBatches } from './store.random.js';
-import { isLong } from '../../tools/long.js';
+import { DEFAULT_BUCKET, type BucketName, type WriterId, type PeerId } from '../../../src/model/base/ids.ts';
+import type { Stamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import type { MemberRecord } from '../../../src/protocol/member-records.ts';
+import type { StoreBatch } from '../../../src/replica/state/store-interface.ts';
+import type { Store } from '../../../src/storage/store-types.ts';
+import { BUCKETS, expectSame, KEYS } from './store.checks.ts';
+import { comparable, type ModelOp, WRITER_IDS, StoreModel } from './store.model.ts';
+import { testRandomBatches } from './store.random.ts';
+import { isLong } from '../../tools/long.ts';
 
 /** Opens, reopens and disposes of one store at a time. */
 export interface StoreUnderTest {

@@ -1,6 +1,6 @@
-import type { LinkId } from '../../../src/model/base/ids.js';
-import type { LinkDirection, TransportEvents } from '../../../src/net/transport.js';
-import type { DialFailure } from '../../../src/model/links/dial-failures.js';
+import type { LinkId } from '../../../src/model/base/ids.ts';
+import type { LinkDirection, TransportEvents } from '../../../src/net/transport.ts';
+import type { DialFailure } from '../../../src/model/links/dial-failures.ts';
 
 export interface RecordedLink {
   readonly id: LinkId;

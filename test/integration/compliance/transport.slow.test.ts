@@ -1,9 +1,9 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
-import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
-import { transportCompliance } from './transport.suite.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.ts';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.ts';
+import { transportCompliance } from './transport.suite.ts';
 
 transportCompliance('Socket.IO', () => {
   const disposals: (() => Promise<unknown>)[] = [];

@@ -2,11 +2,11 @@ import { createHash, randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 
-import type { LinkId } from '../../../src/model/base/ids.js';
-import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
-import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.js';
-import type { Transport, TransportEvents } from '../../../src/net/transport.js';
-import { TransportRecorder } from './transport.recorder.js';
+import type { LinkId } from '../../../src/model/base/ids.ts';
+import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.ts';
+import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.ts';
+import type { Transport, TransportEvents } from '../../../src/net/transport.ts';
+import { TransportRecorder } from './transport.recorder.ts';
 
 /**
  * An isolated network of peers. It also provides two addresses without a peer: a closed port and an unrelated

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
+import type { Database } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 const waitUntilAfter = (time = 0): Promise<unknown> =>
   eventually('the clock has moved', () => Date.now() > time + 1);

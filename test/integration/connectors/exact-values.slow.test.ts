@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { decodeExact, encodeExact } from '../../../src/connectors/exact-values.js';
-import { type ConnectorTransform, listDeadLetters, retryDeadLetters } from '../../../src/connectors/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { MemoryTarget } from './memory-target.js';
-import { SinkFixture } from './sinks/sink.suite.js';
+import { decodeExact, encodeExact } from '../../../src/connectors/exact-values.ts';
+import { type ConnectorTransform, listDeadLetters, retryDeadLetters } from '../../../src/connectors/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { MemoryTarget } from './memory-target.ts';
+import { SinkFixture } from './sinks/sink.suite.ts';
 
 const LONG_NUMBERS = '[9007199254740993,-0.12345678901234567890123,1e400,1e-400,"9007199254740993"]';
 const ODD_PROPERTIES = String.raw`"__proto__":{"isLosslessNumber":true,"value":"1"},"s":"\ud800\u0000$&"`;

@@ -1,11 +1,11 @@
 /** A runner stops after the target has applied a batch, but before it has stored the checkpoint. */
 import { jest } from '@jest/globals';
-import { runConnector, type Sink } from '../../../src/connectors/index.js';
-import type { Database } from '../../../src/index.js';
-import { FeedReader } from '../../../src/services/watch/feed-reader.js';
-import { eventually } from '../../tools/eventually.js';
-import type { Proxy } from '../../tools/proxy.js';
-import type { Fixture } from '../ephemeral/fixture.js';
+import { runConnector, type Sink } from '../../../src/connectors/index.ts';
+import type { Database } from '../../../src/index.ts';
+import { FeedReader } from '../../../src/services/watch/feed-reader.ts';
+import { eventually } from '../../tools/eventually.ts';
+import type { Proxy } from '../../tools/proxy.ts';
+import type { Fixture } from '../ephemeral/fixture.ts';
 
 function start(fixture: Fixture, db: Database, retentionMs: number, to: Sink): { close(): Promise<void> } {
   const ending = new AbortController();

@@ -6,12 +6,12 @@ import {
   retryDeadLetters,
   runConnector,
   type Sink,
-} from '../../../src/connectors/index.js';
-import { SecretFilter } from '../../../src/connectors/secret-filter.js';
-import { type ErrorCode, type Peer, RumeurError } from '../../../src/index.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { MemoryTarget } from './memory-target.js';
+} from '../../../src/connectors/index.ts';
+import { SecretFilter } from '../../../src/connectors/secret-filter.ts';
+import { type ErrorCode, type Peer, RumeurError } from '../../../src/index.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { MemoryTarget } from './memory-target.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

@@ -1,13 +1,13 @@
 /** A connector loses no delete and moves no key back, whichever peers it reaches. */
 import { expect, jest, test } from '@jest/globals';
-import { getConnector, runConnector, type Sink } from '../../../src/connectors/index.js';
-import { readStates } from '../../../src/connectors/records.js';
-import type { Database } from '../../../src/index.js';
-import { KvService } from '../../../src/services/kv/kv-service.js';
-import { EPHEMERAL, type Fixture, withFixture } from '../ephemeral/fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { MemoryTarget } from './memory-target.js';
-import { openRumeurSink } from './sinks/open-rumeur-sink.js';
+import { getConnector, runConnector, type Sink } from '../../../src/connectors/index.ts';
+import { readStates } from '../../../src/connectors/records.ts';
+import type { Database } from '../../../src/index.ts';
+import { KvService } from '../../../src/services/kv/kv-service.ts';
+import { EPHEMERAL, type Fixture, withFixture } from '../ephemeral/fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { MemoryTarget } from './memory-target.ts';
+import { openRumeurSink } from './sinks/open-rumeur-sink.ts';
 
 function start(fixture: Fixture, db: Database, bucket: string, to: Sink): { close(): Promise<void> } {
   const ending = new AbortController();

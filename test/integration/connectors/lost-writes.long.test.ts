@@ -1,7 +1,7 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { withFixture } from '../ephemeral/fixture.js';
-import { failOver } from './fail-over.js';
+import { eventually } from '../../tools/eventually.ts';
+import { withFixture } from '../ephemeral/fixture.ts';
+import { failOver } from './fail-over.ts';
 
 afterEach(() => {
   jest.restoreAllMocks();

@@ -1,5 +1,5 @@
-import type { RecordKey, Sink, SinkRecord } from '../../../src/connectors/index.js';
-import { RumeurError } from '../../../src/index.js';
+import type { RecordKey, Sink, SinkRecord } from '../../../src/connectors/index.ts';
+import { RumeurError } from '../../../src/index.ts';
 
 /** A target in memory that commits records, checkpoint and fence together, as PostgreSQL does. */
 export class MemoryTarget {

@@ -1,8 +1,8 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { resyncConnector } from '../../../src/connectors/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { withFixture } from '../ephemeral/fixture.js';
-import { failOver } from './fail-over.js';
+import { resyncConnector } from '../../../src/connectors/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { withFixture } from '../ephemeral/fixture.ts';
+import { failOver } from './fail-over.ts';
 
 afterEach(() => {
   jest.restoreAllMocks();

@@ -13,13 +13,13 @@ import {
   runConnector,
   type SinkRecord,
   verifyConnector,
-} from '../../../src/connectors/index.js';
-import { connect } from '../../../src/client/connect.js';
-import type { Database, Peer } from '../../../src/index.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { MemoryTarget } from './memory-target.js';
-import { setSessionWait } from '../../tools/set-session-wait.js';
+} from '../../../src/connectors/index.ts';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database, Peer } from '../../../src/index.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { MemoryTarget } from './memory-target.ts';
+import { setSessionWait } from '../../tools/set-session-wait.ts';
 
 setSessionWait(1_000);
 

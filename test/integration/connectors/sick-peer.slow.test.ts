@@ -1,11 +1,11 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { listConnectors } from '../../../src/connectors/index.js';
-import type { Peer } from '../../../src/index.js';
-import { ReplicaInspector } from '../../../src/runtime/inspection/replica-inspector.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
+import { listConnectors } from '../../../src/connectors/index.ts';
+import type { Peer } from '../../../src/index.ts';
+import { ReplicaInspector } from '../../../src/runtime/inspection/replica-inspector.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 const peers = new PeerFixture({ log: { level: 'fatal' } });
 afterEach(() => peers.close());

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 // Each test starts up to twenty processes, which is slow on Windows.
 jest.setTimeout(120_000);

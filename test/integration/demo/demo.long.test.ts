@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { longTest } from '../../tools/long.js';
+import { eventually } from '../../tools/eventually.ts';
+import { longTest } from '../../tools/long.ts';
 
 const DEMO = fileURLToPath(new URL('../../../scripts/start.mjs', import.meta.url));
 

@@ -2,8 +2,8 @@ import { expect, test } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
 
 test('the leader demo reports the leader, stops and restarts a node, and exits on Ctrl-C', async () => {
   // Other tests can occupy the CPU for longer than the default election timeout.

@@ -3,13 +3,13 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
-import type { PeerInfo } from '../../../src/contract/schemas/status.js';
-import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.js';
-import { checkHealthIgnoringLoad } from '../../tools/health-findings.js';
-import { type Demo, runDemoWith, startDemo } from '../../tools/demo.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster } from '../../tools/test-peer.js';
-import { call, connect } from '../../tools/socket-client.js';
+import type { PeerInfo } from '../../../src/contract/schemas/status.ts';
+import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.ts';
+import { checkHealthIgnoringLoad } from '../../tools/health-findings.ts';
+import { type Demo, runDemoWith, startDemo } from '../../tools/demo.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, Cluster } from '../../tools/test-peer.ts';
+import { call, connect } from '../../tools/socket-client.ts';
 
 const SLOW_MS = 90_000;
 

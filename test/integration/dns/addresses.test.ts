@@ -1,13 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseConfig } from '../../../src/config/config.js';
-import { parseAddedPeer, parseDnsEntry } from '../../../src/config/dns-peers.js';
-import { EnvironmentOverrides } from '../../../src/config/environment.js';
-import type { PeerSessionId } from '../../../src/model/base/ids.js';
-import { Random } from '../../../src/model/base/random.js';
-import type { Quorum } from '../../../src/model/quorum.js';
-import { AddressBook } from '../../../src/protocol/address-book.js';
-import { applySearchList } from '../../../src/contract/host-lookup.js';
-import { id, listNeighbours, peerId, TestReplica } from '../../unit/replica/builders.js';
+import { parseConfig } from '../../../src/config/config.ts';
+import { parseAddedPeer, parseDnsEntry } from '../../../src/config/dns-peers.ts';
+import { EnvironmentOverrides } from '../../../src/config/environment.ts';
+import type { PeerSessionId } from '../../../src/model/base/ids.ts';
+import { Random } from '../../../src/model/base/random.ts';
+import type { Quorum } from '../../../src/model/quorum.ts';
+import { AddressBook } from '../../../src/protocol/address-book.ts';
+import { applySearchList } from '../../../src/contract/host-lookup.ts';
+import { id, listNeighbours, peerId, TestReplica } from '../../unit/replica/builders.ts';
 
 const ONE = 'http://10.0.0.1:1';
 const TWO = 'http://10.0.0.2:1';

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { requireProgram } from '../../tools/programs.js';
+import { requireProgram } from '../../tools/programs.ts';
 
 /** A dnsmasq process that serves the domain `cluster.local` on a loopback port. */
 export class DnsServer {

@@ -4,16 +4,16 @@ import dns from 'node:dns';
 import { once } from 'node:events';
 import { type AddressInfo, connect as connectTcp, createServer } from 'node:net';
 import { join } from 'node:path';
-import { createS3Client } from '../../../src/backup/targets/s3-client.js';
-import { connect } from '../../../src/client/connect.js';
-import { loadSink } from '../../../src/connectors/load-sink.js';
-import { parseConnector } from '../../../src/contract/connectors/definition.js';
-import type { SinkSession } from '../../../src/contract/connectors/sink.js';
-import { MAX_RTT_MS } from '../../../src/model/base/supported-links.js';
-import { createServerSource } from '../../../src/security/jwt/key-sources.js';
-import { trustFingerprint } from '../../../src/tls.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { createS3Client } from '../../../src/backup/targets/s3-client.ts';
+import { connect } from '../../../src/client/connect.ts';
+import { loadSink } from '../../../src/connectors/load-sink.ts';
+import { parseConnector } from '../../../src/contract/connectors/definition.ts';
+import type { SinkSession } from '../../../src/contract/connectors/sink.ts';
+import { MAX_RTT_MS } from '../../../src/model/base/supported-links.ts';
+import { createServerSource } from '../../../src/security/jwt/key-sources.ts';
+import { trustFingerprint } from '../../../src/tls.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 const HOST = 'both.test';
 const ADDRESSES = [

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import dns from 'node:dns';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { connect } from '../../../src/client/connect.js';
-import { trustFingerprint } from '../../../src/tls.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { connect } from '../../../src/client/connect.ts';
+import { trustFingerprint } from '../../../src/tls.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 const DEAD = ['dead1.test:3031', 'dead2.test:3031', 'dead3.test:3031'];
 /** Node.js runs this many calls of `getaddrinfo` at a time. */

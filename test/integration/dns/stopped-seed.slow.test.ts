@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 const peers = new PeerFixture(buildFastDefaults());
 afterEach(() => peers.close());

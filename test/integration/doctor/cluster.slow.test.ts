@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { CHECKS, CODES } from '../../../cli/doctor/findings.js';
-import type { ClusterStatus } from '../../../src/index.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { readPage } from '../../tools/markdown.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { configurePair, getFinding, runDoctor, startAll, waitForCodes } from './helpers.js';
+import { CHECKS, CODES } from '../../../cli/doctor/findings.ts';
+import type { ClusterStatus } from '../../../src/index.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { readPage } from '../../tools/markdown.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { configurePair, getFinding, runDoctor, startAll, waitForCodes } from './helpers.ts';
 
 let cluster: Cluster;
 beforeEach(() => {

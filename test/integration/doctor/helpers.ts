@@ -1,9 +1,9 @@
-import type { Finding } from '../../../cli/doctor/findings.js';
-import type { ConfigInput } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { DEPENDS_ON_LOAD } from '../../tools/health-findings.js';
-import { cli, type Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import type { Finding } from '../../../cli/doctor/findings.ts';
+import type { ConfigInput } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { DEPENDS_ON_LOAD } from '../../tools/health-findings.ts';
+import { cli, type Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 export interface DoctorReport {
   readonly exitCode: number;

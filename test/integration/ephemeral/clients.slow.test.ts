@@ -1,10 +1,10 @@
 /** Ephemeral keys of remote clients, and the requests that are rejected. */
 import { expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { callForError, callForValue, connect as connectSocket } from '../../tools/socket-client.js';
-import { EPHEMERAL, Mirror, readTableSize, waitForValue, withFixture } from './fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { callForError, callForValue, connect as connectSocket } from '../../tools/socket-client.ts';
+import { EPHEMERAL, Mirror, readTableSize, waitForValue, withFixture } from './fixture.ts';
 
 test(
   'the keys of an unresponsive client disappear, and return when it reconnects',

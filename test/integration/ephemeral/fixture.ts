@@ -1,9 +1,9 @@
-import { connect, type Database, type RumeurError } from '../../../src/client/connect.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { connect, type Database, type RumeurError } from '../../../src/client/connect.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 export const EPHEMERAL = { ephemeral: true } as const;
 

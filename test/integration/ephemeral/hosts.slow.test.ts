@@ -1,11 +1,11 @@
 /** Ephemeral keys whose host closes, crashes or is partitioned away. */
 import { expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
-import type { Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { flipBit } from '../../tools/flip-bit.js';
-import { cli, Cluster } from '../../tools/test-peer.js';
-import { EPHEMERAL, Mirror, waitForValue, withFixture } from './fixture.js';
+import type { Database } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { flipBit } from '../../tools/flip-bit.ts';
+import { cli, Cluster } from '../../tools/test-peer.ts';
+import { EPHEMERAL, Mirror, waitForValue, withFixture } from './fixture.ts';
 
 // Some tests start several processes in turn, and each start takes seconds on a busy machine.
 jest.setTimeout(60_000);

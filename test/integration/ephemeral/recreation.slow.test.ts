@@ -1,11 +1,11 @@
 /** A reconnecting client recreates its ephemeral keys, but never one that a user has deleted meanwhile. */
 import { expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import type { Database, Peer } from '../../../src/index.js';
-import { createStamp, stampToText } from '../../../src/model/timestamp.js';
-import { eventually } from '../../tools/eventually.js';
-import { callForError, callForValue, connect as connectSocket } from '../../tools/socket-client.js';
-import { EPHEMERAL, type Fixture, waitForValue, withFixture } from './fixture.js';
+import type { Database, Peer } from '../../../src/index.ts';
+import { createStamp, stampToText } from '../../../src/model/timestamp.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { callForError, callForValue, connect as connectSocket } from '../../tools/socket-client.ts';
+import { EPHEMERAL, type Fixture, waitForValue, withFixture } from './fixture.ts';
 
 const openDurable = (fixture: Fixture): Promise<Peer> =>
   fixture.openPeer({ dataDir: join(fixture.folder, 'peer'), gossip: { durableWatermarkIntervalMs: 1_000 } });

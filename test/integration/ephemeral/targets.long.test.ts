@@ -1,10 +1,10 @@
 /** The time targets and the limits of ephemeral keys. These tests need a quiet machine. */
 import { expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import { connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { EPHEMERAL, readTableSize, waitForValue, withFixture } from './fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { EPHEMERAL, readTableSize, waitForValue, withFixture } from './fixture.ts';
 
 async function measureMs(what: string, wait: () => Promise<unknown>): Promise<number> {
   const start = performance.now();

@@ -1,13 +1,13 @@
 /** All peers of these tests have the same cluster name, unless a test says otherwise. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { CliSession, type GlobalOptions } from '../../../cli/cli-session.js';
-import { connect, type Database } from '../../../src/client/connect.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { setSessionWait } from '../../tools/set-session-wait.js';
+import { CliSession, type GlobalOptions } from '../../../cli/cli-session.ts';
+import { connect, type Database } from '../../../src/client/connect.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { setSessionWait } from '../../tools/set-session-wait.ts';
 
 setSessionWait(1_000);
 

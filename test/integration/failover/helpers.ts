@@ -1,5 +1,5 @@
-import type { ClusterDatabase, EndpointInfo } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
+import type { ClusterDatabase, EndpointInfo } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 /** Waits until the endpoints of a client have the given states, in order. */
 export const waitForStates = (db: ClusterDatabase, ...states: EndpointInfo['state'][]): Promise<unknown> =>

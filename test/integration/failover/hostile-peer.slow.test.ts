@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { FakePeer } from '../../tools/fake-peer.js';
+import { connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { FakePeer } from '../../tools/fake-peer.ts';
 
 /** Arithmetic and comparisons throw on this value. */
 const NOT_A_NUMBER = { toString: 0 };

@@ -1,16 +1,16 @@
 /** The rules for a client that has one endpoint, and for `close` when the peer or the process is slow. */
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { CLOSE_GRACE_MS, LISTING_INTERVAL_MS } from '../../../src/client/client-limits.js';
-import { connect, type ConnectOptions } from '../../../src/client/connect.js';
-import { MAX_REMOVALS } from '../../../src/model/removal.js';
-import { PeerReporter } from '../../../src/services/status/peer-reporter.js';
-import { WatchService } from '../../../src/services/watch/watch-service.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { ConnectionWatches } from '../../../src/services/watch/connection-watches.js';
+import { CLOSE_GRACE_MS, LISTING_INTERVAL_MS } from '../../../src/client/client-limits.ts';
+import { connect, type ConnectOptions } from '../../../src/client/connect.ts';
+import { MAX_REMOVALS } from '../../../src/model/removal.ts';
+import { PeerReporter } from '../../../src/services/status/peer-reporter.ts';
+import { WatchService } from '../../../src/services/watch/watch-service.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { ConnectionWatches } from '../../../src/services/watch/connection-watches.ts';
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture();

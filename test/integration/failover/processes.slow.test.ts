@@ -1,10 +1,10 @@
 /** The cluster client against peer processes that are killed, frozen and restarted. */
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
-import { type ClusterDatabase, connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { ProxiedCluster, type ProxiedPeer } from '../../tools/proxied-cluster.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { collect, countRequests, waitForStates } from './helpers.js';
+import { type ClusterDatabase, connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { ProxiedCluster, type ProxiedPeer } from '../../tools/proxied-cluster.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { collect, countRequests, waitForStates } from './helpers.ts';
 
 const cluster = new ProxiedCluster();
 let db: ClusterDatabase;

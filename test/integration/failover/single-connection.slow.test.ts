@@ -1,11 +1,11 @@
 /** The client of a browser, which keeps one connection, against peer processes that fail. */
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../src/client/connect-browser.js';
-import type { ClusterDatabase } from '../../../src/client/connect.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { eventually } from '../../tools/eventually.js';
-import { ProxiedCluster, type ProxiedPeer } from '../../tools/proxied-cluster.js';
+import { connect } from '../../../src/client/connect-browser.ts';
+import type { ClusterDatabase } from '../../../src/client/connect.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { ProxiedCluster, type ProxiedPeer } from '../../tools/proxied-cluster.ts';
 
 const cluster = new ProxiedCluster();
 const track = closeAfterEach();

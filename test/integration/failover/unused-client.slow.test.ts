@@ -1,11 +1,11 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { LISTING_INTERVAL_MS } from '../../../src/client/client-limits.js';
-import { connect } from '../../../src/client/connect.js';
-import type { Peer } from '../../../src/index.js';
-import { PeerReporter } from '../../../src/services/status/peer-reporter.js';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { LISTING_INTERVAL_MS } from '../../../src/client/client-limits.ts';
+import { connect } from '../../../src/client/connect.ts';
+import type { Peer } from '../../../src/index.ts';
+import { PeerReporter } from '../../../src/services/status/peer-reporter.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 jest.setTimeout(90_000);
 

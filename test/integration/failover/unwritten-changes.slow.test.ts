@@ -1,11 +1,11 @@
 /** A cluster client resumes its streams after a crash, so they must not report a write that the crash can undo. */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { type ClusterDatabase, connect } from '../../../src/client/connect.js';
-import { type Peer, RumeurError } from '../../../src/index.js';
-import { LocalEngine } from '../../../src/runtime/local-engine.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { collect } from './helpers.js';
+import { type ClusterDatabase, connect } from '../../../src/client/connect.ts';
+import { type Peer, RumeurError } from '../../../src/index.ts';
+import { LocalEngine } from '../../../src/runtime/local-engine.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { collect } from './helpers.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

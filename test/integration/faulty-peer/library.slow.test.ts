@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import type { Peer } from '../../../src/index.js';
-import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import type { Peer } from '../../../src/index.ts';
+import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 

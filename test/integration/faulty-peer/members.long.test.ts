@@ -1,13 +1,13 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { WriterId, PeerId } from '../../../src/model/base/ids.js';
-import { createStamp } from '../../../src/model/timestamp.js';
-import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
-import { eventually } from '../../tools/eventually.js';
-import { BUCKET, MAX_SEQ, FaultyPeerFixture, buildVector } from '../../tools/faulty-peer-fixture.js';
-import { longTest } from '../../tools/long.js';
-import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
+import type { WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import { createStamp } from '../../../src/model/timestamp.ts';
+import type { MemberRecord } from '../../../src/protocol/member-records.ts';
+import type { PeerMessage } from '../../../src/protocol/messages.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { BUCKET, MAX_SEQ, FaultyPeerFixture, buildVector } from '../../tools/faulty-peer-fixture.ts';
+import { longTest } from '../../tools/long.ts';
+import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.ts';
 
 const HOUR = 3_600_000;
 /**

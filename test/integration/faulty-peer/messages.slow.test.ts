@@ -1,12 +1,12 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
-import { STAMP_ZERO } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import { packList } from '../../../src/protocol/codec/msgpack.js';
-import { Frame } from '../../../src/protocol/frame/frame.js';
-import { eventually } from '../../tools/eventually.js';
+import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import { STAMP_ZERO } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { encodeMessage } from '../../../src/protocol/codec.ts';
+import { packList } from '../../../src/protocol/codec/msgpack.ts';
+import { Frame } from '../../../src/protocol/frame/frame.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   BUCKET,
   FAST_GOSSIP,
@@ -15,17 +15,17 @@ import {
   buildWrite,
   buildPush,
   buildVector,
-} from '../../tools/faulty-peer-fixture.js';
-import type { Cluster, TestPeer } from '../../tools/test-peer.js';
+} from '../../tools/faulty-peer-fixture.ts';
+import type { Cluster, TestPeer } from '../../tools/test-peer.ts';
 import {
   buildBlock,
   buildCompare,
   buildMemberVersion,
   buildValidMessages,
-} from '../../tools/sample-messages.js';
-import type { Ack } from '../../tools/socket-client.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import { createRandom, drawBytes } from '../../tools/seeds.js';
+} from '../../tools/sample-messages.ts';
+import type { Ack } from '../../tools/socket-client.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import { createRandom, drawBytes } from '../../tools/seeds.ts';
 
 const CARTS = 'carts' as BucketName;
 const HOUR = 3_600_000;

@@ -1,18 +1,18 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { MAX_BLOCKS } from '../../../src/protocol/limits.js';
-import type { CompareMessage, DifferMessage, PeerMessage } from '../../../src/protocol/messages.js';
-import { eventually } from '../../tools/eventually.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { MAX_BLOCKS } from '../../../src/protocol/limits.ts';
+import type { CompareMessage, DifferMessage, PeerMessage } from '../../../src/protocol/messages.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   BUCKET,
   FAST_GOSSIP,
   MAX_SEQ,
   FaultyPeerFixture,
   buildVector,
-} from '../../tools/faulty-peer-fixture.js';
-import { longTest } from '../../tools/long.js';
+} from '../../tools/faulty-peer-fixture.ts';
+import { longTest } from '../../tools/long.ts';
 
 /**
  * The maximum memory growth that a flood may cause. This is a small fraction of the data that the flood

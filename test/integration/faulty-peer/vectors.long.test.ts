@@ -1,16 +1,16 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { STAMP_ZERO } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { eventually } from '../../tools/eventually.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { STAMP_ZERO } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   BUCKET,
   FAST_GOSSIP,
   MAX_SEQ,
   FaultyPeerFixture,
   buildVector,
-} from '../../tools/faulty-peer-fixture.js';
+} from '../../tools/faulty-peer-fixture.ts';
 
 const TIMEOUT_MS = 15_000;
 /**

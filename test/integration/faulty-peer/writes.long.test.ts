@@ -1,9 +1,9 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { MAX_CONTEXT_INTERVALS } from '../../../src/protocol/limits.js';
-import { eventually } from '../../tools/eventually.js';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { MAX_CONTEXT_INTERVALS } from '../../../src/protocol/limits.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   BUCKET,
   MAX_SEQ,
@@ -11,11 +11,11 @@ import {
   buildWrite,
   buildPush,
   buildVector,
-} from '../../tools/faulty-peer-fixture.js';
-import type { TestPeer } from '../../tools/test-peer.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import type { Ack } from '../../tools/socket-client.js';
-import { longTest } from '../../tools/long.js';
+} from '../../tools/faulty-peer-fixture.ts';
+import type { TestPeer } from '../../tools/test-peer.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import type { Ack } from '../../tools/socket-client.ts';
+import { longTest } from '../../tools/long.ts';
 
 const CARTS = 'carts' as BucketName;
 const SUMS = 'sums' as BucketName;

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 const TTL_MS = 10;
 const HOUR_MS = 3_600_000;

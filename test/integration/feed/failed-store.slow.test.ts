@@ -1,9 +1,9 @@
 /** A store that is reopened after a failed flush can read writes that are not on disk. */
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { collect } from '../failover/helpers.js';
+import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { collect } from '../failover/helpers.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { Connection } from '../../../src/client/connection.js';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import { Connection } from '../../../src/client/connection.ts';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const KEYS = Array.from({ length: 1000 }, (_, i) => `todo/${String(i).padStart(4, '0')}`);
 const fixture = new PeerFixture();

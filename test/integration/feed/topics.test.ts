@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { call, connect, nextEvent } from '../../tools/socket-client.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { call, connect, nextEvent } from '../../tools/socket-client.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 let peers: [Peer, Peer, Peer];

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { FeedItem, Peer, RumeurError } from '../../../src/index.js';
-import { Watchers } from '../../../src/services/watch/watchers.js';
-import { call, connect, nextEvent, setReading } from '../../tools/socket-client.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { FeedItem, Peer, RumeurError } from '../../../src/index.ts';
+import { Watchers } from '../../../src/services/watch/watchers.ts';
+import { call, connect, nextEvent, setReading } from '../../tools/socket-client.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

@@ -3,9 +3,9 @@ import { execFile } from 'node:child_process';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Peer } from '../../../src/index.js';
-import { ROOT } from '../../tools/markdown.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const PROGRAM = `
 import createClient from 'openapi-fetch';

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { request as httpRequest } from 'node:http';
-import { OPERATIONS } from '../../../src/services/dispatcher.js';
-import type { Peer } from '../../../src/index.js';
-import { ApiValidator } from '../../tools/api-validator.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { OPERATIONS } from '../../../src/services/dispatcher.ts';
+import type { Peer } from '../../../src/index.ts';
+import { ApiValidator } from '../../tools/api-validator.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

@@ -2,9 +2,9 @@ import { expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { requireBodyProgress } from '../../../src/net/http/require-body-progress.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { Proxy } from '../../tools/proxy.js';
+import { requireBodyProgress } from '../../../src/net/http/require-body-progress.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { Proxy } from '../../tools/proxy.ts';
 
 const INTERVAL_MS = 2_000;
 const track = closeAfterEach();

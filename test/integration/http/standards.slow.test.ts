@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { gzipSync } from 'node:zlib';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { exchange, open } from '../../unit/net/raw-http.js';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { exchange, open } from '../../unit/net/raw-http.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

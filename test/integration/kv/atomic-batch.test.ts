@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { getOutcomeCode, http, waitForLeader, openVoters } from '../../tools/voters.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { getOutcomeCode, http, waitForLeader, openVoters } from '../../tools/voters.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

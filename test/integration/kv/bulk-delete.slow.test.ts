@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import type { Peer } from '../../../src/index.js';
-import { cli } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { call, connect } from '../../tools/socket-client.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { call, connect } from '../../tools/socket-client.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const KEYS = ['a:1', 'a:2', 'b:1'];
 const fixture = new PeerFixture();

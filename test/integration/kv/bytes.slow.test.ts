@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { call, connect, nextEvent } from '../../tools/socket-client.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { call, connect, nextEvent } from '../../tools/socket-client.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 /** Contains every byte value, including string, line and record terminators. */
 const BYTES = Uint8Array.from({ length: 1000 }, (_, i) => i * 7);

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { explanation, listedRow } from '../../../src/contract/schemas/kv-replies.js';
-import { syncCheck } from '../../../src/contract/schemas/status.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
+import { explanation, listedRow } from '../../../src/contract/schemas/kv-replies.ts';
+import { syncCheck } from '../../../src/contract/schemas/status.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 
 const buckets = {
   carts: { policy: 'siblings' },

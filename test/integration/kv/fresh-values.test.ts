@@ -1,9 +1,9 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { Cookie, type SessionData } from 'express-session';
-import { RumeurStore } from '../../../src/integrations/express-session.js';
-import { FrameUpdate } from '../../../src/replica/core/frame-update.js';
-import { SegmentFrameSource } from '../../../src/storage/log/segment-frame-source.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { RumeurStore } from '../../../src/integrations/express-session.ts';
+import { FrameUpdate } from '../../../src/replica/core/frame-update.ts';
+import { SegmentFrameSource } from '../../../src/storage/log/segment-frame-source.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const HOUR_MS = 3_600_000;
 const fixture = new PeerFixture();

@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { RECORD_PREFIX } from '../../../src/model/idempotency-record-keys.js';
-import type { Peer } from '../../../src/index.js';
-import { compactStore } from '../../../src/storage/offline-maintenance.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { RECORD_PREFIX } from '../../../src/model/idempotency-record-keys.ts';
+import type { Peer } from '../../../src/index.ts';
+import { compactStore } from '../../../src/storage/offline-maintenance.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 
 const BUCKETS = {
   default: {},

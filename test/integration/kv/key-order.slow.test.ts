@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { BucketIndex } from '../../../src/storage/index/bucket-index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { BucketIndex } from '../../../src/storage/index/bucket-index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const KEYS = Array.from({ length: 30_000 }, (_, i) => `k${String(i).padStart(5, '0')}`);
 /** One step of a build handles 1,024 keys. */

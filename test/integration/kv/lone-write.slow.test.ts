@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
 
-const PROGRAM = fileURLToPath(new URL('../../../dist/bench/scenarios/lone-write.js', import.meta.url));
+const PROGRAM = fileURLToPath(new URL('../../../bench/scenarios/lone-write.ts', import.meta.url));
 const UNUSED_FEATURES = /consensus|repair|messaging|anti-entropy|waits\/|overlay|ephemeral|ttl-tracker/;
 
 test('a lone set visits no feature that is not in use', async () => {

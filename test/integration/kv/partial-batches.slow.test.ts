@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { Peer } from '../../../src/index.js';
-import type { FeedItem } from '../../../src/contract/types/options.js';
-import { collectEntries } from '../../../src/protocol/frame/frame-builder.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { answer, BUCKET, chunk, op, push, TestReplica, vector } from '../../unit/replica/builders.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Peer } from '../../../src/index.ts';
+import type { FeedItem } from '../../../src/contract/types/options.ts';
+import { collectEntries } from '../../../src/protocol/frame/frame-builder.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { answer, BUCKET, chunk, op, push, TestReplica, vector } from '../../unit/replica/builders.ts';
 
 const CATCHING_UP = { code: 'CATCHING_UP' };
 const fixture = new PeerFixture();

@@ -1,12 +1,12 @@
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
-import { connect } from '../../../src/client/connect.js';
-import { listSpeedProblems } from '../../../src/reporting/health/speed-checks.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { cli } from '../../tools/test-peer.js';
-import { http } from '../../tools/voters.js';
+import { connect } from '../../../src/client/connect.ts';
+import { listSpeedProblems } from '../../../src/reporting/health/speed-checks.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { http } from '../../tools/voters.ts';
 
 const buckets = { once: { policy: 'leader', voters: 1 }, hits: { policy: 'counter' } } as const;
 const fixture = new PeerFixture({ buckets, gossip: { discovery: false } });

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { call, connect } from '../../tools/socket-client.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { call, connect } from '../../tools/socket-client.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const buckets = { visits: { policy: 'counter' }, tags: { policy: 'set' } } as const;
 const fixture = new PeerFixture();

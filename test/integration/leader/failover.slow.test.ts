@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { extractRecords } from '../../tools/export-file.js';
-import { ApiValidator } from '../../tools/api-validator.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { http } from '../../tools/voters.js';
+import { extractRecords } from '../../tools/export-file.ts';
+import { ApiValidator } from '../../tools/api-validator.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { http } from '../../tools/voters.ts';
 
 // Some tests start several processes in turn, and each start takes seconds on a busy machine.
 jest.setTimeout(60_000);

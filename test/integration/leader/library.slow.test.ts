@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
 const fixture = new PeerFixture();

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { once } from 'node:events';
-import type { Lock, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { call, connect } from '../../tools/socket-client.js';
-import { getOutcomeCode, http, waitForLeader, openVoters } from '../../tools/voters.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Lock, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { call, connect } from '../../tools/socket-client.ts';
+import { getOutcomeCode, http, waitForLeader, openVoters } from '../../tools/voters.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 let peers: Peer[];

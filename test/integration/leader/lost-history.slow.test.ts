@@ -2,13 +2,13 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { runConnector, type Sink } from '../../../src/connectors/index.js';
-import type { ConfigInput, Database, Peer } from '../../../src/index.js';
-import { eventuallyPasses } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { MemoryTarget } from '../connectors/memory-target.js';
+import { connect } from '../../../src/client/connect.ts';
+import { runConnector, type Sink } from '../../../src/connectors/index.ts';
+import type { ConfigInput, Database, Peer } from '../../../src/index.ts';
+import { eventuallyPasses } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { MemoryTarget } from '../connectors/memory-target.ts';
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture({

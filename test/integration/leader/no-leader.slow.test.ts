@@ -2,14 +2,14 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import fs from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../../src/client/connect.js';
-import { type Database, openShared, type Peer, type RumeurError } from '../../../src/index.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { cli } from '../../tools/test-peer.js';
-import { getOutcomeCode, http } from '../../tools/voters.js';
+import { connect } from '../../../src/client/connect.ts';
+import { type Database, openShared, type Peer, type RumeurError } from '../../../src/index.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { getOutcomeCode, http } from '../../tools/voters.ts';
 
 const LIMIT_MS = 2_000;
 /** The limit of a call at a peer that has no option `timeoutMs`. */

@@ -1,9 +1,9 @@
 // A stopping leader waits for only 2.5 seconds, so this test needs an idle machine.
 import { expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.ts';
 
 test('closing the leader fails no write of another peer, and applies none twice', async () => {
   await using fixture = new PeerFixture();

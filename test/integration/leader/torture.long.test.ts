@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { torture } from '../../torture/leader/run.js';
+import { torture } from '../../torture/leader/run.ts';
 
 test('five voters stay linearizable through 30 s of crashes, pauses, partitions and clock skew', async () => {
   const minutes = 0.5;

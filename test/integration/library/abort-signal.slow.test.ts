@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { AsyncStream, Peer } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { AsyncStream, Peer } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
-import type { Peer, Bucket, StandardSchema } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer, Bucket, StandardSchema } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

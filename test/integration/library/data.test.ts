@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Peer, ScanOptions } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer, ScanOptions } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 let peer: Peer;

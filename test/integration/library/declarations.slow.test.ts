@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ROOT } from '../../tools/markdown.js';
+import { ROOT } from '../../tools/markdown.ts';
 
 const SAMPLES = join(ROOT, 'test/types');
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');

@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import ts from 'typescript';
-import { readPage, ROOT } from '../../tools/markdown.js';
+import { readPage, ROOT } from '../../tools/markdown.ts';
 
 const TIMEOUT_MS = 120_000;
 /** This file exists only in memory. TypeScript uses forward slashes on every system. */

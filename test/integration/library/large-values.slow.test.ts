@@ -1,14 +1,14 @@
 /** Large values travel as bytes between a library client and the log. */
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
-import { connect } from '../../../src/client/connect.js';
-import { LIBRARY_HANDSHAKE } from '../../../src/contract/client-handshake.js';
-import { CALLS_EVENT, REPLIES_EVENT, type ReplyPacket } from '../../../src/contract/pipelining.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { type Ack, connect as connectSocket, nextEvent } from '../../tools/socket-client.js';
+import { connect } from '../../../src/client/connect.ts';
+import { LIBRARY_HANDSHAKE } from '../../../src/contract/client-handshake.ts';
+import { CALLS_EVENT, REPLIES_EVENT, type ReplyPacket } from '../../../src/contract/pipelining.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { type Ack, connect as connectSocket, nextEvent } from '../../tools/socket-client.ts';
 
 jest.setTimeout(30_000);
 const fixture = new PeerFixture();

@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { Peer, RumeurError, type Json, type PeerChange } from '../../../src/index.js';
-import { KvService } from '../../../src/services/kv/kv-service.js';
-import { Replica } from '../../../src/replica/replica.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { Peer, RumeurError, type Json, type PeerChange } from '../../../src/index.ts';
+import { KvService } from '../../../src/services/kv/kv-service.ts';
+import { Replica } from '../../../src/replica/replica.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const MIB = 2 ** 20;
 /** With its two quotes, a string of this length reaches the size limit of a value. */

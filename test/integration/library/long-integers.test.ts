@@ -1,9 +1,9 @@
 import { afterAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
-import { connect } from '../../../src/client/connect.js';
-import { parseExactly } from '../../../src/contract/long-integer.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { type Ack, call, connect as connectSocket } from '../../tools/socket-client.js';
+import { connect } from '../../../src/client/connect.ts';
+import { parseExactly } from '../../../src/contract/long-integer.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { type Ack, call, connect as connectSocket } from '../../tools/socket-client.ts';
 
 const ID = '9007199254740993';
 const ORDER = `{"id":${ID},"parts":[-18446744073709551615],"note":"${ID}","paid":false}`;

@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openShared } from '../../../src/index.js';
-import { ROOT } from '../../tools/markdown.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { openShared } from '../../../src/index.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const { engines } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
   engines: { node: string };

@@ -1,24 +1,24 @@
 /** Pipelining as the library uses it. test/integration/bad-input/pipelined-calls.slow.test.ts sends raw packets. */
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
-import { connect, type Database } from '../../../src/client/connect.js';
-import { parseSession } from '../../../src/model/base/session-token.js';
+import { connect, type Database } from '../../../src/client/connect.ts';
+import { parseSession } from '../../../src/model/base/session-token.ts';
 import {
   CALLS_EVENT,
   MAX_PACKET_CALLS,
   REPLIES_EVENT,
   type ReplyPacket,
-} from '../../../src/contract/pipelining.js';
-import { openShared, type Peer } from '../../../src/index.js';
-import { ConnectionSession } from '../../../src/services/dispatcher.js';
-import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { capturePackets } from '../../tools/capture-packets.js';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { FakePeer } from '../../tools/fake-peer.js';
+} from '../../../src/contract/pipelining.ts';
+import { openShared, type Peer } from '../../../src/index.ts';
+import { ConnectionSession } from '../../../src/services/dispatcher.ts';
+import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { capturePackets } from '../../tools/capture-packets.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { FakePeer } from '../../tools/fake-peer.ts';
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture();

@@ -5,13 +5,13 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { Server as NetServer } from 'node:net';
 import { join } from 'node:path';
-import { withKeyring } from '../../../cli/security/with-keyring.js';
-import { connect } from '../../../src/client/connect-node.js';
-import { loadConfig } from '../../../src/config/load-config.js';
-import { type AttachedServerConfig, type ConfigInput, openShared, Peer } from '../../../src/index.js';
-import { eventuallyPasses } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { readOwner } from '../shared/shared-host.js';
+import { withKeyring } from '../../../cli/security/with-keyring.ts';
+import { connect } from '../../../src/client/connect-node.ts';
+import { loadConfig } from '../../../src/config/load-config.ts';
+import { type AttachedServerConfig, type ConfigInput, openShared, Peer } from '../../../src/index.ts';
+import { eventuallyPasses } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { readOwner } from '../shared/shared-host.ts';
 
 const QUIET = { log: { level: 'silent' } } as const;
 

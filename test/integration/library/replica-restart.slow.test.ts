@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { EagerPush } from '../../../src/replica/broadcast/eager-push.js';
-import { Repair } from '../../../src/replica/repair/repair.js';
-import { getPolicy } from '../../../src/model/policies/get-policy.js';
-import { ReplicaLoop } from '../../../src/runtime/replica-loop.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { EagerPush } from '../../../src/replica/broadcast/eager-push.ts';
+import { Repair } from '../../../src/replica/repair/repair.ts';
+import { getPolicy } from '../../../src/model/policies/get-policy.ts';
+import { ReplicaLoop } from '../../../src/runtime/replica-loop.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 afterEach(() => void jest.restoreAllMocks());
 

@@ -7,10 +7,10 @@ import { text } from 'node:stream/consumers';
 import { Server as SocketIoServer } from 'socket.io';
 import { io } from 'socket.io-client';
 import { WebSocket, WebSocketServer } from 'ws';
-import { Peer, type AttachedServerConfig } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/test-peer.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { Peer, type AttachedServerConfig } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 

@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { Database, Peer } from '../../../src/index.js';
-import { Replica } from '../../../src/replica/replica.js';
-import { TtlTracker } from '../../../src/services/kv/ttl-tracker.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database, Peer } from '../../../src/index.ts';
+import { Replica } from '../../../src/replica/replica.ts';
+import { TtlTracker } from '../../../src/services/kv/ttl-tracker.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 afterEach(() => void jest.restoreAllMocks());
 

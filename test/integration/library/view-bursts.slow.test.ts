@@ -1,10 +1,10 @@
 /** A view shows only states that its peer has had, also if its feed needs many pages to get from one to the next. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { Database, LiveView, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database, LiveView, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import * as z from 'zod';
-import { connect } from '../../../src/client/connect.js';
-import { type Database, type LiveView, openShared, type ViewOptions } from '../../../src/index.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
+import { connect } from '../../../src/client/connect.ts';
+import { type Database, type LiveView, openShared, type ViewOptions } from '../../../src/index.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 const buckets = { hits: { policy: 'counter' }, groups: { policy: 'set' } } as const;
 const fixture = new PeerFixture({ buckets });

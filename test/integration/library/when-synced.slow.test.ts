@@ -2,12 +2,12 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import fs from 'node:fs';
 import { join } from 'node:path';
-import { type ConfigInput, openShared } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
-import { cli } from '../../tools/test-peer.js';
+import { type ConfigInput, openShared } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { cli } from '../../tools/test-peer.ts';
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture({ gossip: { discovery: false } });

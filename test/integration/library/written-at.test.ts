@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 test('a late peer, its HTTP API and a cache report when the value was written', async () => {
   await using fixture = new PeerFixture();

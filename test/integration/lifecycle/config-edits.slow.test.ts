@@ -5,12 +5,12 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { pino } from 'pino';
-import { loadConfig } from '../../../src/config/load-config.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { eventuallyPasses } from '../../tools/eventually.js';
-import { FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { loadConfig } from '../../../src/config/load-config.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { eventuallyPasses } from '../../tools/eventually.ts';
+import { FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 jest.setTimeout(90_000);
 

@@ -1,17 +1,17 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../../src/client/connect.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { DecommissionState } from '../../../src/services/lifecycle/decommission-state.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, type CliResult } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { http, waitForLeader } from '../../tools/voters.js';
-import { withTestCluster } from '../../tools/cluster-name.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { DecommissionState } from '../../../src/services/lifecycle/decommission-state.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, type CliResult } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { http, waitForLeader } from '../../tools/voters.ts';
+import { withTestCluster } from '../../tools/cluster-name.ts';
 
 const peers = new PeerFixture(SECURE);
 let ports: number[];

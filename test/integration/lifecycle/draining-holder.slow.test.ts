@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from '@jest/globals';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { eventually } from '../../tools/eventually.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 const cluster = new PeerFixture(buildFastDefaults());
 afterAll(() => cluster.close());

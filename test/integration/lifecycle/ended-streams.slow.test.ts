@@ -1,11 +1,11 @@
 /** A decommissioned peer receives nothing more, so its streams must not stay open. */
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { Database, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { collect } from '../failover/helpers.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { RemovalCluster } from './removal-cluster.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { collect } from '../failover/helpers.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { RemovalCluster } from './removal-cluster.ts';
 
 jest.setTimeout(90_000);
 const READ_ONLY = { code: 'READ_ONLY' };

@@ -3,8 +3,8 @@ import { afterAll, expect, test } from '@jest/globals';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { closeSync, constants, mkdirSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
+import { eventually } from '../../tools/eventually.ts';
+import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.ts';
 
 const testWithFifos = process.platform === 'win32' ? test.concurrent.skip : test.concurrent;
 const { O_NONBLOCK, O_RDONLY } = constants;

@@ -1,10 +1,10 @@
 /** A new peer relies on a new neighbour only if the whole cluster is new. */
 import { randomBytes } from 'node:crypto';
 import { afterEach, expect, test } from '@jest/globals';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
 
 const fixture = new PeerFixture(buildFastDefaults());
 afterEach(() => fixture.close());

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 /** Longer than the wait for unreachable peers. */
 const LONG_MS = 11_000;

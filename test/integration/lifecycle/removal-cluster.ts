@@ -1,12 +1,12 @@
 import { join } from 'node:path';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { withTestCluster } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, type CliResult } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { withTestCluster } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, type CliResult } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 /** A tuple with one peer for each name, so that a test can destructure it. */
 type PeerPerName<Names extends readonly string[]> = { [Index in keyof Names]: Peer };

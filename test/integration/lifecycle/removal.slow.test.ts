@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { eventually } from '../../tools/eventually.js';
-import { RemovalCluster, stop, waitForVoters } from './removal-cluster.js';
+import type { Peer } from '../../../src/index.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { RemovalCluster, stop, waitForVoters } from './removal-cluster.ts';
 
 jest.setTimeout(90_000);
 const NO_DISCOVERY = { gossip: { discovery: false } };

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { loadConfig } from '../../../src/config/load-config.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
+import { loadConfig } from '../../../src/config/load-config.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 const QUIET = { log: { level: 'silent' } } as const;
 

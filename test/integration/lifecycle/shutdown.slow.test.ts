@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { connect } from '../../tools/socket-client.js';
-import { isLong } from '../../tools/long.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { connect } from '../../tools/socket-client.ts';
+import { isLong } from '../../tools/long.ts';
 
 const SIGNALS: NodeJS.Signals[] = isLong ? ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] : ['SIGHUP'];
 const WRITES_IN_FLIGHT = 32;

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
-import { connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 const gossip = { dialBackoffMs: [20, 200] as [number, number], durableWatermarkIntervalMs: 100 };
 const insecure = { security: { mode: 'off' }, gossip } as const;

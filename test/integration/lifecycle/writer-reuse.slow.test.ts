@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { parseDotWriterId } from '../../../src/model/vector/dot.js';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { declare, nameBuckets, readAll, writeToAll } from '../sessions/many-buckets.js';
-import { retryWhileBehind } from '../sessions/peer-pair.js';
-import { RemovalCluster } from './removal-cluster.js';
-import { setSessionWait } from '../../tools/set-session-wait.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { parseDotWriterId } from '../../../src/model/vector/dot.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { declare, nameBuckets, readAll, writeToAll } from '../sessions/many-buckets.ts';
+import { retryWhileBehind } from '../sessions/peer-pair.ts';
+import { RemovalCluster } from './removal-cluster.ts';
+import { setSessionWait } from '../../tools/set-session-wait.ts';
 
 setSessionWait(1_000);
 

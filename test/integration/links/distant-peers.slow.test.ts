@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { MAX_RTT_MS } from '../../../src/model/base/supported-links.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
+import { MAX_RTT_MS } from '../../../src/model/base/supported-links.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
 
 const fixture = new PeerFixture(SECURE);
 afterEach(() => fixture.close());

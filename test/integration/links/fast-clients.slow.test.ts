@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { findFreePorts } from '../../tools/ports.js';
-import { cli, Cluster } from '../../tools/test-peer.js';
+import { findFreePorts } from '../../tools/ports.ts';
+import { cli, Cluster } from '../../tools/test-peer.ts';
 
 const cluster = new Cluster();
 afterEach(() => cluster.stop());

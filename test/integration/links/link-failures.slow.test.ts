@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { isLinked } from '../../tools/wait-until-linked.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { isLinked } from '../../tools/wait-until-linked.ts';
 
 const OFF = { security: { mode: 'off' } } as const;
 const WAIT = { wait: true };

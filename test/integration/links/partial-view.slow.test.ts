@@ -1,15 +1,15 @@
 /** Calls that concern a peer outside the partial view must behave as in a full mesh. */
 import { afterEach, expect, jest, test } from '@jest/globals';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { Survey } from '../../../src/services/cluster/survey.js';
-import { VectorRound } from '../../../src/replica/waits/vector-round.js';
-import type { VectorReport } from '../../../src/protocol/messages.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
-import { cli } from '../../tools/test-peer.js';
-import { getOutcomeCode } from '../../tools/voters.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { Survey } from '../../../src/services/cluster/survey.ts';
+import { VectorRound } from '../../../src/replica/waits/vector-round.ts';
+import type { VectorReport } from '../../../src/protocol/messages.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
 
 const SIZE = 7;
 const gossip = { dialBackoffMs: FAST_GOSSIP.dialBackoffMs, fullMeshMaxPeers: 3, activeViewSize: 3 };

@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { type AddressInfo, connect as connectTcp, createServer } from 'node:net';
-import { connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { connect as connectSocket, callForValue } from '../../tools/socket-client.js';
+import { connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { connect as connectSocket, callForValue } from '../../tools/socket-client.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -2,12 +2,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import type { Peer } from '../../../src/index.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { NODE } from '../../tools/test-peer.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { NODE } from '../../tools/test-peer.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 /** Generous for a loaded machine, but shorter than the timeouts of Engine.IO, ws and the TLS handshake. */
 const MAX_EXIT_MS = 8_000;

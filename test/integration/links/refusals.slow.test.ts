@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { FuturePeer } from '../../tools/future-peer.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { getFinding, runDoctor } from '../doctor/helpers.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { FuturePeer } from '../../tools/future-peer.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { getFinding, runDoctor } from '../doctor/helpers.ts';
 
 test('an unrelated cluster at the address of a former neighbour is refused by name, until addPeer', async () => {
   const cluster = new Cluster();

@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { connect as connectAsBrowser } from '../../../src/client/connect-browser.js';
-import type { Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { isLong } from '../../tools/long.js';
-import { Proxy } from '../../tools/proxy.js';
-import { callForValue, connect as connectSocket } from '../../tools/socket-client.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import { connect as connectAsBrowser } from '../../../src/client/connect-browser.ts';
+import type { Database } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { isLong } from '../../tools/long.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { callForValue, connect as connectSocket } from '../../tools/socket-client.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const BYTES_PER_SECOND = 20_000;
 /** Longer than the probes and the pings to an owner. In a long run, also longer than Engine.IO's heartbeat. */

@@ -1,13 +1,13 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../src/client/connect.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
+import { connect } from '../../../src/client/connect.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
 
 const track = closeAfterEach();
 const peers = new PeerFixture({ log: { level: 'fatal' } });

@@ -2,11 +2,11 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/test-peer.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 /** Longer than the time limit of a test. */
 const FOR_EVER_MS = 600_000;

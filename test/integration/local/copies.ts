@@ -1,11 +1,11 @@
 /** Gives a test file one peer, and each of its tests a user whose local copies close after it. */
 import { afterAll, afterEach, beforeAll, beforeEach } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
-import { type Database, type Peer, RumeurError } from '../../../src/index.js';
-import { type LocalBucket, type LocalOptions, openLocal, type Resolve } from '../../../src/local/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import './fake-browser.js';
-import { synced } from './wait-for.js';
+import { type Database, type Peer, RumeurError } from '../../../src/index.ts';
+import { type LocalBucket, type LocalOptions, openLocal, type Resolve } from '../../../src/local/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import './fake-browser.ts';
+import { synced } from './wait-for.ts';
 
 type Changes = readonly { readonly key: string; readonly ifVersion: unknown; readonly deleted?: true }[];
 export type SendBatch = (changes: Changes, send: () => Promise<unknown>) => Promise<unknown>;

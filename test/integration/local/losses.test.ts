@@ -1,9 +1,9 @@
 /** A device goes on, and tells its application, when the peers or the browser lose data or have no room. */
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { deleteDB } from 'idb';
-import { type Database, type FeedOptions, RumeurError } from '../../../src/index.js';
-import type { LocalBucket } from '../../../src/local/index.js';
-import { eventually } from '../../tools/eventually.js';
+import { type Database, type FeedOptions, RumeurError } from '../../../src/index.ts';
+import type { LocalBucket } from '../../../src/local/index.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   addCounts,
   BUCKET,
@@ -17,9 +17,9 @@ import {
   read,
   type SendBatch,
   toKey,
-} from './copies.js';
-import { fillStorage, onNextRead } from './fake-browser.js';
-import { synced, waitForError } from './wait-for.js';
+} from './copies.ts';
+import { fillStorage, onNextRead } from './fake-browser.ts';
+import { synced, waitForError } from './wait-for.ts';
 
 afterEach(() => {
   jest.restoreAllMocks();

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { openDB } from 'idb';
-import { LongInteger } from '../../../src/contract/long-integer.js';
-import { RumeurError } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
+import { LongInteger } from '../../../src/contract/long-integer.ts';
+import { RumeurError } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   addCounts,
   BUCKET,
@@ -14,9 +14,9 @@ import {
   read,
   type SendBatch,
   toKey,
-} from './copies.js';
-import { interruptWrites } from './fake-browser.js';
-import { synced, waitForError } from './wait-for.js';
+} from './copies.ts';
+import { interruptWrites } from './fake-browser.ts';
+import { synced, waitForError } from './wait-for.ts';
 
 test('a write shows at once, survives a restart offline, and uploads in order', async () => {
   const first = await openOffline();

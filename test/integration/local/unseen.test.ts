@@ -1,10 +1,10 @@
 /** No write changes what its device never saw. */
 import { describe, expect, test } from '@jest/globals';
 import { openDB } from 'idb';
-import type { Json } from '../../../src/index.js';
-import type { LocalBucket } from '../../../src/local/index.js';
-import type { Page } from '../../../src/local/records.js';
-import { eventually } from '../../tools/eventually.js';
+import type { Json } from '../../../src/index.ts';
+import type { LocalBucket } from '../../../src/local/index.ts';
+import type { Page } from '../../../src/local/records.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   addCounts,
   BUCKET,
@@ -16,8 +16,8 @@ import {
   read,
   type SendBatch,
   toKey,
-} from './copies.js';
-import { synced } from './wait-for.js';
+} from './copies.ts';
+import { synced } from './wait-for.ts';
 
 const edit = (local: LocalBucket, fields: object): Promise<string> =>
   local.set(toKey('k'), { ...(local.get(toKey('k')) as object), ...fields });

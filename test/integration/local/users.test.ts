@@ -1,12 +1,12 @@
 /** Logins and sign-outs, with a real client and a secure peer. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
-import { connect } from '../../../src/client/connect.js';
-import { type Peer, RumeurError } from '../../../src/index.js';
-import { type LocalBucket, type LocalOptions, openLocal } from '../../../src/local/index.js';
-import { JWT_CONFIG, JwtPeers, signer } from '../security/jwt/jwt-peers.js';
-import './fake-browser.js';
-import { synced, waitForError } from './wait-for.js';
+import { connect } from '../../../src/client/connect.ts';
+import { type Peer, RumeurError } from '../../../src/index.ts';
+import { type LocalBucket, type LocalOptions, openLocal } from '../../../src/local/index.ts';
+import { JWT_CONFIG, JwtPeers, signer } from '../security/jwt/jwt-peers.ts';
+import './fake-browser.ts';
+import { synced, waitForError } from './wait-for.ts';
 
 const BUCKET = { bucket: 'todos' };
 const peers = new JwtPeers();

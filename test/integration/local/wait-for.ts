@@ -1,5 +1,5 @@
-import type { LocalBucket } from '../../../src/local/index.js';
-import { eventually } from '../../tools/eventually.js';
+import type { LocalBucket } from '../../../src/local/index.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 export async function synced(local: LocalBucket): Promise<LocalBucket> {
   await eventually('the queue is empty', () => {

@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
-import type { ClientList } from '../../../src/contract/schemas/clients.js';
-import { connect } from '../../../src/client/connect-node.js';
-import { type Peer, RumeurError } from '../../../src/index.js';
-import { KvService } from '../../../src/services/kv/kv-service.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { cli, Cluster } from '../../tools/test-peer.js';
+import type { ClientList } from '../../../src/contract/schemas/clients.ts';
+import { connect } from '../../../src/client/connect-node.ts';
+import { type Peer, RumeurError } from '../../../src/index.ts';
+import { KvService } from '../../../src/services/kv/kv-service.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { cli, Cluster } from '../../tools/test-peer.ts';
 
 const fixture = new PeerFixture(SECURE);
 let one: Peer;

@@ -1,11 +1,11 @@
 /** Each age must be right at the first query, whatever the clock and the uptime of the observer. */
 import { afterEach, expect, test } from '@jest/globals';
-import { DAY_MS, HOUR_MS } from '../../../src/model/base/time-units.js';
-import type { Peer } from '../../../src/index.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { cli, Cluster } from '../../tools/test-peer.js';
+import { DAY_MS, HOUR_MS } from '../../../src/model/base/time-units.ts';
+import type { Peer } from '../../../src/index.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { cli, Cluster } from '../../tools/test-peer.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { connect as connectSocket } from '../../tools/socket-client.js';
-import { cli } from '../../tools/test-peer.js';
+import { connect } from '../../../src/client/connect.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { connect as connectSocket } from '../../tools/socket-client.ts';
+import { cli } from '../../tools/test-peer.ts';
 
 const fixture = new PeerFixture({ limits: { clients: 1 } });
 afterEach(() => fixture.close());

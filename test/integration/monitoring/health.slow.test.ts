@@ -2,13 +2,13 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkHealthIgnoringLoad } from '../../tools/health-findings.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { checkHealthIgnoringLoad } from '../../tools/health-findings.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 // The restore runbook takes at least 10 seconds, and far longer on a busy machine.
 jest.setTimeout(60_000);

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { Database } from '../../../src/index.js';
-import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { cli, Cluster } from '../../tools/test-peer.js';
-import { configurePair, getFinding, startAll, waitForCodes } from '../doctor/helpers.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database } from '../../../src/index.ts';
+import { runHealthChecks } from '../../../src/reporting/health/health-checks.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { cli, Cluster } from '../../tools/test-peer.ts';
+import { configurePair, getFinding, startAll, waitForCodes } from '../doctor/helpers.ts';
 
 let cluster: Cluster;
 const peers = new PeerFixture(SECURE);

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Peer } from '../../../src/index.js';
-import { publishStatus } from '../connectors/surface/publish-status.js';
-import { JwtPeers } from '../security/jwt/jwt-peers.js';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { publishStatus } from '../connectors/surface/publish-status.ts';
+import { JwtPeers } from '../security/jwt/jwt-peers.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 /** The labels that Prometheus adds to each sample. */
 const PROMETHEUS_LABELS = ['job', 'instance'];

@@ -1,9 +1,9 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { pino } from 'pino';
-import { connect } from '../../../src/client/connect-node.js';
-import type { Database } from '../../../src/index.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect-node.ts';
+import type { Database } from '../../../src/index.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 jest.setTimeout(90_000);
 

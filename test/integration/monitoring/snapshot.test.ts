@@ -1,17 +1,17 @@
 /** Checks the invariant "Honest health": the projections of one snapshot agree with each other. */
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { type ConfigInput, parseConfig } from '../../../src/config/config.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { PeerNode } from '../../../src/node/peer-node.js';
-import { buildNodeSummary } from '../../../src/reporting/snapshot/build-node-summary.js';
-import { summarizeReach } from '../../../src/reporting/snapshot/build-peer-report.js';
-import { buildStatus } from '../../../src/reporting/snapshot/build-status.js';
-import { listWriteErrors } from '../../../src/reporting/snapshot/list-write-errors.js';
-import { GAUGES } from '../../../src/reporting/snapshot/metric-definitions.js';
-import type { StatusSnapshot } from '../../../src/reporting/snapshot/status-snapshot.js';
-import { ReplicaInspector } from '../../../src/runtime/inspection/replica-inspector.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { type ConfigInput, parseConfig } from '../../../src/config/config.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { PeerNode } from '../../../src/node/peer-node.ts';
+import { buildNodeSummary } from '../../../src/reporting/snapshot/build-node-summary.ts';
+import { summarizeReach } from '../../../src/reporting/snapshot/build-peer-report.ts';
+import { buildStatus } from '../../../src/reporting/snapshot/build-status.ts';
+import { listWriteErrors } from '../../../src/reporting/snapshot/list-write-errors.ts';
+import { GAUGES } from '../../../src/reporting/snapshot/metric-definitions.ts';
+import type { StatusSnapshot } from '../../../src/reporting/snapshot/status-snapshot.ts';
+import { ReplicaInspector } from '../../../src/runtime/inspection/replica-inspector.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 afterEach(async () => {

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import type { ConfigInput } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
+import type { ConfigInput } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
 
 const BUCKETS = { default: {}, tags: { policy: 'set' } } as const;
 

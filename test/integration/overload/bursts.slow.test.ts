@@ -2,13 +2,13 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
-import { connect } from '../../../src/client/connect.js';
-import { type Database, openShared } from '../../../src/index.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { isLong } from '../../tools/long.js';
-import { Proxy } from '../../tools/proxy.js';
+import { connect } from '../../../src/client/connect.ts';
+import { type Database, openShared } from '../../../src/index.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { isLong } from '../../tools/long.ts';
+import { Proxy } from '../../tools/proxy.ts';
 
 /** More than `limits.pendingWrites`. */
 const CALLS = isLong ? 100_000 : 12_000;

@@ -5,7 +5,7 @@
 import { performance } from 'node:perf_hooks';
 import { memoryUsage } from 'node:process';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Peer } from '../../../dist/src/index.js';
+import { Peer } from '../../../src/index.ts';
 
 const [dataDir, durability, valueBytes, ms] = process.argv.slice(2);
 const peer = await Peer.open({

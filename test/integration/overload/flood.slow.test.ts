@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
-import { isLong } from '../../tools/long.js';
+import { isLong } from '../../tools/long.ts';
 
 const CHILD = fileURLToPath(new URL('flood-child.mjs', import.meta.url));
 const VALUE_BYTES = '100000';

@@ -1,6 +1,6 @@
 // An application with an embedded peer. Each SIGUSR2 alternately allocates and releases 75 MB of heap.
 import { readFileSync } from 'node:fs';
-import { Peer } from '../../../dist/src/index.js';
+import { Peer } from '../../../src/index.ts';
 
 const config = JSON.parse(readFileSync(process.argv[2], 'utf8'));
 const peer = await Peer.open({ ...config, storage: 'memory' });

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { fileURLToPath } from 'node:url';
-import type { ConfigInput } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import type { Ack } from '../../tools/socket-client.js';
+import type { ConfigInput } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import type { Ack } from '../../tools/socket-client.ts';
 
 const TEST_MS = 900_000;
 const SLOW = { withinMs: 240_000, everyMs: 250 };

@@ -4,11 +4,11 @@
  */
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { getKeyFilePaths } from '../../../src/security/key-files.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { SECURE } from '../../tools/peer-fixture.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { AdapterFixture, MODES } from '../adapters/socket-io/fixture.js';
+import { getKeyFilePaths } from '../../../src/security/key-files.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { SECURE } from '../../tools/peer-fixture.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { AdapterFixture, MODES } from '../adapters/socket-io/fixture.ts';
 
 const timeoutMs = 60_000;
 jest.setTimeout(timeoutMs);

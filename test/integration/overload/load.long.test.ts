@@ -2,16 +2,16 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Socket as TcpSocket } from 'node:net';
 import { nanoid } from 'nanoid';
 import { io, type Socket } from 'socket.io-client';
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import { eventually } from '../../tools/eventually.js';
-import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.js';
-import { measureRetainedMemory, WITH_INSPECTOR } from '../../tools/retained-memory.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import { type Ack, call, connect, nextEvent, callForValue } from '../../tools/socket-client.js';
-import { longTest } from '../../tools/long.js';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { encodeMessage } from '../../../src/protocol/codec.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.ts';
+import { measureRetainedMemory, WITH_INSPECTOR } from '../../tools/retained-memory.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import { type Ack, call, connect, nextEvent, callForValue } from '../../tools/socket-client.ts';
+import { longTest } from '../../tools/long.ts';
 
 /**
  * The megabytes that a test writes while a reader is stalled. The peer's memory may grow by only

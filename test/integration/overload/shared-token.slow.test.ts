@@ -1,10 +1,10 @@
 /** A burst waits. It costs neither its client nor another with the same token a connection, a lock or a stream. */
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { eventuallyPasses } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { call, connect as connectSocket } from '../../tools/socket-client.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { eventuallyPasses } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { call, connect as connectSocket } from '../../tools/socket-client.ts';
 
 const timeoutMs = 60_000;
 jest.setTimeout(timeoutMs);

@@ -9,10 +9,10 @@ function createReadStream(path: string): fs.ReadStream {
   return stream;
 }
 jest.unstable_mockModule('node:fs', () => ({ ...fs, default: fs, createReadStream }));
-const { CliSession } = await import('../../../cli/cli-session.js');
-const { parseCommand } = await import('../../../cli/command-parser-and-help.js');
-const { command } = await import('../../../cli/commands/import.js');
-const { PeerFixture } = await import('../../tools/peer-fixture.js');
+const { CliSession } = await import('../../../cli/cli-session.ts');
+const { parseCommand } = await import('../../../cli/command-parser-and-help.ts');
+const { command } = await import('../../../cli/commands/import.ts');
+const { PeerFixture } = await import('../../tools/peer-fixture.ts');
 
 test('import closes a file that it reads twice, so that Windows can delete its folder', async () => {
   await using fixture = new PeerFixture();

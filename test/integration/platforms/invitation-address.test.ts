@@ -6,7 +6,7 @@ const VIRTUAL = '192.168.56.1';
 const WIFI = '192.168.1.20';
 const networkInterfaces = (): object => ({ vboxnet0: [{ address: VIRTUAL }], wlan0: [{ address: WIFI }] });
 jest.unstable_mockModule('node:os', () => ({ ...os, default: os, networkInterfaces }));
-const { PeerFixture, SECURE } = await import('../../tools/peer-fixture.js');
+const { PeerFixture, SECURE } = await import('../../tools/peer-fixture.ts');
 
 afterEach(() => {
   jest.restoreAllMocks();

@@ -1,6 +1,6 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import childProcess from 'node:child_process';
-import type { Lock } from '../../../src/contract/types/locks.js';
+import type { Lock } from '../../../src/contract/types/locks.ts';
 
 /** Node.js on Windows throws for a batch file, but emits the error for a missing program. */
 function spawn(program: string): childProcess.ChildProcess {
@@ -10,8 +10,8 @@ function spawn(program: string): childProcess.ChildProcess {
 
 const watchdog = { track: jest.fn(), extend: jest.fn(), stop: jest.fn() };
 jest.unstable_mockModule('node:child_process', () => ({ ...childProcess, spawn }));
-jest.unstable_mockModule('../../../cli/lock/watchdog.js', () => ({ startWatchdog: () => watchdog }));
-const { runWithLock } = await import('../../../cli/lock/run-with-lock.js');
+jest.unstable_mockModule('../../../cli/lock/watchdog.ts', () => ({ startWatchdog: () => watchdog }));
+const { runWithLock } = await import('../../../cli/lock/run-with-lock.ts');
 
 const { platform } = process;
 afterEach(() => {

@@ -1,17 +1,17 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import fs from 'node:fs/promises';
 import process from 'node:process';
-import * as liveness from '../../../src/storage/lock/liveness-socket.js';
-import { temporaryFolder } from '../../unit/storage/folder.js';
+import * as liveness from '../../../src/storage/lock/liveness-socket.ts';
+import { temporaryFolder } from '../../unit/storage/folder.ts';
 
 const realpath = jest.fn<() => Promise<string>>();
 const openLivenessSocket = jest.fn<(name: string) => void>();
 jest.unstable_mockModule('node:fs/promises', () => ({ ...fs, realpath }));
-jest.unstable_mockModule('../../../src/storage/lock/liveness-socket.js', () => ({
+jest.unstable_mockModule('../../../src/storage/lock/liveness-socket.ts', () => ({
   ...liveness,
   openLivenessSocket,
 }));
-const { lockDirectory } = await import('../../../src/storage/lock/directory-lock.js');
+const { lockDirectory } = await import('../../../src/storage/lock/directory-lock.ts');
 
 const folder = temporaryFolder();
 const { platform } = process;

@@ -1,7 +1,7 @@
 /** Windows refuses the ports that Hyper-V, WSL or Docker has reserved with `EACCES`. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { Server } from 'node:net';
-import { findFreePorts, findNextFreePort } from '../../../cli/free-ports.js';
+import { findFreePorts, findNextFreePort } from '../../../cli/free-ports.ts';
 
 beforeEach(() => {
   const error = Object.assign(new Error('listen EACCES'), { code: 'EACCES' });

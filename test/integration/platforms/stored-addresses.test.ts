@@ -1,9 +1,9 @@
 /** On Windows, SIGTERM ends a process at once, so a peer cannot rely on the flush of a clean shutdown. */
 import { expect, test } from '@jest/globals';
-import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.js';
-import { Replay } from '../../../src/storage/log/replay.js';
-import { runCooperatively } from '../../../src/storage/run-cooperatively.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.ts';
+import { Replay } from '../../../src/storage/log/replay.ts';
+import { runCooperatively } from '../../../src/storage/run-cooperatively.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 test('addPeer and removePeer return only when their change is in the log', async () => {
   await using fixture = new PeerFixture();

@@ -1,13 +1,13 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
-import { parseCommand } from '../../../cli/command-parser-and-help.js';
-import { type CommandName, COMMANDS } from '../../../cli/command-registry.js';
-import { findConfig } from '../../../cli/target-peer.js';
-import { AtomicFile } from '../../../src/backup/targets/atomic-file.js';
-import { openDestination, openSource } from '../../../src/backup/targets/locations.js';
-import type { ConfigInput } from '../../../src/config/config.js';
-import { loadConfig } from '../../../src/config/load-config.js';
-import { temporaryFolder } from '../../unit/storage/folder.js';
+import { parseCommand } from '../../../cli/command-parser-and-help.ts';
+import { type CommandName, COMMANDS } from '../../../cli/command-registry.ts';
+import { findConfig } from '../../../cli/target-peer.ts';
+import { AtomicFile } from '../../../src/backup/targets/atomic-file.ts';
+import { openDestination, openSource } from '../../../src/backup/targets/locations.ts';
+import type { ConfigInput } from '../../../src/config/config.ts';
+import { loadConfig } from '../../../src/config/load-config.ts';
+import { temporaryFolder } from '../../unit/storage/folder.ts';
 
 const folder = temporaryFolder();
 const { platform: realPlatform } = process;
@@ -107,7 +107,7 @@ test('a URL is never taken for a local path', async () => {
 
 test('an S3 bucket may be named like a backup', async () => {
   const open = jest.fn();
-  jest.unstable_mockModule('../../../src/backup/targets/s3-target.js', () => ({ S3Target: { open } }));
+  jest.unstable_mockModule('../../../src/backup/targets/s3-target.ts', () => ({ S3Target: { open } }));
   await openDestination('s3://shop.backup');
   expect(open).toHaveBeenCalledWith('s3://shop.backup', expect.anything());
 });

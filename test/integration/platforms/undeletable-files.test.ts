@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import fs from 'node:fs';
 import { basename, join } from 'node:path';
 import { Readable } from 'node:stream';
-import { createHeader } from '../../tools/backup.js';
+import { createHeader } from '../../tools/backup.ts';
 
 const refusal: { names: RegExp | undefined; code: string } = { names: undefined, code: '' };
 
@@ -31,18 +31,18 @@ const os = await import('node:os');
 let temporaryFolder = os.tmpdir();
 jest.unstable_mockModule('node:os', () => ({ ...os, tmpdir: () => temporaryFolder }));
 
-const { KeySorter } = await import('../../../cli/bulk-load/key-sorter.js');
-const { spoolToFile } = await import('../../../cli/import-export/files.js');
-const { createBackupName } = await import('../../../src/backup/targets/backup-name.js');
-const { BackupSeries } = await import('../../../src/backup/targets/backup-series.js');
-const { DirectoryTarget } = await import('../../../src/backup/targets/directory-target.js');
-const { newId } = await import('../../../src/runtime/new-id.js');
-const { measureDisk } = await import('../../../src/services/diagnostics/measure-disk.js');
-const { DiskFileSystem } = await import('../../../src/storage/log/disk-file-system.js');
-const { FileRemovedError } = await import('../../../src/storage/log/file-system.js');
-const { compactStore, verifyStore } = await import('../../../src/storage/offline-maintenance.js');
-const { discardPartialRestore, setRestoreMarker } = await import('../../../src/storage/restore-marker.js');
-const { PeerFixture, SECURE } = await import('../../tools/peer-fixture.js');
+const { KeySorter } = await import('../../../cli/bulk-load/key-sorter.ts');
+const { spoolToFile } = await import('../../../cli/import-export/files.ts');
+const { createBackupName } = await import('../../../src/backup/targets/backup-name.ts');
+const { BackupSeries } = await import('../../../src/backup/targets/backup-series.ts');
+const { DirectoryTarget } = await import('../../../src/backup/targets/directory-target.ts');
+const { newId } = await import('../../../src/runtime/new-id.ts');
+const { measureDisk } = await import('../../../src/services/diagnostics/measure-disk.ts');
+const { DiskFileSystem } = await import('../../../src/storage/log/disk-file-system.ts');
+const { FileRemovedError } = await import('../../../src/storage/log/file-system.ts');
+const { compactStore, verifyStore } = await import('../../../src/storage/offline-maintenance.ts');
+const { discardPartialRestore, setRestoreMarker } = await import('../../../src/storage/restore-marker.ts');
+const { PeerFixture, SECURE } = await import('../../tools/peer-fixture.ts');
 
 let fixture: InstanceType<typeof PeerFixture>;
 let folder: string;

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, buildPeerUrl, World } from '../../../simulator/world.js';
-import { backUp, restartEmpty } from './simulated-backup.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET, buildPeerUrl, World } from '../../../simulator/world.ts';
+import { backUp, restartEmpty } from './simulated-backup.ts';
 
 const SEEDS = Array.from({ length: 20 }, (_, i) => i + 1);
 

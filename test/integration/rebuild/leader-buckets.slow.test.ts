@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { buildPeerUrl } from '../../../simulator/world.js';
-import type { ReplicaSettings } from '../../../src/replica/replica.js';
-import { getRaftGroup, LeaderCluster } from '../../simulation/leader/cluster.js';
-import { backUp, restartEmpty } from './simulated-backup.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { buildPeerUrl } from '../../../simulator/world.ts';
+import type { ReplicaSettings } from '../../../src/replica/replica.ts';
+import { getRaftGroup, LeaderCluster } from '../../simulation/leader/cluster.ts';
+import { backUp, restartEmpty } from './simulated-backup.ts';
 
 const LOCK = { do: 'lock', mode: 'exclusive', ttlMs: 600_000, waitMs: 0, waitedMs: 0, by: 'test' } as const;
 

@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../../src/client/connect.js';
-import type { Database } from '../../../src/index.js';
-import { takeBackup } from '../../tools/backup.js';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database } from '../../../src/index.ts';
+import { takeBackup } from '../../tools/backup.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

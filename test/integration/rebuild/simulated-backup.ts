@@ -1,7 +1,7 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { BackupBucket } from '../../../src/backup/format/header.js';
-import { sealEntry } from '../../../src/model/entry.js';
-import { consumeChunk, buildFinalBatch } from '../../../src/node/rebuild/restore-batches.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { BackupBucket } from '../../../src/backup/format/header.ts';
+import { sealEntry } from '../../../src/model/entry.ts';
+import { consumeChunk, buildFinalBatch } from '../../../src/node/rebuild/restore-batches.ts';
 
 /**
  * Copies the data of a peer.

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { saveBackup } from '../restore/fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { saveBackup } from '../restore/fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
-import { BLOCK_KINDS, decodeBlocks } from '../../../src/backup/format/blocks.js';
-import { decodeHeader } from '../../../src/backup/format/header.js';
-import { addPastWrites } from '../../tools/add-past-writes.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { BLOCK_KINDS, decodeBlocks } from '../../../src/backup/format/blocks.ts';
+import { decodeHeader } from '../../../src/backup/format/header.ts';
+import { addPastWrites } from '../../tools/add-past-writes.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 const cluster = new PeerFixture(buildFastDefaults());
 afterEach(() => cluster.close());

@@ -2,12 +2,12 @@ import { afterEach, expect, test } from '@jest/globals';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Peer } from '../../../src/index.js';
-import { isLinked } from '../../tools/wait-until-linked.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/test-peer.js';
+import type { Peer } from '../../../src/index.ts';
+import { isLinked } from '../../tools/wait-until-linked.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli } from '../../tools/test-peer.ts';
 
 const ROWS = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, 'x'.repeat(1_000)] as const);
 const fixture = new PeerFixture();

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { newId } from '../../../src/runtime/new-id.js';
-import { openStore } from '../../../src/storage/open-store.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import type { Peer } from '../../../src/index.ts';
+import { newId } from '../../../src/runtime/new-id.ts';
+import { openStore } from '../../../src/storage/open-store.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 /** With this size, the test writes twice as many bytes as the data files may have. */
 const VALUE = '.'.repeat(15_000);

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const HOUR = 3_600_000;
 

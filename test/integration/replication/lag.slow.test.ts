@@ -1,14 +1,14 @@
 /** The peer under test is embedded in this process, which blocks while a command writes at another peer. */
 import { execFileSync } from 'node:child_process';
 import { afterEach, expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { ConfigInput } from '../../../src/config/config.js';
-import type { Peer } from '../../../src/node/peer.js';
-import { listSpeedProblems } from '../../../src/reporting/health/speed-checks.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { ConfigInput } from '../../../src/config/config.ts';
+import type { Peer } from '../../../src/node/peer.ts';
+import { listSpeedProblems } from '../../../src/reporting/health/speed-checks.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.ts';
 
 const fixture = new PeerFixture({ cluster: TEST_CLUSTER });
 afterEach(() => fixture.close());

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from '@jest/globals';
-import type { Status } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Cluster } from '../../tools/test-peer.js';
+import type { Status } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Cluster } from '../../tools/test-peer.ts';
 
 const PEERS = 6;
 const LINKS = (PEERS * (PEERS - 1)) / 2;

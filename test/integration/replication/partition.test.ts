@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { Proxy } from '../../tools/proxy.js';
-import { isLong } from '../../tools/long.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { isLong } from '../../tools/long.ts';
 
 const ROUNDS = isLong ? 15 : 2;
 

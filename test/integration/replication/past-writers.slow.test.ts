@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import { createHistory } from '../../tools/create-history.js';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { createHistory } from '../../tools/create-history.ts';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 /** A full version vector with this many writer ids takes 50 KB. */
 const WRITERS = 2000;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { sampleRows } from '../../tools/long.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
+import { eventually } from '../../tools/eventually.ts';
+import { sampleRows } from '../../tools/long.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
 
 /** Topologies of five peers. Item i of a topology lists the indexes of the peers that peer i dials. */
 const TOPOLOGIES: Readonly<Record<string, readonly (readonly number[])[]>> = {

@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import type { BucketComparison } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { flipBit } from '../../tools/flip-bit.js';
-import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import { longTest } from '../../tools/long.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import type { BucketComparison } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { flipBit } from '../../tools/flip-bit.ts';
+import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import { longTest } from '../../tools/long.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

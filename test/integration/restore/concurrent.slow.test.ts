@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { restore, saveBackup } from './fixture.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { restore, saveBackup } from './fixture.ts';
 
 const cluster = new PeerFixture(buildFastDefaults());
 afterEach(() => cluster.close());

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { toRequestKey } from '../../../src/connectors/state-bucket.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { cli } from '../../tools/test-peer.js';
-import { PATIENT, restore, runRestore, saveBackup } from './fixture.js';
+import { toRequestKey } from '../../../src/connectors/state-bucket.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { PATIENT, restore, runRestore, saveBackup } from './fixture.ts';
 
 const cluster = new PeerFixture(buildFastDefaults());
 afterEach(() => cluster.close());

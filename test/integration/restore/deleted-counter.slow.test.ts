@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { restore, saveBackup } from './fixture.js';
+import { eventually } from '../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { restore, saveBackup } from './fixture.ts';
 
 const CONFIG = { buckets: { hits: { policy: 'counter' } } } as const;
 const HITS = { bucket: 'hits' };

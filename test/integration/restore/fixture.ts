@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
-import type { BackupOptions, Peer } from '../../../src/index.js';
-import type { RestoreReport } from '../../../src/contract/types/restore.js';
-import { takeBackup } from '../../tools/backup.js';
-import { cli, type CliResult } from '../../tools/test-peer.js';
+import type { BackupOptions, Peer } from '../../../src/index.ts';
+import type { RestoreReport } from '../../../src/contract/types/restore.ts';
+import { takeBackup } from '../../tools/backup.ts';
+import { cli, type CliResult } from '../../tools/test-peer.ts';
 
 /** The output of `restore --json`. */
 export interface Summary extends Record<'created' | 'replaced' | 'deleted' | 'unchanged', number> {

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { createKeys, PATIENT, restore, saveBackup } from './fixture.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { createKeys, PATIENT, restore, saveBackup } from './fixture.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const cluster = new Cluster();
 const buckets = { hits: { policy: 'counter' }, sets: { policy: 'set' } } as const;

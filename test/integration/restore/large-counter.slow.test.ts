@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
-import { addPastWrites } from '../../tools/add-past-writes.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { restore, runRestore, saveBackup } from './fixture.js';
-import { eventually } from '../../tools/eventually.js';
+import { addPastWrites } from '../../tools/add-past-writes.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { restore, runRestore, saveBackup } from './fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 const WRITERS = 3000;
 const CONFIG = { buckets: { hits: { policy: 'counter' } } } as const;

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { callForValue, connect } from '../../tools/socket-client.js';
-import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { callForValue, connect } from '../../tools/socket-client.ts';
+import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixture.ts';
 
 jest.setTimeout(60_000);
 const peers = new PeerFixture(SECURE);

@@ -1,17 +1,17 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { KeySorter } from '../../../cli/bulk-load/key-sorter.js';
-import { RestoreJob } from '../../../cli/restore/restore-job.js';
-import type { RestorePlan } from '../../../cli/restore/restore-plan.js';
-import { readHeader } from '../../../src/backup/format/read-backup.js';
-import { openSource } from '../../../src/backup/targets/locations.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixture.js';
+import { KeySorter } from '../../../cli/bulk-load/key-sorter.ts';
+import { RestoreJob } from '../../../cli/restore/restore-job.ts';
+import type { RestorePlan } from '../../../cli/restore/restore-plan.ts';
+import { readHeader } from '../../../src/backup/format/read-backup.ts';
+import { openSource } from '../../../src/backup/targets/locations.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixture.ts';
 
 jest.setTimeout(60_000);
 const peers = new PeerFixture(SECURE);

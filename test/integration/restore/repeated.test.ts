@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
-import { isPermanent } from '../../../src/model/cell.js';
-import { counter, counterValue } from '../../../src/model/policies/counter.js';
-import { planKey } from '../../../src/services/restore/plan-key.js';
-import { toRestoreEntries } from '../../../src/services/restore/restore-entries.js';
-import type { RestoreEntry } from '../../../src/contract/types/restore.js';
-import { ModelCluster, type ModelReplica } from '../../unit/model/policies/world.js';
+import fc from '../../tools/properties.ts';
+import { isPermanent } from '../../../src/model/cell.ts';
+import { counter, counterValue } from '../../../src/model/policies/counter.ts';
+import { planKey } from '../../../src/services/restore/plan-key.ts';
+import { toRestoreEntries } from '../../../src/services/restore/restore-entries.ts';
+import type { RestoreEntry } from '../../../src/contract/types/restore.ts';
+import { ModelCluster, type ModelReplica } from '../../unit/model/policies/world.ts';
 
 const key = 'tea';
 const BACKUP = [{ key, value: '100' }];

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/test-peer.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster } from '../../tools/test-peer.ts';
 
 const cluster = new Cluster();
 const sockets: Socket[] = [];

@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { TrustStore } from '../../../src/model/security/trust-store.js';
-import { KeyPair } from '../../../src/security/key-pair.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { TrustStore } from '../../../src/model/security/trust-store.ts';
+import { KeyPair } from '../../../src/security/key-pair.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 const RETENTION_MS = 2000;
 const CONFIG: Partial<ConfigInput> = {

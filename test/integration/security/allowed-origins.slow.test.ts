@@ -1,9 +1,9 @@
 /** `allowedOrigins` adds a middleware to Engine.IO, which then handles each request asynchronously. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { io } from 'socket.io-client';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { call } from '../../tools/socket-client.js';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { call } from '../../tools/socket-client.ts';
 
 const peers = new PeerFixture(SECURE);
 let peer: Peer;

@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
-import { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { connect, disconnected, callForError, callForValue } from '../../tools/socket-client.js';
-import { closing, exchange, open, request } from '../../unit/net/raw-http.js';
+import { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { connect, disconnected, callForError, callForValue } from '../../tools/socket-client.ts';
+import { closing, exchange, open, request } from '../../unit/net/raw-http.ts';
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

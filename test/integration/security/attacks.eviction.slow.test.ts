@@ -1,15 +1,15 @@
 import { afterEach, expect, test } from '@jest/globals';
 import type { Socket } from 'node:net';
-import { TrustStore } from '../../../src/model/security/trust-store.js';
-import type { Peer } from '../../../src/index.js';
-import { KeyPair } from '../../../src/security/key-pair.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { eventually } from '../../tools/eventually.js';
-import { Intruder, createUnknownIdentity, buildRequest, requestStatus } from '../../tools/intruder.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { TrustStore } from '../../../src/model/security/trust-store.ts';
+import type { Peer } from '../../../src/index.ts';
+import { KeyPair } from '../../../src/security/key-pair.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Intruder, createUnknownIdentity, buildRequest, requestStatus } from '../../tools/intruder.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 
 const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();

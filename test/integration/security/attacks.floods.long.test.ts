@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { Intruder, createUnknownIdentity } from '../../tools/intruder.js';
-import { Cluster } from '../../tools/test-peer.js';
-import type { Flood } from './flooder.js';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Intruder, createUnknownIdentity } from '../../tools/intruder.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import type { Flood } from './flooder.ts';
 
-const FLOODER = new URL('../../../dist/test/integration/security/flooder.js', import.meta.url);
+const FLOODER = new URL('../../../test/integration/security/flooder.ts', import.meta.url);
 
 let cluster: Cluster;
 const peers = new PeerFixture(SECURE);

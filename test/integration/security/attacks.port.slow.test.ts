@@ -2,10 +2,10 @@ import { afterEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { Socket } from 'node:net';
-import { explainHttpFailure } from '../../../src/client/platform/http-failure.js';
-import { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
+import { explainHttpFailure } from '../../../src/client/platform/http-failure.ts';
+import { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   Intruder,
   createUnknownIdentity,
@@ -13,8 +13,8 @@ import {
   requestStatus,
   acceptsGarbage,
   buildUpgradeRequest,
-} from '../../tools/intruder.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+} from '../../tools/intruder.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 
 const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();

@@ -1,18 +1,18 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openDestination } from '../../../src/backup/targets/locations.js';
-import type { Peer } from '../../../src/index.js';
-import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import { MAX_PERMANENT_PEERS, TrustStore } from '../../../src/model/security/trust-store.js';
-import { getEvictionPin } from '../../../src/protocol/membership-proof.js';
-import { getKeyFilePaths } from '../../../src/security/key-files.js';
-import { KeyPair } from '../../../src/security/key-pair.js';
-import { createFingerprintVerifier } from '../../../src/security/server-verification/fingerprint-verifier.js';
-import { connectVerified } from '../../../src/security/server-verification/pinning-agent.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { isLinked } from '../../tools/wait-until-linked.js';
+import { openDestination } from '../../../src/backup/targets/locations.ts';
+import type { Peer } from '../../../src/index.ts';
+import { computeDigest } from '../../../src/model/security/key-fingerprint.ts';
+import { MAX_PERMANENT_PEERS, TrustStore } from '../../../src/model/security/trust-store.ts';
+import { getEvictionPin } from '../../../src/protocol/membership-proof.ts';
+import { getKeyFilePaths } from '../../../src/security/key-files.ts';
+import { KeyPair } from '../../../src/security/key-pair.ts';
+import { createFingerprintVerifier } from '../../../src/security/server-verification/fingerprint-verifier.ts';
+import { connectVerified } from '../../../src/security/server-verification/pinning-agent.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { isLinked } from '../../tools/wait-until-linked.ts';
 
 /** The longest name makes the largest records. */
 const name = 'n'.repeat(64);

@@ -14,10 +14,10 @@ import { connect as dial } from 'node:net';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import { WebSocket } from 'ws';
-import type { Peer } from '../../../src/index.js';
-import { AUDIT_LIMITS } from '../../../src/services/auth/audit-file.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
+import type { Peer } from '../../../src/index.ts';
+import { AUDIT_LIMITS } from '../../../src/services/auth/audit-file.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
 import {
   call,
   connect,
@@ -25,7 +25,7 @@ import {
   callForError,
   nextEvent,
   callForValue,
-} from '../../tools/socket-client.js';
+} from '../../tools/socket-client.ts';
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

@@ -5,9 +5,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Socket } from 'socket.io-client';
-import { getKeyFilePaths } from '../../../src/security/key-files.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { connect, callForValue } from '../../tools/socket-client.js';
+import { getKeyFilePaths } from '../../../src/security/key-files.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { connect, callForValue } from '../../tools/socket-client.ts';
 
 const CHILD = fileURLToPath(new URL('flood-child.mjs', import.meta.url));
 

@@ -2,11 +2,11 @@ import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals
 import { chmodSync, copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
-import { Clipboard, matchesDocumentedOutput, type DocStep, parseSteps } from '../../tools/doc-steps.js';
-import { NamespaceNetwork } from '../../tools/namespace-network.js';
-import { Machine } from './machine.js';
+import { eventually } from '../../tools/eventually.ts';
+import { parseCodeBlocks, readPage } from '../../tools/markdown.ts';
+import { Clipboard, matchesDocumentedOutput, type DocStep, parseSteps } from '../../tools/doc-steps.ts';
+import { NamespaceNetwork } from '../../tools/namespace-network.ts';
+import { Machine } from './machine.ts';
 
 const GUIDE_SECTIONS = readPage('docs/guides/cluster.md').text.split('\n## ');
 const SECTION = GUIDE_SECTIONS.find((section) => section.startsWith('Start and join\n')) ?? '';

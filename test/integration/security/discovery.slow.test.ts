@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { isLinked } from '../../tools/wait-until-linked.js';
+import { connect } from '../../../src/client/connect.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { isLinked } from '../../tools/wait-until-linked.ts';
 
 const track = closeAfterEach();
 

@@ -1,12 +1,12 @@
 import { afterEach, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { longTest } from '../../tools/long.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { call, connect } from '../../tools/socket-client.js';
-import { open } from '../../unit/net/raw-http.js';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { longTest } from '../../tools/long.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { call, connect } from '../../tools/socket-client.ts';
+import { open } from '../../unit/net/raw-http.ts';
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

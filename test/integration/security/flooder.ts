@@ -11,9 +11,9 @@ import {
   buildRequest,
   requestStatus,
   acceptsGarbage,
-} from '../../tools/intruder.js';
-import { Random } from '../../../src/model/base/random.js';
-import { drawBytes } from '../../tools/seeds.js';
+} from '../../tools/intruder.ts';
+import { Random } from '../../../src/model/base/random.ts';
+import { drawBytes } from '../../tools/seeds.ts';
 
 /**
  * The number of concurrent attempts, and the pause after each attempt in milliseconds. The pause simulates a

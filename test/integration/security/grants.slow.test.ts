@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { OPERATIONS } from '../../../src/services/dispatcher.js';
-import { buildOpenApi } from '../../../src/server/spec/openapi.js';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { call, connect } from '../../tools/socket-client.js';
+import { OPERATIONS } from '../../../src/services/dispatcher.ts';
+import { buildOpenApi } from '../../../src/server/spec/openapi.ts';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { call, connect } from '../../tools/socket-client.ts';
 
 const inEachBucket = (accesses: string, keys: string): string[] =>
   ['carts', 'hits', 'sets', 'locks'].map((bucket) => `${accesses} ${bucket}:${keys}`);

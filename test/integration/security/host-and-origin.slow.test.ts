@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { request as httpRequest, type OutgoingHttpHeaders } from 'node:http';
-import { Cluster } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import { Cluster } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 const POLLING = '/socket.io/?EIO=4&transport=polling';
 const WEBSOCKET = '/socket.io/?EIO=4&transport=websocket';

@@ -2,9 +2,9 @@ import { afterEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { Socket } from 'socket.io-client';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { callForError, callForValue, connect, disconnected } from '../../tools/socket-client.js';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { callForError, callForValue, connect, disconnected } from '../../tools/socket-client.ts';
 
 const LINK_TTL_MS = 300_000;
 const MAX_LOGIN_LINKS = 32;

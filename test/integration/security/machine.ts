@@ -1,8 +1,8 @@
 import { chownSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLI } from '../../tools/test-peer.js';
-import { Terminal } from '../../tools/terminal.js';
-import { getHost, type NamespaceNetwork } from '../../tools/namespace-network.js';
+import { CLI } from '../../tools/test-peer.ts';
+import { Terminal } from '../../tools/terminal.ts';
+import { getHost, type NamespaceNetwork } from '../../tools/namespace-network.ts';
 
 const FIRST_USER = 61_001;
 

@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { eventually } from '../../tools/eventually.js';
-import { formatStatus } from '../../../cli/commands/status.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { formatStatus } from '../../../cli/commands/status.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

@@ -1,9 +1,9 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
+import type { Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 jest.setTimeout(120_000);
 const peers = new PeerFixture(SECURE);

@@ -1,7 +1,7 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { parseInvitation } from '../../../src/protocol/invitation.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import type { Peer } from '../../../src/index.ts';
+import { parseInvitation } from '../../../src/protocol/invitation.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 /** Without discovery, the students do not spend the test's time on links to each other. */
 const STAR = { gossip: { discovery: false } };

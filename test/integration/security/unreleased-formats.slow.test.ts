@@ -6,14 +6,14 @@ import {
   type BackupBlock,
   decodeBlocks,
   encodeBlocks,
-} from '../../../src/backup/format/blocks.js';
-import { decodeHeader, encodeHeader, TRUST_SECTION } from '../../../src/backup/format/header.js';
-import { openDestination } from '../../../src/backup/targets/locations.js';
-import { TrustStore } from '../../../src/model/security/trust-store.js';
-import { KeyPair } from '../../../src/security/key-pair.js';
-import { trustFingerprint } from '../../../src/tls.js';
-import { createUnknownIdentity, Intruder } from '../../tools/intruder.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+} from '../../../src/backup/format/blocks.ts';
+import { decodeHeader, encodeHeader, TRUST_SECTION } from '../../../src/backup/format/header.ts';
+import { openDestination } from '../../../src/backup/targets/locations.ts';
+import { TrustStore } from '../../../src/model/security/trust-store.ts';
+import { KeyPair } from '../../../src/security/key-pair.ts';
+import { trustFingerprint } from '../../../src/tls.ts';
+import { createUnknownIdentity, Intruder } from '../../tools/intruder.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 /** A genuine admission of a restricted peer, and an invitation for one. */
 const ADMISSION = String.raw`{"says":"{\"kind\":\"admit\",\"subject\":\"Z_VTN-K8ZaMEYETB5mOudCxLBkxBpjX1yh8bNxghEPw\",\"name\":\"m\",\"at\":1798621745563,\"role\":\"member\",\"labels\":{\"shop\":\"lyon\"},\"root\":{\"key\":\"5N6Cq82E6yjUTfFSlJjOAtnuL4Gqp_HFoPszuEz31To\",\"at\":1798621745563}}","key":"MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE1qIb5s-3gxmnEEr01Wg8nyu2jhvzLkldMRPvteh6fV-Z5rKJJjzgFr4aeJKNctz3uVYz5GSlfuKN4mquKFHpOQ","signature":"qLVjxj_eH8cQaC_JoeFlF0ON-wJGcMr8MWXuT49Ue0K3KMdmvlcjZua_VI4J5PfHcvvMEWKQx78Garoi56WSsg"}`;

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { Database, Peer } from '../../../src/index.js';
-import { has } from '../../../src/model/base/intervals.js';
-import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
-import { dotFromText } from '../../../src/model/vector/dot.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { record, retryWhileBehind } from './peer-pair.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database, Peer } from '../../../src/index.ts';
+import { has } from '../../../src/model/base/intervals.ts';
+import { formatSession, parseSession } from '../../../src/model/base/session-token.ts';
+import { dotFromText } from '../../../src/model/vector/dot.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { record, retryWhileBehind } from './peer-pair.ts';
 
 const buckets = {
   first: { policy: 'fww' },

@@ -1,13 +1,13 @@
 /** How long a peer waits for the writes of a session, and for a holder. */
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../src/client/connect.js';
-import type { Peer } from '../../../src/index.js';
-import { SessionWaiters } from '../../../src/services/sessions/session-waiters.js';
-import { eventually } from '../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Peer } from '../../../src/index.ts';
+import { SessionWaiters } from '../../../src/services/sessions/session-waiters.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 jest.setTimeout(90_000);
 const fixture = new PeerFixture(buildFastDefaults());

@@ -1,14 +1,14 @@
 /** A peer serves a token from its own vector, whatever has become of the peers that made the writes. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { parseDotWriterId } from '../../../src/model/vector/dot.js';
-import { eventually } from '../../tools/eventually.js';
-import { Proxy } from '../../tools/proxy.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { declare, nameBuckets, readAll, waitForWrites, writeToAll } from './many-buckets.js';
-import { record, retryWhileBehind } from './peer-pair.js';
-import { setSessionWait } from '../../tools/set-session-wait.js';
+import { parseDotWriterId } from '../../../src/model/vector/dot.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { declare, nameBuckets, readAll, waitForWrites, writeToAll } from './many-buckets.ts';
+import { record, retryWhileBehind } from './peer-pair.ts';
+import { setSessionWait } from '../../tools/set-session-wait.ts';
 
 setSessionWait(1_000);
 

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { contextToText } from '../../../src/model/policies/client-causal-context.js';
-import { type Stamp, stampFromText, stampMillis } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { contextToText } from '../../../src/model/policies/client-causal-context.ts';
+import { type Stamp, stampFromText, stampMillis } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const STRANGER = 'x'.repeat(21) as WriterId;
 const NOTHING = new VersionVector();

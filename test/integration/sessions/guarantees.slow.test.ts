@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { Database } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { openPair, type PeerPair, record, retryWhileBehind } from './peer-pair.js';
-import { setSessionWait } from '../../tools/set-session-wait.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { openPair, type PeerPair, record, retryWhileBehind } from './peer-pair.ts';
+import { setSessionWait } from '../../tools/set-session-wait.ts';
 
 setSessionWait(1_000);
 

@@ -3,12 +3,12 @@ import express from 'express';
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { type Database, type Peer, type RumeurError, sessionFromCookie } from '../../../src/index.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { openPair, type PeerPair, record } from './peer-pair.js';
-import { setSessionWait } from '../../tools/set-session-wait.js';
+import { type Database, type Peer, type RumeurError, sessionFromCookie } from '../../../src/index.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { openPair, type PeerPair, record } from './peer-pair.ts';
+import { setSessionWait } from '../../tools/set-session-wait.ts';
 
 setSessionWait(1_000);
 

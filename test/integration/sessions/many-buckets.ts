@@ -1,6 +1,6 @@
-import type { Database, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { record } from './peer-pair.js';
+import type { Database, Peer } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { record } from './peer-pair.ts';
 
 export const nameBuckets = (count: number): string[] => Array.from({ length: count }, (_, i) => `b${i}`);
 export const declare = (names: string[]) => Object.fromEntries(names.map((name) => [name, {}]));

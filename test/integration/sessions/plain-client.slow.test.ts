@@ -1,17 +1,17 @@
 /** The contract of a remote client that has asked for no session. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
-import { LocalEngine } from '../../../src/runtime/local-engine.js';
-import { countRequests, waitForStates } from '../failover/helpers.js';
-import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { capturePackets } from '../../tools/capture-packets.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { retryWhileBehind } from './peer-pair.js';
+import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.ts';
+import { LocalEngine } from '../../../src/runtime/local-engine.ts';
+import { countRequests, waitForStates } from '../failover/helpers.ts';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { capturePackets } from '../../tools/capture-packets.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { retryWhileBehind } from './peer-pair.ts';
 
 jest.setTimeout(90_000);
 let cluster: PeerFixture;

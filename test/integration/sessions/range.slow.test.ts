@@ -1,18 +1,18 @@
 /** What a session does at the ends of its range: after ten minutes, and beyond 2 KB. */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { io } from 'socket.io-client';
-import { connect } from '../../../src/client/connect.js';
-import { type ConfigInput, type Database, type Peer, sessionFromCookie } from '../../../src/index.js';
-import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { declare, nameBuckets, writeToAll } from './many-buckets.js';
-import { record, retryWhileBehind } from './peer-pair.js';
-import { setSessionWait } from '../../tools/set-session-wait.js';
+import { connect } from '../../../src/client/connect.ts';
+import { type ConfigInput, type Database, type Peer, sessionFromCookie } from '../../../src/index.ts';
+import { formatSession, parseSession } from '../../../src/model/base/session-token.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { declare, nameBuckets, writeToAll } from './many-buckets.ts';
+import { record, retryWhileBehind } from './peer-pair.ts';
+import { setSessionWait } from '../../tools/set-session-wait.ts';
 
 setSessionWait(1_000);
 

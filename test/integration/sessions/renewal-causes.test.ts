@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import type { Cause, EntryMeta } from '../../../src/model/entry-metadata.js';
-import { BUCKET, EPOCH, op, push, TestReplica, writerId } from '../../unit/replica/builders.js';
+import type { Cause, EntryMeta } from '../../../src/model/entry-metadata.ts';
+import { BUCKET, EPOCH, op, push, TestReplica, writerId } from '../../unit/replica/builders.ts';
 
 const RECENT: Cause = [writerId('a'), 1, 1, EPOCH];
 const ENDED: Cause = [writerId('c'), 1, 1, EPOCH - 600_000];

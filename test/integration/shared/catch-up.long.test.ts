@@ -1,8 +1,8 @@
 // An owner waits for only 2 seconds, so this test needs an idle machine.
 import { expect, test } from '@jest/globals';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { SharedHost } from './shared-host.js';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { SharedHost } from './shared-host.ts';
 
 test('a new owner catches up with the other hosts before it serves a call', async () => {
   await using fixture = new PeerFixture();

@@ -5,16 +5,16 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { io, type ManagerOptions, type SocketOptions } from 'socket.io-client';
-import { PeerProcess } from '../../../cli/demo/peer-process.js';
-import { waitAtMost } from '../../../src/contract/abort.js';
-import { SECRET_HEADER } from '../../../src/node/shared/shared-peer-owner.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { withTestCluster } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { readOwner } from './shared-host.js';
+import { PeerProcess } from '../../../cli/demo/peer-process.ts';
+import { waitAtMost } from '../../../src/contract/abort.ts';
+import { SECRET_HEADER } from '../../../src/node/shared/shared-peer-owner.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { withTestCluster } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { readOwner } from './shared-host.ts';
 
 jest.setTimeout(60_000);
 /** Enough chunks for the upgrade to TLS, the authentication, both further handshakes and some messages. */

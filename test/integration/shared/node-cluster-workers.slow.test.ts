@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { findFreePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.ts';
 
 test('the second node:cluster worker on the same port gets IN_USE', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'rumeur-workers-'));
@@ -12,7 +12,7 @@ test('the second node:cluster worker on the same port gets IN_USE', async () => 
   writeFileSync(
     join(folder, 'main.mjs'),
     `import cluster from 'node:cluster';
-     import { Peer } from '${new URL('../../../dist/src/index.js', import.meta.url).href}';
+     import { Peer } from '${new URL('../../../src/index.ts', import.meta.url).href}';
      const open = () => Peer.open({ port: ${port}, storage: 'memory', log: { level: 'silent' } });
      if (cluster.isPrimary) {
        const results = [];

@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from '@jest/globals';
 import type { ChildProcess } from 'node:child_process';
-import { Random } from '../../../src/model/base/random.js';
-import { eventually } from '../../tools/eventually.js';
-import { isLong } from '../../tools/long.js';
-import { readOwner, SharedHost, stopWorker } from './shared-host.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { isLong } from '../../tools/long.ts';
+import { readOwner, SharedHost, stopWorker } from './shared-host.ts';
 
 const SEED = 42;
 const ROUNDS = isLong ? 12 : 8;

@@ -1,11 +1,11 @@
 /** A bucket changes around a write whose reply is lost, and the client's last probe does not show that. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
-import { ClusterEndpoint } from '../../../src/client/cluster/cluster-endpoint.js';
-import { type Database, type Peer, RumeurError } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { SharedHost, stopWorker } from './shared-host.js';
+import { ClusterEndpoint } from '../../../src/client/cluster/cluster-endpoint.ts';
+import { type Database, type Peer, RumeurError } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { SharedHost, stopWorker } from './shared-host.ts';
 
 const PATIENT = { timeoutMs: 60_000 };
 const UNKNOWN = { code: 'OUTCOME_UNKNOWN' };

@@ -2,12 +2,12 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { PeerProcess } from '../../../cli/demo/peer-process.js';
-import type { ConfigInput, Database, OpenSharedOptions, Peer, SharedDatabase } from '../../../src/index.js';
-import { openHandle } from '../../../src/node/shared/open-handle.js';
-import type { OwnerRecord } from '../../../src/node/shared/shared-directory.js';
-import { ROOT } from '../../tools/markdown.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { PeerProcess } from '../../../cli/demo/peer-process.ts';
+import type { ConfigInput, Database, OpenSharedOptions, Peer, SharedDatabase } from '../../../src/index.ts';
+import { openHandle } from '../../../src/node/shared/open-handle.ts';
+import type { OwnerRecord } from '../../../src/node/shared/shared-directory.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 export function readOwner(dataDir: string): OwnerRecord {
   const text = readFileSync(join(dataDir, 'shared', 'owner'), 'utf8');

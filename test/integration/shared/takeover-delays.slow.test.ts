@@ -1,13 +1,13 @@
 /** A takeover must not wait for modules, or for a process or a host that does not respond. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { once } from 'node:events';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { ConditionVariable } from '../../../src/contract/condition-variable.js';
-import { PeerLink } from '../../../src/net/peer-link.js';
-import { PeerNode } from '../../../src/node/peer-node.js';
-import { SharedHost, stopWorker } from './shared-host.js';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { ConditionVariable } from '../../../src/contract/condition-variable.ts';
+import { PeerLink } from '../../../src/net/peer-link.ts';
+import { PeerNode } from '../../../src/node/peer-node.ts';
+import { SharedHost, stopWorker } from './shared-host.ts';
 
 let host: SharedHost;
 let fixture: PeerFixture;

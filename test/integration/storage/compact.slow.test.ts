@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Cluster } from '../../tools/test-peer.js';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Cluster } from '../../tools/test-peer.ts';
 
 let cluster: Cluster;
 beforeEach(() => {

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { existsSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import type { DiskStatus } from '../../../src/index.js';
-import { sampleRows } from '../../tools/long.js';
-import { eventually } from '../../tools/eventually.js';
-import { flipBit } from '../../tools/flip-bit.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
+import type { DiskStatus } from '../../../src/index.ts';
+import { sampleRows } from '../../tools/long.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { flipBit } from '../../tools/flip-bit.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 let cluster: Cluster;
 beforeEach(() => {

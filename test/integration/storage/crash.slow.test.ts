@@ -2,12 +2,12 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { cpSync, linkSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { kill } from '../../torture/kill/suite.js';
-import { runCases, listUnexpected } from '../../torture/jest-helpers.js';
-import { sampleRows, isLong } from '../../tools/long.js';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { kill } from '../../torture/kill/suite.ts';
+import { runCases, listUnexpected } from '../../torture/jest-helpers.ts';
+import { sampleRows, isLong } from '../../tools/long.ts';
 
 // These tests start many processes in turn, while the other workers compete for the cores.
 jest.setTimeout(60_000);

@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { chmodSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { AtomicFile } from '../../../src/backup/targets/atomic-file.js';
-import { openStore } from '../../../src/storage/open-store.js';
-import { newId } from '../../../src/runtime/new-id.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { AtomicFile } from '../../../src/backup/targets/atomic-file.ts';
+import { openStore } from '../../../src/storage/open-store.ts';
+import { newId } from '../../../src/runtime/new-id.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 
 const testWithModes = process.platform === 'win32' ? test.skip : test;
 

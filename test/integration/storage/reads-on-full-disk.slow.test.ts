@@ -1,9 +1,9 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Peer, RumeurError } from '../../../src/index.js';
-import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import type { Peer, RumeurError } from '../../../src/index.ts';
+import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const peers = new PeerFixture({ log: { level: 'fatal' } });
 afterEach(() => peers.close());

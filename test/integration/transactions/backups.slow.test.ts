@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { readBackup, readHeader } from '../../../src/backup/format/read-backup.js';
-import type { ConfigInput, Peer } from '../../../src/index.js';
-import { PrepareGate } from '../../../src/replica/consensus/transactions/prepare-gate.js';
-import { PartFetcher } from '../../../src/services/backup/part-fetcher.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { saveBackup } from '../restore/fixture.js';
-import { streamBytes, takeBackup } from '../../tools/backup.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { interceptCommands, LINEARIZABLE } from './steps.js';
+import { readBackup, readHeader } from '../../../src/backup/format/read-backup.ts';
+import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { PrepareGate } from '../../../src/replica/consensus/transactions/prepare-gate.ts';
+import { PartFetcher } from '../../../src/services/backup/part-fetcher.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { saveBackup } from '../restore/fixture.ts';
+import { streamBytes, takeBackup } from '../../tools/backup.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { interceptCommands, LINEARIZABLE } from './steps.ts';
 
 const BUCKETS = ['eu', 'us'];
 const TIMEOUT_MS = 120_000;

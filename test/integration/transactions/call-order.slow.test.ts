@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { callForValue, connect } from '../../tools/socket-client.js';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { callForValue, connect } from '../../tools/socket-client.ts';
 
 // This file has no other test, so that the transaction is the first one of its modules.
 test("a plain client's set does not overtake the first transaction of a peer", async () => {

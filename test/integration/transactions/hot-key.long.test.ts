@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
-import { connect } from '../../../src/client/connect.js';
-import type { Database, Peer, Transaction, TransactionOptions } from '../../../src/index.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database, Peer, Transaction, TransactionOptions } from '../../../src/index.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.ts';
 
 const BURST = 1000;
 const PATIENT_MS = 180_000;

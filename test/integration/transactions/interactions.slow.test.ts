@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Peer } from '../../../src/index.js';
-import { LocalEngine } from '../../../src/runtime/local-engine.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { holdCommands, interceptCommands, LINEARIZABLE } from './steps.js';
+import type { Peer } from '../../../src/index.ts';
+import { LocalEngine } from '../../../src/runtime/local-engine.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { holdCommands, interceptCommands, LINEARIZABLE } from './steps.ts';
 
 const eu = { bucket: 'eu' };
 const us = { bucket: 'us' };

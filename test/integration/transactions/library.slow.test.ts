@@ -1,12 +1,12 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { connect } from '../../../src/client/connect.js';
-import type { Database, Peer, Transaction } from '../../../src/index.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/test-peer.js';
-import { getOutcomeCode } from '../../tools/voters.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { holdCommands } from './steps.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { Database, Peer, Transaction } from '../../../src/index.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli } from '../../tools/test-peer.ts';
+import { getOutcomeCode } from '../../tools/voters.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { holdCommands } from './steps.ts';
 
 const eu = { bucket: 'eu' };
 const us = { bucket: 'us' };

@@ -1,5 +1,5 @@
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const CONFIG = { storage: 'memory', gossip: { discovery: false } } as const;
 const BUCKETS = ['eu', 'us'];

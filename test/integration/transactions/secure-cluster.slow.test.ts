@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { eventually } from '../../tools/eventually.js';
-import { connect } from '../../tools/socket-client.js';
-import { commit, interceptCommands, LINEARIZABLE } from './steps.js';
+import type { Peer } from '../../../src/index.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { connect } from '../../tools/socket-client.ts';
+import { commit, interceptCommands, LINEARIZABLE } from './steps.ts';
 
 const peers = new PeerFixture(SECURE);
 let hq: Peer;

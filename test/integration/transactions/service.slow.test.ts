@@ -1,15 +1,15 @@
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import type { TransactionItem } from '../../../src/contract/types/transactions.js';
-import type { Peer } from '../../../src/index.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { ConsensusBucket } from '../../../src/services/consensus/consensus-bucket.js';
-import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
-import { waitForHolders } from '../../tools/wait-for-holders.js';
-import { saveBackup } from '../restore/fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { call, connect } from '../../tools/socket-client.js';
-import { commit, holdCommands, interceptCommands, LINEARIZABLE } from './steps.js';
+import type { TransactionItem } from '../../../src/contract/types/transactions.ts';
+import type { Peer } from '../../../src/index.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { ConsensusBucket } from '../../../src/services/consensus/consensus-bucket.ts';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { saveBackup } from '../restore/fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { call, connect } from '../../tools/socket-client.ts';
+import { commit, holdCommands, interceptCommands, LINEARIZABLE } from './steps.ts';
 
 const leader = { heartbeatMs: 20, electionTimeoutMs: 200 };
 const cluster = new PeerFixture(buildFastDefaults());

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { startBank } from './remote-bank.js';
+import { eventually } from '../../tools/eventually.ts';
+import { startBank } from './remote-bank.ts';
 
 test('a transaction across buckets commits over a round trip of 1 s', async () => {
   await using bank = await startBank(500);

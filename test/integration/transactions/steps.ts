@@ -1,9 +1,9 @@
 import { jest } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import type { TransactionItem } from '../../../src/contract/types/transactions.js';
-import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
-import { ConsensusBucket } from '../../../src/services/consensus/consensus-bucket.js';
-import { call } from '../../tools/socket-client.js';
+import type { TransactionItem } from '../../../src/contract/types/transactions.ts';
+import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.ts';
+import { ConsensusBucket } from '../../../src/services/consensus/consensus-bucket.ts';
+import { call } from '../../tools/socket-client.ts';
 
 export const LINEARIZABLE = { consistency: 'linearizable' } as const;
 

@@ -1,7 +1,7 @@
 import process from 'node:process';
 import { expect, test } from '@jest/globals';
-import { importPatched, type SourcePatch } from '../source-patches.js';
-import { type AgedSize, runAgedVectors } from './run-aged-vectors.js';
+import { importPatched, type SourcePatch } from '../source-patches.ts';
+import { type AgedSize, runAgedVectors } from './run-aged-vectors.ts';
 
 const TIMEOUT_MS = 120_000;
 const LARGE_VECTORS = { buckets: 7, writers: 3000 };

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { toStoredName } from '../../../src/model/placement/stored-names.js';
-import { MAX_SENT_INTERVALS } from '../../../src/protocol/limits.js';
-import { isOmitted } from '../../../src/protocol/member-records.js';
-import { findWriterLimitError } from '../../../src/replica/state/vector-limits.js';
-import { buildPastVector } from '../../tools/build-past-vector.js';
-import { BucketCluster } from '../buckets/bucket-cluster.js';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import { toStoredName } from '../../../src/model/placement/stored-names.ts';
+import { MAX_SENT_INTERVALS } from '../../../src/protocol/limits.ts';
+import { isOmitted } from '../../../src/protocol/member-records.ts';
+import { findWriterLimitError } from '../../../src/replica/state/vector-limits.ts';
+import { buildPastVector } from '../../tools/build-past-vector.ts';
+import { BucketCluster } from '../buckets/bucket-cluster.ts';
 
 const SETTLE_MS = 10_000;
 const ANNOUNCE_MS = 60_000;

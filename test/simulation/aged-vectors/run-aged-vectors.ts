@@ -1,8 +1,8 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { World } from '../../../simulator/world.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { formatAnnouncement } from '../../../src/protocol/member-records.js';
-import { Violation } from '../violation.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { World } from '../../../simulator/world.ts';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { formatAnnouncement } from '../../../src/protocol/member-records.ts';
+import { Violation } from '../violation.ts';
 
 export interface AgedSize {
   readonly buckets: number;

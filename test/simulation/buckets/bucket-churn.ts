@@ -1,11 +1,11 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
-import { parseBucketNumber } from '../../../src/model/placement/bucket-ids.js';
-import type { BucketChange } from '../../../src/model/placement/placement-view.js';
-import type { BucketDefinition } from '../../../src/model/placement/statements.js';
-import { parseStoredName, toStoredName } from '../../../src/model/placement/stored-names.js';
-import { type BucketCluster, check, getCatalog, listCopies, listStatements } from './bucket-cluster.js';
-import { countStoredRanges } from './scenarios.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { CATALOG_BUCKET } from '../../../src/model/base/ids.ts';
+import { parseBucketNumber } from '../../../src/model/placement/bucket-ids.ts';
+import type { BucketChange } from '../../../src/model/placement/placement-view.ts';
+import type { BucketDefinition } from '../../../src/model/placement/statements.ts';
+import { parseStoredName, toStoredName } from '../../../src/model/placement/stored-names.ts';
+import { type BucketCluster, check, getCatalog, listCopies, listStatements } from './bucket-cluster.ts';
+import { countStoredRanges } from './scenarios.ts';
 
 const BUCKETS_PER_BURST = 20;
 const LIVE_BUCKETS = 4;

@@ -1,15 +1,15 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { World } from '../../../simulator/world.js';
-import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
-import type { ReadonlyCatalog } from '../../../src/model/placement/catalog.js';
-import type { BucketChange } from '../../../src/model/placement/placement-view.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { World } from '../../../simulator/world.ts';
+import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.ts';
+import type { ReadonlyCatalog } from '../../../src/model/placement/catalog.ts';
+import type { BucketChange } from '../../../src/model/placement/placement-view.ts';
 import {
   type BucketDefinition,
   type CatalogStatement,
   parseStatement,
-} from '../../../src/model/placement/statements.js';
-import { type BucketRef, listStoredNames } from '../../../src/model/placement/stored-names.js';
-import type { ReplicaReply } from '../../../src/replica/core/inputs-and-effects.js';
+} from '../../../src/model/placement/statements.ts';
+import { type BucketRef, listStoredNames } from '../../../src/model/placement/stored-names.ts';
+import type { ReplicaReply } from '../../../src/replica/core/inputs-and-effects.ts';
 
 export const DAY_MS = 86_400_000;
 const MAX_WAIT_MS = 120_000;

@@ -1,12 +1,12 @@
 /* `npm run simulate -- buckets`: creates and deletes buckets for years. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { parseWholeNumber, selectMutants } from '../long/options.js';
-import { importPatched } from '../source-patches.js';
-import { BucketChurn } from './bucket-churn.js';
-import { BucketCluster } from './bucket-cluster.js';
-import { type BucketMutant, MUTANTS } from './mutants.js';
-import { runScenario } from './scenarios.js';
+import { parseWholeNumber, selectMutants } from '../long/options.ts';
+import { importPatched } from '../source-patches.ts';
+import { BucketChurn } from './bucket-churn.ts';
+import { BucketCluster } from './bucket-cluster.ts';
+import { type BucketMutant, MUTANTS } from './mutants.ts';
+import { runScenario } from './scenarios.ts';
 
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));

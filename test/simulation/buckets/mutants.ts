@@ -1,4 +1,4 @@
-import type { SourcePatch } from '../source-patches.js';
+import type { SourcePatch } from '../source-patches.ts';
 
 export interface BucketMutant {
   readonly name: string;

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { patchSources } from '../source-patches.js';
-import { MUTANTS } from './mutants.js';
-import { runScenario, SCENARIO_NAMES } from './scenarios.js';
+import { patchSources } from '../source-patches.ts';
+import { MUTANTS } from './mutants.ts';
+import { runScenario, SCENARIO_NAMES } from './scenarios.ts';
 
 test.each(SCENARIO_NAMES)('%s', (name) => {
   expect(runScenario(name, 1)).toBeUndefined();

@@ -1,9 +1,9 @@
 /** One scenario for each rule that reclaims catalog statements. */
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
-import { countRanges } from '../../../src/model/placement/deleted-serials.js';
-import { toStoredName } from '../../../src/model/placement/stored-names.js';
-import { BucketCluster, check, DAY_MS, getCatalog, listStatements } from './bucket-cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { CATALOG_BUCKET } from '../../../src/model/base/ids.ts';
+import { countRanges } from '../../../src/model/placement/deleted-serials.ts';
+import { toStoredName } from '../../../src/model/placement/stored-names.ts';
+import { BucketCluster, check, DAY_MS, getCatalog, listStatements } from './bucket-cluster.ts';
 
 type Scenario = (cluster: BucketCluster, a: SimPeer, b: SimPeer, c: SimPeer) => void;
 

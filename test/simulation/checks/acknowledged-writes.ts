@@ -1,11 +1,11 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Entry } from '../../../src/model/entry.js';
-import type { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { RecordReader } from '../../../src/storage/log/record-codec.js';
-import type { DiskCorruption } from '../../../simulator/disk/sim-disk.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { World } from '../../../simulator/world.js';
-import { flushedVector } from './tombstones.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import type { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { RecordReader } from '../../../src/storage/log/record-codec.ts';
+import type { DiskCorruption } from '../../../simulator/disk/sim-disk.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { World } from '../../../simulator/world.ts';
+import { flushedVector } from './tombstones.ts';
 
 interface TrackedAck {
   readonly peer: SimPeer;

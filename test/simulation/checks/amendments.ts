@@ -1,14 +1,14 @@
-import { getVersion } from '../../../src/model/renewals-and-invalidations.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Cell } from '../../../src/model/cell.js';
-import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
-import { compareWrites, type Entry } from '../../../src/model/entry.js';
-import { getExpiry, filterVisible } from '../../../src/model/ttl.js';
-import type { LocalOp } from '../../../src/model/write-op.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { YEAR_2100 } from '../../../simulator/state-dump.js';
-import { Violation } from '../violation.js';
-import { type BucketLog, isSameDot } from './op-log.js';
+import { getVersion } from '../../../src/model/renewals-and-invalidations.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { Cell } from '../../../src/model/cell.ts';
+import { type Dot, dotToText } from '../../../src/model/vector/dot.ts';
+import { compareWrites, type Entry } from '../../../src/model/entry.ts';
+import { getExpiry, filterVisible } from '../../../src/model/ttl.ts';
+import type { LocalOp } from '../../../src/model/write-op.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { YEAR_2100 } from '../../../simulator/state-dump.ts';
+import { Violation } from '../violation.ts';
+import { type BucketLog, isSameDot } from './op-log.ts';
 
 /**
  * Describes an amendment, which is a write that renews or invalidates an earlier `set`. The kind `cleanup` is

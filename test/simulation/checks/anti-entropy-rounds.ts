@@ -1,9 +1,9 @@
-import { decodeMessage } from '../../../src/protocol/codec.js';
-import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import { getMessageType } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
-import { getPeerSet } from './per-peer.js';
+import { decodeMessage } from '../../../src/protocol/codec.ts';
+import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.ts';
+import { getMessageType } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
+import { getPeerSet } from './per-peer.ts';
 
 /** Once the cluster is a full mesh, each peer must converge within this many anti-entropy rounds. */
 const MAX_ROUNDS = 2;

@@ -1,13 +1,13 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import type { Entry } from '../../../src/model/entry.js';
-import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import type { DiskCorruption } from '../../../simulator/disk/sim-disk.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
-import type { BucketLog, OpLog } from './op-log.js';
-import { findAffectedKeys } from './acknowledged-writes.js';
-import { listChangedRows } from './changed-rows.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.ts';
+import type { DiskCorruption } from '../../../simulator/disk/sim-disk.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
+import type { BucketLog, OpLog } from './op-log.ts';
+import { findAffectedKeys } from './acknowledged-writes.ts';
+import { listChangedRows } from './changed-rows.ts';
 
 /**
  * Checks that each peer's version vector includes either all writes of an atomic batch or none of them.

@@ -1,11 +1,11 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { type Cell, isPermanent } from '../../../src/model/cell.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import { type Entry, isSameWrite } from '../../../src/model/entry.js';
-import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
-import { type BucketLog, isSameDot } from './op-log.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { type Cell, isPermanent } from '../../../src/model/cell.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import { type Entry, isSameWrite } from '../../../src/model/entry.ts';
+import type { BucketState } from '../../../src/replica/core/bucket-state.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
+import { type BucketLog, isSameDot } from './op-log.ts';
 
 /**
  * Checks one key of a peer against the log of all writes. Every write in the peer's version vector must be

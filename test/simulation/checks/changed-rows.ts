@@ -1,5 +1,5 @@
-import type { StoreBatch, VectorMerge, VectorRow } from '../../../src/replica/state/store-interface.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { StoreBatch, VectorMerge, VectorRow } from '../../../src/replica/state/store-interface.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
 
 /** Lists the rows of the vectors or GC watermarks that a batch changes, including those of its merges. */
 export function listChangedRows(

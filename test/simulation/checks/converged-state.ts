@@ -1,14 +1,14 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { isPermanent } from '../../../src/model/cell.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import type { Entry } from '../../../src/model/entry.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { World } from '../../../simulator/world.js';
-import { Violation } from '../violation.js';
-import { type BucketLog, isSameDot } from './op-log.js';
-import { checkStore } from './stores.js';
-import type { InvariantObserver } from './invariant-observer.js';
-import { dumpState } from '../../../simulator/state-dump.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { isPermanent } from '../../../src/model/cell.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { World } from '../../../simulator/world.ts';
+import { Violation } from '../violation.ts';
+import { type BucketLog, isSameDot } from './op-log.ts';
+import { checkStore } from './stores.ts';
+import type { InvariantObserver } from './invariant-observer.ts';
+import { dumpState } from '../../../simulator/state-dump.ts';
 
 /** The maximum number of sequence number intervals per writer id in a version vector after convergence. */
 const MAX_INTERVALS = 100;

@@ -1,9 +1,9 @@
-import { decodeMessage } from '../../../src/protocol/codec.js';
-import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import { getMessageType } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
-import { listChangedRows } from './changed-rows.js';
+import { decodeMessage } from '../../../src/protocol/codec.ts';
+import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.ts';
+import { getMessageType } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
+import { listChangedRows } from './changed-rows.ts';
 
 /**
  * Checks that a peer process accepts a delta chunk only if it requested the delta, and only on the link that

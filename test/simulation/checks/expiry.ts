@@ -1,11 +1,11 @@
-import { isAmendment } from '../../../src/model/renewals-and-invalidations.js';
-import type { Cell } from '../../../src/model/cell.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { getExpiry } from '../../../src/model/ttl.js';
-import type { IncrementOp } from '../../../src/model/write-op.js';
-import { parseTotalValue } from '../../../src/model/policies/counter.js';
-import { Violation } from '../violation.js';
+import { isAmendment } from '../../../src/model/renewals-and-invalidations.ts';
+import type { Cell } from '../../../src/model/cell.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { getExpiry } from '../../../src/model/ttl.ts';
+import type { IncrementOp } from '../../../src/model/write-op.ts';
+import { parseTotalValue } from '../../../src/model/policies/counter.ts';
+import { Violation } from '../violation.ts';
 
 /** Tolerated difference between the true time and a writer's unskewed clock, in milliseconds. */
 const CLOCK_ERROR_MS = 60_000;

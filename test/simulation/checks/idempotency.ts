@@ -1,17 +1,17 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
-import type { Entry } from '../../../src/model/entry.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { type Dot, dotToText } from '../../../src/model/vector/dot.ts';
+import type { Entry } from '../../../src/model/entry.ts';
 import {
   isInternalRecordKey,
   readCaller,
   RECORD_PREFIX,
   toRecordId,
-} from '../../../src/model/idempotency-record-keys.js';
-import type { ReplicaInput, Effects, WriteOutcome } from '../../../src/replica/core/inputs-and-effects.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { EPOCH, type World } from '../../../simulator/world.js';
-import { QUIET_CALLER } from '../plan/retries.js';
-import { Violation } from '../violation.js';
+} from '../../../src/model/idempotency-record-keys.ts';
+import type { ReplicaInput, Effects, WriteOutcome } from '../../../src/replica/core/inputs-and-effects.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { EPOCH, type World } from '../../../simulator/world.ts';
+import { QUIET_CALLER } from '../plan/retries.ts';
+import { Violation } from '../violation.ts';
 
 const RETENTION_MS = 600_000;
 /**

@@ -1,41 +1,41 @@
-import { toTextOp } from '../../../src/model/write-op.js';
-import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
-import { isPermanent } from '../../../src/model/cell.js';
-import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
-import { getExpiry, MAX_RETENTION_MS } from '../../../src/model/ttl.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { has, type Intervals, subtract } from '../../../src/model/base/intervals.js';
-import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { CellChange, VectorRow } from '../../../src/replica/state/store-interface.js';
-import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import type { DiskCorruption } from '../../../simulator/disk/sim-disk.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { AcknowledgedWrite } from '../../../simulator/sim-peer-options.js';
-import { YEAR_2100 } from '../../../simulator/state-dump.js';
-import type { SimObserver, World } from '../../../simulator/world.js';
-import { Violation } from '../violation.js';
-import { AmendmentChecker } from './amendments.js';
-import { BatchChecker } from './batches.js';
-import { checkCell } from './cells.js';
-import { checkCollected, checkIncrement } from './expiry.js';
-import { IdempotencyChecker } from './idempotency.js';
-import { isAbove, isSameDot, OpLog } from './op-log.js';
-import { getPeerSet } from './per-peer.js';
-import { AcknowledgedWrites } from './acknowledged-writes.js';
-import { SalvageChecker } from './salvage.js';
-import { RoundChecker } from './anti-entropy-rounds.js';
-import { DeltaRequestChecker } from './delta-sessions.js';
-import { checkStore } from './stores.js';
+import { toTextOp } from '../../../src/model/write-op.ts';
+import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import { isPermanent } from '../../../src/model/cell.ts';
+import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.ts';
+import { getExpiry, MAX_RETENTION_MS } from '../../../src/model/ttl.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { has, type Intervals, subtract } from '../../../src/model/base/intervals.ts';
+import type { MemberRecord } from '../../../src/protocol/member-records.ts';
+import type { CellChange, VectorRow } from '../../../src/replica/state/store-interface.ts';
+import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.ts';
+import type { DiskCorruption } from '../../../simulator/disk/sim-disk.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { AcknowledgedWrite } from '../../../simulator/sim-peer-options.ts';
+import { YEAR_2100 } from '../../../simulator/state-dump.ts';
+import type { SimObserver, World } from '../../../simulator/world.ts';
+import { Violation } from '../violation.ts';
+import { AmendmentChecker } from './amendments.ts';
+import { BatchChecker } from './batches.ts';
+import { checkCell } from './cells.ts';
+import { checkCollected, checkIncrement } from './expiry.ts';
+import { IdempotencyChecker } from './idempotency.ts';
+import { isAbove, isSameDot, OpLog } from './op-log.ts';
+import { getPeerSet } from './per-peer.ts';
+import { AcknowledgedWrites } from './acknowledged-writes.ts';
+import { SalvageChecker } from './salvage.ts';
+import { RoundChecker } from './anti-entropy-rounds.ts';
+import { DeltaRequestChecker } from './delta-sessions.ts';
+import { checkStore } from './stores.ts';
 import {
   checkAnnouncements,
   checkTombstoneCollection,
   checkPurge,
   WatermarkChecker,
   listRemoved,
-} from './tombstones.js';
-import { checkRevived, checkSameWrite, checkContext } from './writes.js';
-import { listChangedRows } from './changed-rows.js';
+} from './tombstones.ts';
+import { checkRevived, checkSameWrite, checkContext } from './writes.ts';
+import { listChangedRows } from './changed-rows.ts';
 
 /** A peer's version vectors after it processed its last event, by bucket and writer id. */
 type Covered = Map<string, Intervals>;

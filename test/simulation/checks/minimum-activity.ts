@@ -1,5 +1,5 @@
-import type { Plan } from '../plan/plan.js';
-import { Violation } from '../violation.js';
+import type { Plan } from '../plan/plan.ts';
+import { Violation } from '../violation.ts';
 
 /** Minimum fraction of the requested writes that running peers must accept. */
 const MIN_ACCEPTED_SHARE = 0.15;

@@ -1,12 +1,12 @@
-import { isSameBatch } from '../../../src/model/atomic-batch.js';
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
-import { getPolicy } from '../../../src/model/policies/get-policy.js';
-import type { Policy } from '../../../src/model/policies/policy.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
+import { isSameBatch } from '../../../src/model/atomic-batch.ts';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import { type Dot, dotToText } from '../../../src/model/vector/dot.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.ts';
+import { getPolicy } from '../../../src/model/policies/get-policy.ts';
+import type { Policy } from '../../../src/model/policies/policy.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
 
 /** Every write ever made in one bucket under one policy, including writes that were later lost. */
 export class BucketLog {

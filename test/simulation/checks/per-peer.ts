@@ -1,4 +1,4 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
 
 /** Returns the peer's set, creating it if needed. */
 export function getPeerSet(map: Map<SimPeer, Set<string>>, peer: SimPeer): Set<string> {

@@ -1,14 +1,14 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { isPermanent } from '../../../src/model/cell.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { CellChange } from '../../../src/replica/state/store-interface.js';
-import { activeLinks } from '../../../src/replica/core/replica-core.js';
-import type { Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { World } from '../../../simulator/world.js';
-import { Violation } from '../violation.js';
-import { isSameDot } from './op-log.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { isPermanent } from '../../../src/model/cell.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import type { CellChange } from '../../../src/replica/state/store-interface.ts';
+import { activeLinks } from '../../../src/replica/core/replica-core.ts';
+import type { Effects } from '../../../src/replica/core/inputs-and-effects.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { World } from '../../../simulator/world.ts';
+import { Violation } from '../violation.ts';
+import { isSameDot } from './op-log.ts';
 
 /** The time in milliseconds after which a peer with no connections may assume that it is the only peer. */
 const ALONE_MS = 5_000;

@@ -1,18 +1,18 @@
-import { withoutShadowed } from '../../../src/model/renewals-and-invalidations.js';
-import { isIntervals } from '../../../src/model/base/intervals.js';
-import { equalBytes } from '../../../src/model/base/bytes.js';
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { hasPermanent, isPermanent } from '../../../src/model/cell.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { SetHash } from '../../../src/model/state-hash.js';
-import { hashEntry } from '../../tools/hash-entry.js';
-import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
-import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/hash-tree-blocks.js';
-import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import { getExpiry } from '../../../src/model/ttl.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
+import { withoutShadowed } from '../../../src/model/renewals-and-invalidations.ts';
+import { isIntervals } from '../../../src/model/base/intervals.ts';
+import { equalBytes } from '../../../src/model/base/bytes.ts';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import { hasPermanent, isPermanent } from '../../../src/model/cell.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { SetHash } from '../../../src/model/state-hash.ts';
+import { hashEntry } from '../../tools/hash-entry.ts';
+import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.ts';
+import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/hash-tree-blocks.ts';
+import type { BucketState } from '../../../src/replica/core/bucket-state.ts';
+import { getExpiry } from '../../../src/model/ttl.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
 
 const LEVELS: readonly RangeLevel[] = [0, 1, 2];
 

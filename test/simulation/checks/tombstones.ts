@@ -1,16 +1,16 @@
-import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { type Intervals, subtract } from '../../../src/model/base/intervals.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { CellChange } from '../../../src/replica/state/store-interface.js';
-import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import { isEvicted, type MemberRecord } from '../../../src/protocol/member-records.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
-import { type BucketLog, isSameDot } from './op-log.js';
-import { getMessageType } from '../../../simulator/sim-network.js';
-import { listChangedRows } from './changed-rows.js';
+import type { BucketName, PeerId } from '../../../src/model/base/ids.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { type Intervals, subtract } from '../../../src/model/base/intervals.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import type { CellChange } from '../../../src/replica/state/store-interface.ts';
+import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.ts';
+import { isEvicted, type MemberRecord } from '../../../src/protocol/member-records.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
+import { type BucketLog, isSameDot } from './op-log.ts';
+import { getMessageType } from '../../../simulator/sim-network.ts';
+import { listChangedRows } from './changed-rows.ts';
 
 /** Returns the entries that a change removed from a key, except those that a remaining entry supersedes. */
 export function listRemoved({ before, after }: CellChange, log: BucketLog): Entry[] {

@@ -1,14 +1,14 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { type Cell, isPermanent } from '../../../src/model/cell.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import { type Entry, isSameWrite } from '../../../src/model/entry.js';
-import { has, type Intervals } from '../../../src/model/base/intervals.js';
-import type { CellChange } from '../../../src/replica/state/store-interface.js';
-import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
-import { getMessageType } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
-import { isSameDot } from './op-log.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { type Cell, isPermanent } from '../../../src/model/cell.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import { type Entry, isSameWrite } from '../../../src/model/entry.ts';
+import { has, type Intervals } from '../../../src/model/base/intervals.ts';
+import type { CellChange } from '../../../src/replica/state/store-interface.ts';
+import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.ts';
+import { getMessageType } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
+import { isSameDot } from './op-log.ts';
 
 /** Checks that two different writes never have the same version. */
 export function checkSameWrite(former: Entry, entry: Entry): void {

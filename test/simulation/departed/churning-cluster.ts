@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, World } from '../../../simulator/world.js';
-import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
-import { EXPIRY_PERIODS } from '../../../src/replica/membership/departed-members.js';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET, World } from '../../../simulator/world.ts';
+import { CATALOG_BUCKET } from '../../../src/model/base/ids.ts';
+import { EXPIRY_PERIODS } from '../../../src/replica/membership/departed-members.ts';
 
 export const EVICT_AFTER_MS = 16_000;
 /** After this time, a silent member has been evicted and its record has expired. */

@@ -1,11 +1,11 @@
 import { AssertionError } from 'node:assert';
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { parsePositive } from '../../tools/parse-positive.js';
-import { importPatched } from '../source-patches.js';
-import { MUTANTS } from './mutants.js';
-import { runReplacements } from './replacements.js';
-import type { SCENARIOS } from './scenarios.js';
+import { parsePositive } from '../../tools/parse-positive.ts';
+import { importPatched } from '../source-patches.ts';
+import { MUTANTS } from './mutants.ts';
+import { runReplacements } from './replacements.ts';
+import type { SCENARIOS } from './scenarios.ts';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 

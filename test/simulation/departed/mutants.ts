@@ -1,5 +1,5 @@
-import type { SourcePatch } from '../source-patches.js';
-import type { SCENARIOS } from './scenarios.js';
+import type { SourcePatch } from '../source-patches.ts';
+import type { SCENARIOS } from './scenarios.ts';
 
 interface DepartedMutant {
   readonly name: string;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { ChurningCluster } from './churning-cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { ChurningCluster } from './churning-cluster.ts';
 
 const PHASES = 10;
 /** By then, the member table holds all its lasting bans. */

@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
-import { isLong, longTest } from '../../tools/long.js';
-import { patchSources } from '../source-patches.js';
-import { MUTANTS } from './mutants.js';
-import { SCENARIOS } from './scenarios.js';
+import { isLong, longTest } from '../../tools/long.ts';
+import { patchSources } from '../source-patches.ts';
+import { MUTANTS } from './mutants.ts';
+import { SCENARIOS } from './scenarios.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 10 : 1;

@@ -1,12 +1,12 @@
 /** One scenario for each rule of "Departed peers" in docs/internals/ageing.md. Each throws if its rule fails. */
 import assert from 'node:assert/strict';
-import { getMessageType } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import { isPermanent } from '../../../src/model/cell.js';
-import { findLink } from '../../../src/replica/core/replica-core.js';
-import { MAX_LASTING_BANS } from '../../../src/replica/membership/departed-members.js';
-import { ChurningCluster, EVICT_AFTER_MS, EXPIRY_MS, hasAddress, hasRecord } from './churning-cluster.js';
+import { getMessageType } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import { isPermanent } from '../../../src/model/cell.ts';
+import { findLink } from '../../../src/replica/core/replica-core.ts';
+import { MAX_LASTING_BANS } from '../../../src/replica/membership/departed-members.ts';
+import { ChurningCluster, EVICT_AFTER_MS, EXPIRY_MS, hasAddress, hasRecord } from './churning-cluster.ts';
 
 const HOUR_MS = 3_600_000;
 /** Makes hours of simulated time cheap. */

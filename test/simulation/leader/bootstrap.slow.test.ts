@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { buildPeerUrl } from '../../../simulator/world.js';
-import type { CommandResult } from '../../../src/model/consensus/leader-command-types.js';
-import { decodeMessage } from '../../../src/protocol/codec.js';
-import { activeLinks } from '../../../src/replica/core/replica-core.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { buildPeerUrl } from '../../../simulator/world.ts';
+import type { CommandResult } from '../../../src/model/consensus/leader-command-types.ts';
+import { decodeMessage } from '../../../src/protocol/codec.ts';
+import { activeLinks } from '../../../src/replica/core/replica-core.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 // `cluster.add` takes the configured voters: either their number, or a list of peer indexes.
 

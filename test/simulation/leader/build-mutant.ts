@@ -1,6 +1,6 @@
-import { importPatched, type SourcePatch } from '../source-patches.js';
-import type { LeaderMutant } from './mutants.js';
-import type { runLeaderSeed } from './run-seed.js';
+import { importPatched, type SourcePatch } from '../source-patches.ts';
+import type { LeaderMutant } from './mutants.ts';
+import type { runLeaderSeed } from './run-seed.ts';
 
 export const listPatches = ({ patches }: LeaderMutant): SourcePatch[] =>
   patches.map(([file, text, replacement]) => [`replica/consensus/${file}`, text, replacement]);

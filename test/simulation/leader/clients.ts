@@ -1,17 +1,17 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import type { Random } from '../../../src/model/base/random.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import type { Random } from '../../../src/model/base/random.ts';
 import type {
   OpResultRow,
   LeaderCommand,
   LeaderOp,
-} from '../../../src/model/consensus/leader-command-types.js';
-import type { LockMode } from '../../../src/model/consensus/lock-info.js';
-import { dotFromText } from '../../../src/model/vector/dot.js';
-import { Violation } from '../violation.js';
-import { COUNTER, type CommitHistory, KEYS, MORE } from './history.js';
-import { IdempotentClients } from './idempotent-clients.js';
-import { getRaftGroup, type LeaderCluster, WITHIN_MS } from './cluster.js';
+} from '../../../src/model/consensus/leader-command-types.ts';
+import type { LockMode } from '../../../src/model/consensus/lock-info.ts';
+import { dotFromText } from '../../../src/model/vector/dot.ts';
+import { Violation } from '../violation.ts';
+import { COUNTER, type CommitHistory, KEYS, MORE } from './history.ts';
+import { IdempotentClients } from './idempotent-clients.ts';
+import { getRaftGroup, type LeaderCluster, WITHIN_MS } from './cluster.ts';
 
 const TTL_MS = 600;
 

@@ -1,11 +1,11 @@
-import type { NetworkOptions } from '../../../simulator/sim-network.js';
-import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, buildPeerUrl, World } from '../../../simulator/world.js';
-import type { LeaderCommand, CommandResult } from '../../../src/model/consensus/leader-command-types.js';
-import type { RumeurError } from '../../../src/model/base/errors.js';
-import type { RaftGroup } from '../../../src/replica/consensus/raft-group.js';
-import type { ReplicaInput, ReplicaReply } from '../../../src/replica/core/inputs-and-effects.js';
+import type { NetworkOptions } from '../../../simulator/sim-network.ts';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET, buildPeerUrl, World } from '../../../simulator/world.ts';
+import type { LeaderCommand, CommandResult } from '../../../src/model/consensus/leader-command-types.ts';
+import type { RumeurError } from '../../../src/model/base/errors.ts';
+import type { RaftGroup } from '../../../src/replica/consensus/raft-group.ts';
+import type { ReplicaInput, ReplicaReply } from '../../../src/replica/core/inputs-and-effects.ts';
 
 export const ELECTION_MS = 200;
 export const WITHIN_MS = 1_000;

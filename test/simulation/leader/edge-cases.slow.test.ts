@@ -1,18 +1,18 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, buildPeerUrl } from '../../../simulator/world.js';
-import type { PeerId } from '../../../src/model/base/ids.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET, buildPeerUrl } from '../../../simulator/world.ts';
+import type { PeerId } from '../../../src/model/base/ids.ts';
 import type {
   LeaderCommand,
   LeaderOp,
   LockCommand,
   CommandResult,
-} from '../../../src/model/consensus/leader-command-types.js';
-import { sealEntry } from '../../../src/model/entry.js';
-import { toIndexStamp } from '../../../src/model/policies/leader.js';
-import { VOTERS_KEY } from '../../../src/replica/consensus/system-keys.js';
-import { Frame } from '../../../src/protocol/frame/frame.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+} from '../../../src/model/consensus/leader-command-types.ts';
+import { sealEntry } from '../../../src/model/entry.ts';
+import { toIndexStamp } from '../../../src/model/policies/leader.ts';
+import { VOTERS_KEY } from '../../../src/replica/consensus/system-keys.ts';
+import { Frame } from '../../../src/protocol/frame/frame.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 type Peers = [SimPeer, SimPeer, SimPeer, SimPeer, SimPeer];
 

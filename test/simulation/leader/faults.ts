@@ -1,10 +1,10 @@
-import { PARTITION_MODES } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { type SimObserver } from '../../../simulator/world.js';
-import type { Random } from '../../../src/model/base/random.js';
-import type { SimClients } from './clients.js';
-import type { CommitHistory } from './history.js';
-import { getRaftGroup, type LeaderCluster } from './cluster.js';
+import { PARTITION_MODES } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { type SimObserver } from '../../../simulator/world.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import type { SimClients } from './clients.ts';
+import type { CommitHistory } from './history.ts';
+import { getRaftGroup, type LeaderCluster } from './cluster.ts';
 
 /** Duration of the fault phase, in milliseconds. */
 export const FAULTS_MS = 2_000;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
-import { ELECTION_MS, getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.ts';
+import { ELECTION_MS, getRaftGroup, LeaderCluster } from './cluster.ts';
 
 const write = (value: string): LeaderCommand => ({
   do: 'write',

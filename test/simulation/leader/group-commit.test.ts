@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 const write = (key: string, { leaderOnlyAck = false } = {}): LeaderCommand => ({
   do: 'write',

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Leadership } from '../../../src/model/consensus/leadership.js';
-import { findWriteError } from '../../../src/runtime/inspection/find-write-error.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { Leadership } from '../../../src/model/consensus/leadership.ts';
+import { findWriteError } from '../../../src/runtime/inspection/find-write-error.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 let cluster: LeaderCluster;
 let leader: SimPeer;

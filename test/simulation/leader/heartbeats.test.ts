@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { getMessageType } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, buildPeerUrl } from '../../../simulator/world.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import { ELECTION_MS, getRaftGroup, LeaderCluster } from './cluster.js';
+import { getMessageType } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET, buildPeerUrl } from '../../../simulator/world.ts';
+import { encodeMessage } from '../../../src/protocol/codec.ts';
+import { ELECTION_MS, getRaftGroup, LeaderCluster } from './cluster.ts';
 
 const NAMES = [BUCKET, 'b', 'c', 'd'];
 const HEARTBEAT_MS = ELECTION_MS / 5;

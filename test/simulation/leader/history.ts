@@ -1,12 +1,12 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import { isPermanent } from '../../../src/model/cell.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { highest } from '../../../src/model/base/intervals.js';
-import type { Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import { Violation } from '../violation.js';
-import { getRaftGroup, type LeaderCluster } from './cluster.js';
-import { listChangedRows } from '../checks/changed-rows.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import { isPermanent } from '../../../src/model/cell.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { highest } from '../../../src/model/base/intervals.ts';
+import type { Effects } from '../../../src/replica/core/inputs-and-effects.ts';
+import { Violation } from '../violation.ts';
+import { getRaftGroup, type LeaderCluster } from './cluster.ts';
+import { listChangedRows } from '../checks/changed-rows.ts';
 
 export const KEYS = ['a', 'b', 'c'];
 export const COUNTER = 'n';

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 test('an idempotency record in a leader bucket lasts ten minutes across an election, and then expires everywhere', () => {
   const cluster = new LeaderCluster(1);

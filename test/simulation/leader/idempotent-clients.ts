@@ -1,9 +1,9 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Random } from '../../../src/model/base/random.js';
-import type { LeaderOp } from '../../../src/model/consensus/leader-command-types.js';
-import { Violation } from '../violation.js';
-import type { CommitHistory } from './history.js';
-import type { LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import type { LeaderOp } from '../../../src/model/consensus/leader-command-types.ts';
+import { Violation } from '../violation.ts';
+import type { CommitHistory } from './history.ts';
+import type { LeaderCluster } from './cluster.ts';
 
 const ATTEMPTS = 3;
 const MAX_RETRY_DELAY_MS = 1_000;

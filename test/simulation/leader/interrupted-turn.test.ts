@@ -1,8 +1,8 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import { Turn } from '../../../src/replica/core/turn.js';
-import { LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import { Turn } from '../../../src/replica/core/turn.ts';
+import { LeaderCluster } from './cluster.ts';
 
 afterEach(() => void jest.restoreAllMocks());
 

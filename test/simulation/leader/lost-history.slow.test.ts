@@ -1,15 +1,15 @@
 /** A leader bucket whose voters start from copies of their disks, or whose quorum is recovered. */
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import type { CommandResult, LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
-import { MAX_RECOVERIES } from '../../../src/protocol/limits.js';
-import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import { FeedProgress } from '../../../src/services/watch/feed-progress.js';
-import { FeedReader } from '../../../src/services/watch/feed-reader.js';
-import { listSeeds } from '../../tools/seeds.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import type { CommandResult, LeaderCommand } from '../../../src/model/consensus/leader-command-types.ts';
+import { MAX_RECOVERIES } from '../../../src/protocol/limits.ts';
+import type { BucketState } from '../../../src/replica/core/bucket-state.ts';
+import { FeedProgress } from '../../../src/services/watch/feed-progress.ts';
+import { FeedReader } from '../../../src/services/watch/feed-reader.ts';
+import { listSeeds } from '../../tools/seeds.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 type Peers = [SimPeer, SimPeer, SimPeer, SimPeer];
 

@@ -1,11 +1,11 @@
 /* `npm run simulate -- leader`: runs the consensus simulation for a range of seeds. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { parseWholeNumber } from '../long/options.js';
-import { SeedProgress } from '../long/progress.js';
-import { KNOWN_SEEDS, type LeaderMutant, MUTANTS } from './mutants.js';
-import { buildMutant } from './build-mutant.js';
-import { runLeaderSeed } from './run-seed.js';
+import { parseWholeNumber } from '../long/options.ts';
+import { SeedProgress } from '../long/progress.ts';
+import { KNOWN_SEEDS, type LeaderMutant, MUTANTS } from './mutants.ts';
+import { buildMutant } from './build-mutant.ts';
+import { runLeaderSeed } from './run-seed.ts';
 
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));

@@ -1,10 +1,10 @@
 import { expect, jest, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { buildPeerUrl } from '../../../simulator/world.js';
-import { findWriteError } from '../../../src/runtime/inspection/find-write-error.js';
-import { listPeers } from '../../../src/runtime/inspection/peer-list.js';
-import { activeLinks } from '../../../src/replica/core/replica-core.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { buildPeerUrl } from '../../../simulator/world.ts';
+import { findWriteError } from '../../../src/runtime/inspection/find-write-error.ts';
+import { listPeers } from '../../../src/runtime/inspection/peer-list.ts';
+import { activeLinks } from '../../../src/replica/core/replica-core.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 const MOVED = { name: 'moved', url: buildPeerUrl(99) };
 const LOCK = { do: 'lock', mode: 'exclusive', ttlMs: 100, waitMs: 0, waitedMs: 0, by: 'test' } as const;

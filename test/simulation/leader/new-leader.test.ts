@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { buildPeerUrl } from '../../../simulator/world.js';
-import type { PeerId } from '../../../src/model/base/ids.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { buildPeerUrl } from '../../../simulator/world.ts';
+import type { PeerId } from '../../../src/model/base/ids.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 const getPeerId = (peer: SimPeer): PeerId => getRaftGroup(peer).context.core.self.peer;
 const isVoter = (peer: SimPeer): boolean => getRaftGroup(peer).context.log.bucket.isVoter;

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import type { Link } from '../../../src/protocol/link-state.js';
-import { findLink } from '../../../src/replica/core/replica-core.js';
-import { LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { encodeMessage } from '../../../src/protocol/codec.ts';
+import type { Link } from '../../../src/protocol/link-state.ts';
+import { findLink } from '../../../src/replica/core/replica-core.ts';
+import { LeaderCluster } from './cluster.ts';
 
 const PEERS = 40;
 const settings = { fullMeshMaxPeers: 6, activeViewSize: 4, dialBackoffMs: [250, 5_000] } as const;

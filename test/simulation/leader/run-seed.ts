@@ -1,12 +1,12 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { buildPeerUrl } from '../../../simulator/world.js';
-import { getViolationKind, getErrorMessage, Violation } from '../violation.js';
-import { SimClients } from './clients.js';
-import { LeaderFaults, FAULTS_MS } from './faults.js';
-import { CommitHistory } from './history.js';
-import { getRaftGroup, ELECTION_MS, LeaderCluster } from './cluster.js';
-import { SCENARIOS } from './scenarios.js';
-import { VOTER_SCENARIOS } from './voter-scenarios.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { buildPeerUrl } from '../../../simulator/world.ts';
+import { getViolationKind, getErrorMessage, Violation } from '../violation.ts';
+import { SimClients } from './clients.ts';
+import { LeaderFaults, FAULTS_MS } from './faults.ts';
+import { CommitHistory } from './history.ts';
+import { getRaftGroup, ELECTION_MS, LeaderCluster } from './cluster.ts';
+import { SCENARIOS } from './scenarios.ts';
+import { VOTER_SCENARIOS } from './voter-scenarios.ts';
 
 /** One in this many seeds runs a scripted scenario. The others inject random faults. */
 const SCENARIO_EVERY = 7;

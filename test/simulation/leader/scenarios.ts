@@ -1,6 +1,6 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { SimClients } from './clients.js';
-import { getRaftGroup, ELECTION_MS, type LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { SimClients } from './clients.ts';
+import { getRaftGroup, ELECTION_MS, type LeaderCluster } from './cluster.ts';
 
 /** A scripted sequence of events that random faults rarely produce. The seed determines only the timing. */
 export type LeaderScenario = (cluster: LeaderCluster, clients: SimClients) => void;

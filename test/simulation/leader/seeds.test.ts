@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
-import { isLong, longTest } from '../../tools/long.js';
-import { MUTANTS } from './mutants.js';
-import { patchSources } from '../source-patches.js';
-import { listPatches } from './build-mutant.js';
-import { runLeaderSeed } from './run-seed.js';
+import { isLong, longTest } from '../../tools/long.ts';
+import { MUTANTS } from './mutants.ts';
+import { patchSources } from '../source-patches.ts';
+import { listPatches } from './build-mutant.ts';
+import { runLeaderSeed } from './run-seed.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const MINUTES = 60_000;

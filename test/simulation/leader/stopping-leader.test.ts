@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import { ELECTION_MS, getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import { ELECTION_MS, getRaftGroup, LeaderCluster } from './cluster.ts';
 
 const WRITES = 100;
 const RESIGN_AT = 20;

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
-import type { TransactionPart } from '../../../src/model/transactions/transaction-types.js';
-import { getRaftGroup, LeaderCluster } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.ts';
+import type { TransactionPart } from '../../../src/model/transactions/transaction-types.ts';
+import { getRaftGroup, LeaderCluster } from './cluster.ts';
 
 const FAR_FUTURE = 2 ** 50;
 /** Enough aborted transactions to make the decider forget the ids of the first ones. */

@@ -1,11 +1,11 @@
 /* Scenarios for a numeric `voters` setting, and for the voter changes that a leader starts by itself. */
-import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { buildPeerUrl } from '../../../simulator/world.js';
-import { decodeMessage } from '../../../src/protocol/codec.js';
-import { Violation } from '../violation.js';
-import { getRaftGroup, type LeaderCluster } from './cluster.js';
-import type { LeaderScenario } from './scenarios.js';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { buildPeerUrl } from '../../../simulator/world.ts';
+import { decodeMessage } from '../../../src/protocol/codec.ts';
+import { Violation } from '../violation.ts';
+import { getRaftGroup, type LeaderCluster } from './cluster.ts';
+import type { LeaderScenario } from './scenarios.ts';
 
 /** Longer than a replacement takes: a ping timeout, an anti-entropy round and an election. */
 const SETTLE_MS = 8_000;

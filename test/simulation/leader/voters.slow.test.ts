@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { runLeaderSeed, VOTER_SCENARIO_SEEDS } from './run-seed.js';
-import { VOTER_SCENARIOS } from './voter-scenarios.js';
+import { runLeaderSeed, VOTER_SCENARIO_SEEDS } from './run-seed.ts';
+import { VOTER_SCENARIOS } from './voter-scenarios.ts';
 
 const CASES = VOTER_SCENARIOS.map(({ name }, i) => ({ name, seed: VOTER_SCENARIO_SEEDS[i] ?? 0 }));
 

@@ -1,20 +1,20 @@
-import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
-import { type Cell, without } from '../../../src/model/cell.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { type Intervals, subtract } from '../../../src/model/base/intervals.js';
-import type { PolicyName } from '../../../src/model/policies/policy.js';
-import { getPolicy } from '../../../src/model/policies/get-policy.js';
-import type { AddressRecord } from '../../../src/protocol/address-book.js';
-import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import { Frame } from '../../../src/protocol/frame/frame.js';
+import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import { type Cell, without } from '../../../src/model/cell.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { type Intervals, subtract } from '../../../src/model/base/intervals.ts';
+import type { PolicyName } from '../../../src/model/policies/policy.ts';
+import { getPolicy } from '../../../src/model/policies/get-policy.ts';
+import type { AddressRecord } from '../../../src/protocol/address-book.ts';
+import type { MemberRecord } from '../../../src/protocol/member-records.ts';
+import { Frame } from '../../../src/protocol/frame/frame.ts';
 import {
   type CopyRow,
   type StoreBatch,
   type StoreView,
   wipesBucket,
-} from '../../../src/replica/state/store-interface.js';
-import type { ModelStore } from './model-store.js';
-import { Violation } from '../violation.js';
+} from '../../../src/replica/state/store-interface.ts';
+import type { ModelStore } from './model-store.ts';
+import { Violation } from '../violation.ts';
 
 /** Returns a bucket's policy. In this simulation, each bucket is named after its policy. */
 export const getBucketPolicy = (bucket: BucketName): ReturnType<typeof getPolicy> =>

@@ -1,10 +1,10 @@
-import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Random } from '../../../src/model/base/random.js';
-import type { Entry } from '../../../src/model/entry.js';
-import type { LogIndex } from '../../../src/storage/index/log-index.js';
-import { Violation } from '../violation.js';
-import { formatCell, type ModelStore } from './model-store.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import type { LogIndex } from '../../../src/storage/index/log-index.ts';
+import { Violation } from '../violation.ts';
+import { formatCell, type ModelStore } from './model-store.ts';
 
 function assertSame(what: string, actual: string, expected: string): void {
   if (actual !== expected) throw new Violation('memory', `${what} is\n${actual}\nbut should be\n${expected}`);

@@ -1,14 +1,14 @@
-import type { Random } from '../../../src/model/base/random.js';
-import { wipesBucket } from '../../../src/replica/state/store-interface.js';
-import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { wipesBucket } from '../../../src/replica/state/store-interface.ts';
+import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.ts';
 import {
   closeMarkerFileName,
   segmentFileName,
   parseSegmentNumber,
-} from '../../../src/storage/log/segment-frame-source.js';
-import type { CopiedFile, Disk } from './disk.js';
-import type { StateHistory } from './history.js';
-import { FaultyFileSystem } from './faulty-file-system.js';
+} from '../../../src/storage/log/segment-frame-source.ts';
+import type { CopiedFile, Disk } from './disk.ts';
+import type { StateHistory } from './history.ts';
+import { FaultyFileSystem } from './faulty-file-system.ts';
 
 /**
  * Describes which keys a corruption affects. The corruption comes either from the disk or from changes made

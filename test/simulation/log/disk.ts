@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import type { Random } from '../../../src/model/base/random.js';
+import type { Random } from '../../../src/model/base/random.ts';
 
 /** A small page size, so that a power loss can tear a record in the middle. */
 const PAGE = 64;

@@ -1,13 +1,13 @@
 import { Buffer } from 'node:buffer';
-import type { Random } from '../../../src/model/base/random.js';
-import { ShortWriteError } from '../../../src/storage/disk-errors.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { ShortWriteError } from '../../../src/storage/disk-errors.ts';
 import {
   type IoCallback,
   FileRemovedError,
   type FileSystem,
   type FileIdentity,
-} from '../../../src/storage/log/file-system.js';
-import type { Disk, DiskFile } from './disk.js';
+} from '../../../src/storage/log/file-system.ts';
+import type { Disk, DiskFile } from './disk.ts';
 
 /** Imitates an error thrown by `node:fs`. */
 export class SystemError extends Error {

@@ -1,5 +1,5 @@
-import { ModelStore } from './model-store.js';
-import { Violation } from '../violation.js';
+import { ModelStore } from './model-store.ts';
+import { Violation } from '../violation.ts';
 
 /** Records every state of the model store, and tracks which of those states a restart may recover. */
 export class StateHistory {

@@ -1,15 +1,15 @@
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import type { Cell } from '../../../src/model/cell.js';
-import { highest } from '../../../src/model/base/intervals.js';
-import type { Log } from '../../../src/storage/log/log.js';
-import { Violation } from '../violation.js';
-import { checkCell, checkDots, checkOrder } from './checks.js';
-import type { SalvagedCell } from './salvage-model.js';
-import { OnlineBackup, UNKNOWN_EXTENT } from './corruption.js';
-import { formatCell, formatStore } from './model-store.js';
-import type { FaultyFileSystem } from './faulty-file-system.js';
-import { BatchBuilder } from './batch-builder.js';
-import type { LogWorld } from './world.js';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import type { Cell } from '../../../src/model/cell.ts';
+import { highest } from '../../../src/model/base/intervals.ts';
+import type { Log } from '../../../src/storage/log/log.ts';
+import { Violation } from '../violation.ts';
+import { checkCell, checkDots, checkOrder } from './checks.ts';
+import type { SalvagedCell } from './salvage-model.ts';
+import { OnlineBackup, UNKNOWN_EXTENT } from './corruption.ts';
+import { formatCell, formatStore } from './model-store.ts';
+import type { FaultyFileSystem } from './faulty-file-system.ts';
+import { BatchBuilder } from './batch-builder.ts';
+import type { LogWorld } from './world.ts';
 
 /**
  * Called when the log has closed, with the index of the final state and whether the close marker was written.

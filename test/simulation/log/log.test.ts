@@ -1,18 +1,18 @@
 import { describe, expect, test } from '@jest/globals';
-import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
-import { Random } from '../../../src/model/base/random.js';
-import { sealEntry } from '../../../src/model/entry.js';
-import type { Stamp } from '../../../src/model/timestamp.js';
-import { Log } from '../../../src/storage/log/log.js';
-import { Replay } from '../../../src/storage/log/replay.js';
-import { getViolationKind, getErrorMessage } from '../violation.js';
-import { Disk } from './disk.js';
-import { ModelStore } from './model-store.js';
-import { LIMITS, LogSimulation } from './simulation.js';
-import { FaultyFileSystem } from './faulty-file-system.js';
-import { BatchBuilder } from './batch-builder.js';
-import { isLong } from '../../tools/long.js';
-import { listSeeds } from '../../tools/seeds.js';
+import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import { Random } from '../../../src/model/base/random.ts';
+import { sealEntry } from '../../../src/model/entry.ts';
+import type { Stamp } from '../../../src/model/timestamp.ts';
+import { Log } from '../../../src/storage/log/log.ts';
+import { Replay } from '../../../src/storage/log/replay.ts';
+import { getViolationKind, getErrorMessage } from '../violation.ts';
+import { Disk } from './disk.ts';
+import { ModelStore } from './model-store.ts';
+import { LIMITS, LogSimulation } from './simulation.ts';
+import { FaultyFileSystem } from './faulty-file-system.ts';
+import { BatchBuilder } from './batch-builder.ts';
+import { isLong } from '../../tools/long.ts';
+import { listSeeds } from '../../tools/seeds.ts';
 
 const SEEDS = listSeeds(isLong ? 2000 : 25);
 

@@ -1,16 +1,16 @@
 import { Buffer } from 'node:buffer';
-import { compareUtf8 } from '../../../src/model/base/compare-utf8.js';
-import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
-import type { Cell } from '../../../src/model/cell.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { type Stamp, STAMP_ZERO } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { AddressRecord } from '../../../src/protocol/address-book.js';
-import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { StoredCopy } from '../../../src/replica/state/store-interface.js';
-import type { LogIndex } from '../../../src/storage/index/log-index.js';
-import type { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
-import { Violation } from '../violation.js';
+import { compareUtf8 } from '../../../src/model/base/compare-utf8.ts';
+import type { BucketName, PeerId } from '../../../src/model/base/ids.ts';
+import type { Cell } from '../../../src/model/cell.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { type Stamp, STAMP_ZERO } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import type { AddressRecord } from '../../../src/protocol/address-book.ts';
+import type { MemberRecord } from '../../../src/protocol/member-records.ts';
+import type { StoredCopy } from '../../../src/replica/state/store-interface.ts';
+import type { LogIndex } from '../../../src/storage/index/log-index.ts';
+import type { StoreMetadata } from '../../../src/storage/metadata/store-metadata.ts';
+import { Violation } from '../violation.ts';
 
 export interface ModelBucket {
   readonly cells: Map<string, Cell>;

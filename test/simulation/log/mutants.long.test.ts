@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { runLogMutant, LOG_MUTANTS } from './mutants/mutants.js';
+import { runLogMutant, LOG_MUTANTS } from './mutants/mutants.ts';
 
 /** Each mutant must be detected within this many seeds. */
 const SEEDS = 5000;

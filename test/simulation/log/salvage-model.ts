@@ -1,11 +1,11 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { type Cell, findByDot } from '../../../src/model/cell.js';
-import type { FileSystem } from '../../../src/storage/log/file-system.js';
-import { Salvage } from '../../../src/storage/log/salvage.js';
-import { getBucketPolicy } from './batch-builder.js';
-import { Violation } from '../violation.js';
-import { type Corruption, UNKNOWN_EXTENT } from './corruption.js';
-import { formatCell, type ModelStore } from './model-store.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { type Cell, findByDot } from '../../../src/model/cell.ts';
+import type { FileSystem } from '../../../src/storage/log/file-system.ts';
+import { Salvage } from '../../../src/storage/log/salvage.ts';
+import { getBucketPolicy } from './batch-builder.ts';
+import { Violation } from '../violation.ts';
+import { type Corruption, UNKNOWN_EXTENT } from './corruption.ts';
+import { formatCell, type ModelStore } from './model-store.ts';
 
 export interface SalvagedCell {
   readonly bucket: BucketName;

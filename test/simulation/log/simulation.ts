@@ -1,17 +1,17 @@
-import type { WriterId, PeerId } from '../../../src/model/base/ids.js';
-import { Random } from '../../../src/model/base/random.js';
-import { isTransientError, ShortWriteError } from '../../../src/storage/disk-errors.js';
-import { CorruptionError } from '../../../src/storage/log/corruption-error.js';
-import { Log, type LogLimits } from '../../../src/storage/log/log.js';
-import { type ReplayResult, Replay } from '../../../src/storage/log/replay.js';
-import { Violation } from '../violation.js';
-import { SalvageModel } from './salvage-model.js';
-import { corruptFile, NOTHING_LOST, UNKNOWN_EXTENT } from './corruption.js';
-import { StateHistory } from './history.js';
-import { formatStore } from './model-store.js';
-import { LogDriver } from './log-driver.js';
-import { FaultyFileSystem, SystemError } from './faulty-file-system.js';
-import { LogWorld } from './world.js';
+import type { WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import { Random } from '../../../src/model/base/random.ts';
+import { isTransientError, ShortWriteError } from '../../../src/storage/disk-errors.ts';
+import { CorruptionError } from '../../../src/storage/log/corruption-error.ts';
+import { Log, type LogLimits } from '../../../src/storage/log/log.ts';
+import { type ReplayResult, Replay } from '../../../src/storage/log/replay.ts';
+import { Violation } from '../violation.ts';
+import { SalvageModel } from './salvage-model.ts';
+import { corruptFile, NOTHING_LOST, UNKNOWN_EXTENT } from './corruption.ts';
+import { StateHistory } from './history.ts';
+import { formatStore } from './model-store.ts';
+import { LogDriver } from './log-driver.ts';
+import { FaultyFileSystem, SystemError } from './faulty-file-system.ts';
+import { LogWorld } from './world.ts';
 
 const STEPS = 400;
 export const LIMITS: LogLimits = {

@@ -1,9 +1,9 @@
-import type { Random } from '../../../src/model/base/random.js';
-import { type CopiedFile, Disk } from './disk.js';
-import type { SalvageModel } from './salvage-model.js';
-import type { Corruption } from './corruption.js';
-import { StateHistory } from './history.js';
-import { Writers } from './writers.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { type CopiedFile, Disk } from './disk.ts';
+import type { SalvageModel } from './salvage-model.ts';
+import type { Corruption } from './corruption.ts';
+import { StateHistory } from './history.ts';
+import { Writers } from './writers.ts';
 
 /** A backup, with the model state that it must contain. */
 interface Backup {

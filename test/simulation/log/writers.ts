@@ -1,16 +1,16 @@
-import { RumeurError } from '../../../src/model/base/errors.js';
-import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
-import type { Random } from '../../../src/model/base/random.js';
-import { type Cell, isPermanent } from '../../../src/model/cell.js';
-import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { fromAscending, highest } from '../../../src/model/base/intervals.js';
-import type { LocalOp } from '../../../src/model/write-op.js';
-import type { WriteContent } from '../../../src/model/policies/policy.js';
-import type { Stamp } from '../../../src/model/timestamp.js';
-import { Violation } from '../violation.js';
-import type { ModelStore } from './model-store.js';
-import { getBucketPolicy, type BatchBuilder } from './batch-builder.js';
-import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import { type Cell, isPermanent } from '../../../src/model/cell.ts';
+import { type Entry, sealEntry } from '../../../src/model/entry.ts';
+import { fromAscending, highest } from '../../../src/model/base/intervals.ts';
+import type { LocalOp } from '../../../src/model/write-op.ts';
+import type { WriteContent } from '../../../src/model/policies/policy.ts';
+import type { Stamp } from '../../../src/model/timestamp.ts';
+import { Violation } from '../violation.ts';
+import type { ModelStore } from './model-store.ts';
+import { getBucketPolicy, type BatchBuilder } from './batch-builder.ts';
+import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.ts';
 
 const BUCKETS = ['lww', 'fww', 'siblings', 'counter', 'set'] as BucketName[];
 /** These keys sort differently in UTF-8 and in UTF-16. */

@@ -1,5 +1,5 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import type { Plan } from '../plan/plan.js';
+import type { Plan } from '../plan/plan.ts';
 
 /** Records that this code version ran the seeds `from` to `to`, inclusive. */
 interface RangeRow {

@@ -1,14 +1,14 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { formatFailure, tryPlan, type SeedFailure } from '../try-seed.js';
-import { drawPlan } from '../plan/draw.js';
-import type { Plan } from '../plan/plan.js';
-import { SimulationLog } from './log.js';
-import { type LongOptions, parseOptions } from './options.js';
-import { SeedProgress } from './progress.js';
-import { hashCodeVersion } from './code-version.js';
-import { WorkerProcess } from './worker-process.js';
-import type { Job, Report } from './worker.js';
+import { formatFailure, tryPlan, type SeedFailure } from '../try-seed.ts';
+import { drawPlan } from '../plan/draw.ts';
+import type { Plan } from '../plan/plan.ts';
+import { SimulationLog } from './log.ts';
+import { type LongOptions, parseOptions } from './options.ts';
+import { SeedProgress } from './progress.ts';
+import { hashCodeVersion } from './code-version.ts';
+import { WorkerProcess } from './worker-process.ts';
+import type { Job, Report } from './worker.ts';
 
 /** Seeds per job. Stopping a run loses at most one job per worker. */
 const JOB_SEEDS = 50;

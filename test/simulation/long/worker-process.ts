@@ -1,6 +1,6 @@
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import type { SeedStarted, Job, Report } from './worker.js';
+import type { SeedStarted, Job, Report } from './worker.ts';
 
 /**
  * A seed is considered hung if it runs longer than this many milliseconds plus the time allowed for reducing
@@ -18,7 +18,7 @@ export interface WorkerCrash {
  * A child process that runs jobs. If the process hangs or dies, the result says which seed it was running.
  */
 export class WorkerProcess {
-  readonly #process = fork(fileURLToPath(new URL('./worker.js', import.meta.url)), [], { execArgv: [] });
+  readonly #process = fork(fileURLToPath(new URL('./worker.ts', import.meta.url)), [], { execArgv: [] });
 
   /** @throws Error if the process exits before it starts a seed */
   run(job: Job): Promise<Report | WorkerCrash> {

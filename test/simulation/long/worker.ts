@@ -1,4 +1,4 @@
-import { type SeedFailure, tryPlan, trySeed } from '../try-seed.js';
+import { type SeedFailure, tryPlan, trySeed } from '../try-seed.ts';
 
 export interface Job {
   readonly from: number;

@@ -1,11 +1,11 @@
-import { comparePrecedence, withoutShadowed } from '../../../src/model/renewals-and-invalidations.js';
-import { buildMeta } from '../../../src/model/entry-metadata.js';
-import { createAdmit } from '../../../src/model/policies/causal-merge.js';
-import type { Policy } from '../../../src/model/policies/policy.js';
-import type { StoreView } from '../../../src/replica/state/store-interface.js';
-import type { World } from '../../../simulator/world.js';
-import { drawPlan } from '../plan/draw.js';
-import type { PlanAction } from '../plan/plan.js';
+import { comparePrecedence, withoutShadowed } from '../../../src/model/renewals-and-invalidations.ts';
+import { buildMeta } from '../../../src/model/entry-metadata.ts';
+import { createAdmit } from '../../../src/model/policies/causal-merge.ts';
+import type { Policy } from '../../../src/model/policies/policy.ts';
+import type { StoreView } from '../../../src/replica/state/store-interface.ts';
+import type { World } from '../../../simulator/world.ts';
+import { drawPlan } from '../plan/draw.ts';
+import type { PlanAction } from '../plan/plan.ts';
 import {
   override,
   intercept,
@@ -17,7 +17,7 @@ import {
   injectBugs,
   planPeers,
   scriptPlan,
-} from './mutant.js';
+} from './mutant.ts';
 
 /** Replaces methods of the policy of every bucket. */
 const withPolicy = (change: (policy: Policy) => Partial<Policy>): ((world: World) => void) =>

@@ -1,13 +1,13 @@
-import { splitIntoBatches } from '../../../src/model/atomic-batch.js';
-import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { atLeast } from '../../../src/model/base/intervals.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { Frame } from '../../../src/protocol/frame/frame.js';
-import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
-import type { Chunk } from '../../../src/protocol/messages.js';
-import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { PlanAction } from '../plan/plan.js';
+import { splitIntoBatches } from '../../../src/model/atomic-batch.ts';
+import { type Entry, sealEntry } from '../../../src/model/entry.ts';
+import { atLeast } from '../../../src/model/base/intervals.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { Frame } from '../../../src/protocol/frame/frame.ts';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.ts';
+import type { Chunk } from '../../../src/protocol/messages.ts';
+import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { PlanAction } from '../plan/plan.ts';
 import {
   intercept,
   getOnlyBucket,
@@ -20,7 +20,7 @@ import {
   type Mutant,
   injectBugs,
   scriptPlan,
-} from './mutant.js';
+} from './mutant.ts';
 
 const TORN = /^torn:/;
 const draw = { batches: 0.5 };

@@ -1,12 +1,12 @@
-import { type Cell } from '../../../src/model/cell.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import { compareWrites, type Entry } from '../../../src/model/entry.js';
-import { createAdmit } from '../../../src/model/policies/causal-merge.js';
-import type { Policy } from '../../../src/model/policies/policy.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { collectEntries } from '../../../src/protocol/frame/frame-builder.js';
-import type { World } from '../../../simulator/world.js';
-import { override, getOnlyBucket, patchBuckets, rewriteChunks, LINK_FAULTS, type Mutant } from './mutant.js';
+import { type Cell } from '../../../src/model/cell.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import { compareWrites, type Entry } from '../../../src/model/entry.ts';
+import { createAdmit } from '../../../src/model/policies/causal-merge.ts';
+import type { Policy } from '../../../src/model/policies/policy.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { collectEntries } from '../../../src/protocol/frame/frame-builder.ts';
+import type { World } from '../../../simulator/world.ts';
+import { override, getOnlyBucket, patchBuckets, rewriteChunks, LINK_FAULTS, type Mutant } from './mutant.ts';
 
 /** Merges the versions and causal contexts of all siblings into one context for the key. */
 function mergedContext(cell: Cell): VersionVector {

@@ -1,12 +1,12 @@
-import { isPermanent } from '../../../src/model/cell.js';
-import type { Policy } from '../../../src/model/policies/policy.js';
-import { getOrCreate } from '../../../src/model/base/collections.js';
-import type { Link } from '../../../src/protocol/link-state.js';
-import type { Vectors } from '../../../src/protocol/messages.js';
-import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import { buildDigest } from '../../../src/replica/core/replica-core.js';
-import { override, getOnlyBucket, patchBuckets, rewriteMessages, type Mutant, scriptPlan } from './mutant.js';
-import { linkFrom } from './past-writers.js';
+import { isPermanent } from '../../../src/model/cell.ts';
+import type { Policy } from '../../../src/model/policies/policy.ts';
+import { getOrCreate } from '../../../src/model/base/collections.ts';
+import type { Link } from '../../../src/protocol/link-state.ts';
+import type { Vectors } from '../../../src/protocol/messages.ts';
+import type { BucketState } from '../../../src/replica/core/bucket-state.ts';
+import { buildDigest } from '../../../src/replica/core/replica-core.ts';
+import { override, getOnlyBucket, patchBuckets, rewriteMessages, type Mutant, scriptPlan } from './mutant.ts';
+import { linkFrom } from './past-writers.ts';
 
 /**
  * Makes the bucket discard a write if its key has no stored entries and the write is older than the newest

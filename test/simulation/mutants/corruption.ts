@@ -1,10 +1,10 @@
-import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
-import type { StoredBucket, StoredState } from '../../../src/replica/state/store-interface.js';
-import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import type { Replica } from '../../../src/replica/replica.js';
-import { RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
-import type { InjectedBugs } from '../../../simulator/sim-peer-options.js';
-import type { PlanAction } from '../plan/plan.js';
+import type { BucketName, PeerId } from '../../../src/model/base/ids.ts';
+import type { StoredBucket, StoredState } from '../../../src/replica/state/store-interface.ts';
+import type { BucketState } from '../../../src/replica/core/bucket-state.ts';
+import type { Replica } from '../../../src/replica/replica.ts';
+import { RangeHashTree } from '../../../src/replica/state/range-hash-tree.ts';
+import type { InjectedBugs } from '../../../simulator/sim-peer-options.ts';
+import type { PlanAction } from '../plan/plan.ts';
 import {
   override,
   intercept,
@@ -14,7 +14,7 @@ import {
   injectBugs,
   planPeers,
   scriptPlan,
-} from './mutant.js';
+} from './mutant.ts';
 
 /** Alters the state that a peer loads when it restarts with an empty store after corruption. */
 const onEmptyRestart = (change: (stored: StoredState) => StoredState): Mutant['inject'] =>

@@ -1,12 +1,12 @@
-import { atLeast } from '../../../src/model/base/intervals.js';
-import { findByDot } from '../../../src/model/cell.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
-import type { Chunk } from '../../../src/protocol/messages.js';
-import type { ReceivedMessage } from '../../../src/replica/core/inputs-and-effects.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { World } from '../../../simulator/world.js';
+import { atLeast } from '../../../src/model/base/intervals.ts';
+import { findByDot } from '../../../src/model/cell.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.ts';
+import type { Chunk } from '../../../src/protocol/messages.ts';
+import type { ReceivedMessage } from '../../../src/replica/core/inputs-and-effects.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { World } from '../../../simulator/world.ts';
 import {
   intercept,
   getOnlyBucket,
@@ -16,7 +16,7 @@ import {
   LOST_WRITE,
   findLowestSeqs,
   type Mutant,
-} from './mutant.js';
+} from './mutant.ts';
 
 /**
  * Builds a plausible but wrong `claims` vector for a chunk. Writes are sent newest first. For each writer id,

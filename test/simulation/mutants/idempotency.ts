@@ -1,17 +1,17 @@
-import { RumeurError } from '../../../src/model/base/errors.js';
+import { RumeurError } from '../../../src/model/base/errors.ts';
 import {
   isInternalRecordKey,
   scopeToCaller,
   toRecordId,
-} from '../../../src/model/idempotency-record-keys.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { ReplicaCore } from '../../../src/replica/core/replica-core.js';
-import { decodeRecord, type RecordedOutcome } from '../../../src/replica/state/idempotency-record.js';
-import type { IdempotencyTable } from '../../../src/replica/state/idempotency-table.js';
-import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
-import type { World } from '../../../simulator/world.js';
-import type { PlanAction } from '../plan/plan.js';
-import { BUSY_CALLER, QUIET_CALLER, SMALL_LIMIT_BYTES } from '../plan/retries.js';
+} from '../../../src/model/idempotency-record-keys.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import type { ReplicaCore } from '../../../src/replica/core/replica-core.ts';
+import { decodeRecord, type RecordedOutcome } from '../../../src/replica/state/idempotency-record.ts';
+import type { IdempotencyTable } from '../../../src/replica/state/idempotency-table.ts';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.ts';
+import type { World } from '../../../simulator/world.ts';
+import type { PlanAction } from '../plan/plan.ts';
+import { BUSY_CALLER, QUIET_CALLER, SMALL_LIMIT_BYTES } from '../plan/retries.ts';
 import {
   override,
   getOnlyBucket,
@@ -21,7 +21,7 @@ import {
   type Mutant,
   injectBugs,
   scriptPlan,
-} from './mutant.js';
+} from './mutant.ts';
 
 type TableMethods = Pick<IdempotencyTable, 'add' | 'find' | 'checkCapacity' | 'takeExpired'>;
 

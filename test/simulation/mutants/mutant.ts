@@ -1,17 +1,17 @@
-import type { PolicyName } from '../../../src/model/policies/policy.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import type { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import type { Chunk, PeerMessage } from '../../../src/protocol/messages.js';
-import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import type { Replica } from '../../../src/replica/replica.js';
-import type { ReplicaInput, Now, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { InjectedBugs } from '../../../simulator/sim-peer-options.js';
-import type { World } from '../../../simulator/world.js';
-import { type SeedFailure, tryPlan, trySeed } from '../try-seed.js';
-import type { DrawOptions } from '../plan/draw.js';
-import type { PlanAction, Plan, PlannedPeer, Setup } from '../plan/plan.js';
+import type { PolicyName } from '../../../src/model/policies/policy.ts';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import type { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
+import type { Chunk, PeerMessage } from '../../../src/protocol/messages.ts';
+import type { BucketState } from '../../../src/replica/core/bucket-state.ts';
+import type { Replica } from '../../../src/replica/replica.ts';
+import type { ReplicaInput, Now, Effects } from '../../../src/replica/core/inputs-and-effects.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { InjectedBugs } from '../../../simulator/sim-peer-options.ts';
+import type { World } from '../../../simulator/world.ts';
+import { type SeedFailure, tryPlan, trySeed } from '../try-seed.ts';
+import type { DrawOptions } from '../plan/draw.ts';
+import type { PlanAction, Plan, PlannedPeer, Setup } from '../plan/plan.ts';
 
 /** A bug injected from outside the production code. The simulator must detect it. */
 export interface Mutant {

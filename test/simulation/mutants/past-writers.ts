@@ -1,12 +1,12 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
-import type { Link } from '../../../src/protocol/link-state.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { drawPlan } from '../plan/draw.js';
-import { withPastWriters } from '../plan/past-writers.js';
-import type { Plan } from '../plan/plan.js';
-import { LINK_FAULTS, LOST_WRITE, rewriteMessages, type Mutant, planPeers, scriptPlan } from './mutant.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import type { PeerMessage } from '../../../src/protocol/messages.ts';
+import type { Link } from '../../../src/protocol/link-state.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { drawPlan } from '../plan/draw.ts';
+import { withPastWriters } from '../plan/past-writers.ts';
+import type { Plan } from '../plan/plan.ts';
+import { LINK_FAULTS, LOST_WRITE, rewriteMessages, type Mutant, planPeers, scriptPlan } from './mutant.ts';
 
 const plan = (seed: number): Plan =>
   withPastWriters(drawPlan(seed, { faults: LINK_FAULTS, policies: ['lww'] }));

@@ -1,10 +1,10 @@
-import type { ListedEntry, ListingMessage } from '../../../src/protocol/messages.js';
-import { findByDot } from '../../../src/model/cell.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import type { PlanAction } from '../plan/plan.js';
-import { getOnlyBucket, rewriteMessages, type Mutant, planPeers, scriptPlan } from './mutant.js';
-import type { World } from '../../../simulator/world.js';
+import type { ListedEntry, ListingMessage } from '../../../src/protocol/messages.ts';
+import { findByDot } from '../../../src/model/cell.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { encodeMessage } from '../../../src/protocol/codec.ts';
+import type { PlanAction } from '../plan/plan.ts';
+import { getOnlyBucket, rewriteMessages, type Mutant, planPeers, scriptPlan } from './mutant.ts';
+import type { World } from '../../../simulator/world.ts';
 
 const holds = (peer: SimPeer, item: ListedEntry): boolean =>
   findByDot(peer.view.get(getOnlyBucket(peer).name, item.key), item) !== undefined;

@@ -1,8 +1,8 @@
-import type { Policy } from '../../../src/model/policies/policy.js';
-import { STAMP_ZERO } from '../../../src/model/timestamp.js';
-import type { StoreBatch } from '../../../src/replica/state/store-interface.js';
-import type { Replica } from '../../../src/replica/replica.js';
-import { getMessageType } from '../../../simulator/sim-network.js';
+import type { Policy } from '../../../src/model/policies/policy.ts';
+import { STAMP_ZERO } from '../../../src/model/timestamp.ts';
+import type { StoreBatch } from '../../../src/replica/state/store-interface.ts';
+import type { Replica } from '../../../src/replica/replica.ts';
+import { getMessageType } from '../../../simulator/sim-network.ts';
 import {
   override,
   intercept,
@@ -11,7 +11,7 @@ import {
   rewriteMessages,
   type Mutant,
   injectBugs,
-} from './mutant.js';
+} from './mutant.ts';
 
 function lastArrivalWins(replica: Replica): void {
   for (const bucket of replica.core.buckets.values()) {

@@ -1,12 +1,12 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { highest, type Intervals } from '../../../src/model/base/intervals.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { isDown, type MemberRecord } from '../../../src/protocol/member-records.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
-import type { Replica } from '../../../src/replica/replica.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { World } from '../../../simulator/world.js';
-import type { PlanAction } from '../plan/plan.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { highest, type Intervals } from '../../../src/model/base/intervals.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { isDown, type MemberRecord } from '../../../src/protocol/member-records.ts';
+import type { PeerMessage } from '../../../src/protocol/messages.ts';
+import type { Replica } from '../../../src/replica/replica.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { World } from '../../../simulator/world.ts';
+import type { PlanAction } from '../plan/plan.ts';
 import {
   override,
   intercept,
@@ -18,7 +18,7 @@ import {
   injectBugs,
   planPeers,
   scriptPlan,
-} from './mutant.js';
+} from './mutant.ts';
 
 type Row = readonly [MemberRecord, VersionVector];
 

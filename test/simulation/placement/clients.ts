@@ -1,9 +1,9 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Random } from '../../../src/model/base/random.js';
-import { Violation } from '../violation.js';
-import { getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.js';
-import type { BucketHistory } from './history.js';
-import type { ClusterModel } from './model.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import { Violation } from '../violation.ts';
+import { getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.ts';
+import type { BucketHistory } from './history.ts';
+import type { ClusterModel } from './model.ts';
 
 /** The number of keys that clients overwrite and delete. */
 const SHARED_KEYS = 3;

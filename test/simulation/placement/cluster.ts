@@ -1,14 +1,14 @@
-import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { World } from '../../../simulator/world.js';
-import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
-import type { CopyState } from '../../../src/model/placement/copy-state.js';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { World } from '../../../simulator/world.ts';
+import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.ts';
+import type { CopyState } from '../../../src/model/placement/copy-state.ts';
 import type {
   ReplicaInput,
   ReplicaReply,
   RequestOutcome,
-} from '../../../src/replica/core/inputs-and-effects.js';
-import type { ReplicaSettings } from '../../../src/replica/replica.js';
+} from '../../../src/replica/core/inputs-and-effects.ts';
+import type { ReplicaSettings } from '../../../src/replica/replica.ts';
 
 /** Short intervals, so that handovers and tombstone collection complete several times in one run. */
 const SETTINGS: Partial<ReplicaSettings> = {

@@ -1,8 +1,8 @@
-import { getMessageType, PARTITION_MODES } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Random } from '../../../src/model/base/random.js';
-import { formatPeer, type PlacementCluster } from './cluster.js';
-import type { Members } from './members.js';
+import { getMessageType, PARTITION_MODES } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import { formatPeer, type PlacementCluster } from './cluster.ts';
+import type { Members } from './members.ts';
 
 const GOSSIP: ReadonlySet<string> = new Set(['push', 'have', 'digest', 'members', 'roster']);
 

@@ -1,15 +1,15 @@
 /** The checks that apply once all faults have ended. */
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
-import { toCanonicalText } from '../../../src/model/placement/statements.js';
-import { parseStoredName } from '../../../src/model/placement/stored-names.js';
-import { STAMP_ZERO } from '../../../src/model/timestamp.js';
-import { Violation } from '../violation.js';
-import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
-import type { BucketHistory } from './history.js';
-import { findLayoutFault, readLayout } from './layout-checks.js';
-import type { ClusterModel } from './model.js';
-import { checkWiped } from './safety-checks.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.ts';
+import { toCanonicalText } from '../../../src/model/placement/statements.ts';
+import { parseStoredName } from '../../../src/model/placement/stored-names.ts';
+import { STAMP_ZERO } from '../../../src/model/timestamp.ts';
+import { Violation } from '../violation.ts';
+import { formatPeer, getCopyState, type PlacementCluster } from './cluster.ts';
+import type { BucketHistory } from './history.ts';
+import { findLayoutFault, readLayout } from './layout-checks.ts';
+import type { ClusterModel } from './model.ts';
+import { checkWiped } from './safety-checks.ts';
 
 /** Lists the running peers that must hold a stored bucket at the end. */
 export function listExpectedHolders(

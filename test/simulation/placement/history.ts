@@ -1,12 +1,12 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { compareWrites } from '../../../src/model/entry.js';
-import type { Entry } from '../../../src/model/entry.js';
-import type { Stamp } from '../../../src/model/timestamp.js';
-import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
-import type { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { Violation } from '../violation.js';
-import { formatPeer } from './cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { compareWrites } from '../../../src/model/entry.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import type { Stamp } from '../../../src/model/timestamp.ts';
+import { type Dot, dotToText } from '../../../src/model/vector/dot.ts';
+import type { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { Violation } from '../violation.ts';
+import { formatPeer } from './cluster.ts';
 
 export interface RecordedWrite extends Dot {
   readonly key: string;

@@ -1,9 +1,9 @@
 /** Judges a layout by the true labels of the peers, without the code that has computed it. */
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { BucketDefinition } from '../../../src/model/placement/statements.js';
-import { listStoredNames } from '../../../src/model/placement/stored-names.js';
-import { formatPeer, type PlacementCluster } from './cluster.js';
-import type { ClusterModel } from './model.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { BucketDefinition } from '../../../src/model/placement/statements.ts';
+import { listStoredNames } from '../../../src/model/placement/stored-names.ts';
+import { formatPeer, type PlacementCluster } from './cluster.ts';
+import type { ClusterModel } from './model.ts';
 
 /** Returns the peers of each shard, as the first peer knows them. */
 export function readLayout({ world, running }: PlacementCluster, definition: BucketDefinition): SimPeer[][] {

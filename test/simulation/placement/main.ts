@@ -1,12 +1,12 @@
 /* `npm run simulate -- placement`: runs the placement simulation for a range of seeds. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { parseWholeNumber, selectMutants } from '../long/options.js';
-import { SeedProgress } from '../long/progress.js';
-import { importPatched } from '../source-patches.js';
-import { MUTANTS, type PlacementMutant } from './mutants.js';
-import { runPlacementSeed } from './run-seed.js';
-import { SeedSummary } from './summary.js';
+import { parseWholeNumber, selectMutants } from '../long/options.ts';
+import { SeedProgress } from '../long/progress.ts';
+import { importPatched } from '../source-patches.ts';
+import { MUTANTS, type PlacementMutant } from './mutants.ts';
+import { runPlacementSeed } from './run-seed.ts';
+import { SeedSummary } from './summary.ts';
 
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));

@@ -1,15 +1,15 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Random } from '../../../src/model/base/random.js';
-import type { Labels } from '../../../src/model/placement/selectors.js';
-import { listStoredNames } from '../../../src/model/placement/stored-names.js';
-import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import type { ReplicaSettings } from '../../../src/replica/replica.js';
-import { createTrustStore, REDEEMER } from '../security/handshake.js';
-import { authenticate, getTrustStore, invite } from '../security/secure-world.js';
-import { Violation } from '../violation.js';
-import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
-import { type ClusterModel, isShard } from './model.js';
-import type { Shape } from './shape.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import type { Labels } from '../../../src/model/placement/selectors.ts';
+import { listStoredNames } from '../../../src/model/placement/stored-names.ts';
+import type { TrustStore } from '../../../src/model/security/trust-store.ts';
+import type { ReplicaSettings } from '../../../src/replica/replica.ts';
+import { createTrustStore, REDEEMER } from '../security/handshake.ts';
+import { authenticate, getTrustStore, invite } from '../security/secure-world.ts';
+import { Violation } from '../violation.ts';
+import { formatPeer, getCopyState, type PlacementCluster } from './cluster.ts';
+import { type ClusterModel, isShard } from './model.ts';
+import type { Shape } from './shape.ts';
 
 const MAX_PEERS = 5;
 

@@ -1,9 +1,9 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Labels } from '../../../src/model/placement/selectors.js';
-import type { BucketDefinition } from '../../../src/model/placement/statements.js';
-import { listStoredNames, toQualifiedName } from '../../../src/model/placement/stored-names.js';
-import { BucketHistory } from './history.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { Labels } from '../../../src/model/placement/selectors.ts';
+import type { BucketDefinition } from '../../../src/model/placement/statements.ts';
+import { listStoredNames, toQualifiedName } from '../../../src/model/placement/stored-names.ts';
+import { BucketHistory } from './history.ts';
 
 /** What the operator has done to one definition of a bucket. */
 export interface ExpectedBucket {

@@ -1,4 +1,4 @@
-import type { SourcePatch } from '../source-patches.js';
+import type { SourcePatch } from '../source-patches.ts';
 
 /** A source patch that breaks one rule of docs/internals/placement.md. */
 export interface PlacementMutant {

@@ -1,12 +1,12 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Random } from '../../../src/model/base/random.js';
-import type { BucketChange } from '../../../src/model/placement/placement-view.js';
-import { Violation } from '../violation.js';
-import { getCopyState, type PlacementCluster } from './cluster.js';
-import type { BucketHistory } from './history.js';
-import type { ClusterModel } from './model.js';
-import type { Shape } from './shape.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import type { BucketChange } from '../../../src/model/placement/placement-view.ts';
+import { Violation } from '../violation.ts';
+import { getCopyState, type PlacementCluster } from './cluster.ts';
+import type { BucketHistory } from './history.ts';
+import type { ClusterModel } from './model.ts';
+import type { Shape } from './shape.ts';
 
 /** Few names, so that two sides of a partition often define the same name. */
 const NAMES = ['a', 'a', 'b'];

@@ -1,18 +1,18 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { CopyChange } from '../../../src/model/placement/placement-view.js';
-import { getErrorMessage, getViolationKind, Violation } from '../violation.js';
-import { Clients } from './clients.js';
-import { PlacementCluster } from './cluster.js';
-import { Faults } from './faults.js';
-import { checkOutcome, checkQuorums, findDivergence, listExpectedHolders } from './final-checks.js';
-import { Members } from './members.js';
-import { ClusterModel } from './model.js';
-import { Operator } from './operator.js';
-import { SafetyChecks } from './safety-checks.js';
-import { type Actors, SCENARIOS } from './scenarios.js';
-import { Shape } from './shape.js';
-import { TrafficCheck } from './traffic-check.js';
-import { checkZoneTraffic } from './zone-checks.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { CopyChange } from '../../../src/model/placement/placement-view.ts';
+import { getErrorMessage, getViolationKind, Violation } from '../violation.ts';
+import { Clients } from './clients.ts';
+import { PlacementCluster } from './cluster.ts';
+import { Faults } from './faults.ts';
+import { checkOutcome, checkQuorums, findDivergence, listExpectedHolders } from './final-checks.ts';
+import { Members } from './members.ts';
+import { ClusterModel } from './model.ts';
+import { Operator } from './operator.ts';
+import { SafetyChecks } from './safety-checks.ts';
+import { type Actors, SCENARIOS } from './scenarios.ts';
+import { Shape } from './shape.ts';
+import { TrafficCheck } from './traffic-check.ts';
+import { checkZoneTraffic } from './zone-checks.ts';
 
 /** The duration of the fault phase, and the time limit for converging after it, in milliseconds. */
 const FAULTS_MS = 1_400;

@@ -1,14 +1,14 @@
-import type { AcknowledgedWrite } from '../../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { SimObserver } from '../../../simulator/world.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { CopyState } from '../../../src/model/placement/copy-state.js';
-import type { Effects, ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import { Violation } from '../violation.js';
-import { formatPeer, getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.js';
-import type { BucketHistory, RecordedWrite } from './history.js';
-import { type ClusterModel, type ExpectedBucket, isShard } from './model.js';
+import type { AcknowledgedWrite } from '../../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { SimObserver } from '../../../simulator/world.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { CopyState } from '../../../src/model/placement/copy-state.ts';
+import type { Effects, ReplicaInput } from '../../../src/replica/core/inputs-and-effects.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import { Violation } from '../violation.ts';
+import { formatPeer, getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.ts';
+import type { BucketHistory, RecordedWrite } from './history.ts';
+import { type ClusterModel, type ExpectedBucket, isShard } from './model.ts';
 
 interface CopyRecord {
   /** The state after the last turn. */

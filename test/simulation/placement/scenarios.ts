@@ -1,19 +1,19 @@
 /** Scripted starts that reach states which random faults rarely reach. The seed varies their timing. */
-import { getMessageType } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { BucketDefinition } from '../../../src/model/placement/statements.js';
-import { findLink } from '../../../src/replica/core/replica-core.js';
-import { Violation } from '../violation.js';
-import type { Clients } from './clients.js';
-import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
-import type { Faults } from './faults.js';
-import { findDivergence } from './final-checks.js';
-import type { BucketHistory } from './history.js';
-import { readLayout } from './layout-checks.js';
-import type { Members } from './members.js';
-import type { ClusterModel } from './model.js';
-import type { Operator } from './operator.js';
-import { isBehindOwnWatermark } from '../../../src/replica/core/bucket-state.js';
+import { getMessageType } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { BucketDefinition } from '../../../src/model/placement/statements.ts';
+import { findLink } from '../../../src/replica/core/replica-core.ts';
+import { Violation } from '../violation.ts';
+import type { Clients } from './clients.ts';
+import { formatPeer, getCopyState, type PlacementCluster } from './cluster.ts';
+import type { Faults } from './faults.ts';
+import { findDivergence } from './final-checks.ts';
+import type { BucketHistory } from './history.ts';
+import { readLayout } from './layout-checks.ts';
+import type { Members } from './members.ts';
+import type { ClusterModel } from './model.ts';
+import type { Operator } from './operator.ts';
+import { isBehindOwnWatermark } from '../../../src/replica/core/bucket-state.ts';
 
 export interface Actors {
   readonly cluster: PlacementCluster;

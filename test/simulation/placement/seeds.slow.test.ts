@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
-import { isLong, longTest } from '../../tools/long.js';
-import { patchSources } from '../source-patches.js';
-import { MUTANTS } from './mutants.js';
-import { runPlacementSeed } from './run-seed.js';
-import { SeedSummary } from './summary.js';
+import { isLong, longTest } from '../../tools/long.ts';
+import { patchSources } from '../source-patches.ts';
+import { MUTANTS } from './mutants.ts';
+import { runPlacementSeed } from './run-seed.ts';
+import { SeedSummary } from './summary.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 1_000 : 100;

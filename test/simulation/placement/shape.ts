@@ -1,8 +1,8 @@
-import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
-import { buildPeerUrl } from '../../../simulator/world.js';
-import type { Random } from '../../../src/model/base/random.js';
-import type { Labels } from '../../../src/model/placement/selectors.js';
-import type { PolicyName } from '../../../src/model/policies/policy.js';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.ts';
+import { buildPeerUrl } from '../../../simulator/world.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import type { Labels } from '../../../src/model/placement/selectors.ts';
+import type { PolicyName } from '../../../src/model/policies/policy.ts';
 
 /**
  * - `mesh`: every peer links to every other.

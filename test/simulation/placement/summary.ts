@@ -1,4 +1,4 @@
-import type { PlacementRunResult } from './run-seed.js';
+import type { PlacementRunResult } from './run-seed.ts';
 
 /** The minimum average count of each event per seed. Below it, a passing run proves too little. */
 const MIN_PER_SEED: Readonly<Record<string, number>> = {

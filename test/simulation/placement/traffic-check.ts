@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { Violation } from '../violation.js';
-import { formatPeer, type PlacementCluster } from './cluster.js';
-import type { ClusterModel } from './model.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { Violation } from '../violation.ts';
+import { formatPeer, type PlacementCluster } from './cluster.ts';
+import type { ClusterModel } from './model.ts';
 
 /** Far more than any run needs. Without this check, a record that loops only makes its seed slow. */
 const MAX_TRUST_MESSAGES = 5_000;

@@ -1,6 +1,6 @@
-import { Violation } from '../violation.js';
-import type { PlacementCluster } from './cluster.js';
-import { SLOW_LINK_MS, ZONE_DISTANCE_MS, ZonedCluster, type ZoneTraffic } from './zone-traffic.js';
+import { Violation } from '../violation.ts';
+import type { PlacementCluster } from './cluster.ts';
+import { SLOW_LINK_MS, ZONE_DISTANCE_MS, ZonedCluster, type ZoneTraffic } from './zone-traffic.ts';
 
 const WRITES = 16;
 

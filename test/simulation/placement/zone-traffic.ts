@@ -1,9 +1,9 @@
 /** Measures the traffic between the zones of a simulated cluster, from the messages that its peers receive. */
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, World } from '../../../simulator/world.js';
-import { decodeMessage } from '../../../src/protocol/codec.js';
-import { listFrames } from '../../../src/protocol/push-message-codec.js';
-import { Violation } from '../violation.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET, World } from '../../../simulator/world.ts';
+import { decodeMessage } from '../../../src/protocol/codec.ts';
+import { listFrames } from '../../../src/protocol/push-message-codec.ts';
+import { Violation } from '../violation.ts';
 
 /** The one-way delay between two zones, and what a slow link adds to it, in milliseconds. */
 export const ZONE_DISTANCE_MS = 40;

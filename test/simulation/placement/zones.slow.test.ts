@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { ZonedCluster } from './zone-traffic.js';
+import { ZonedCluster } from './zone-traffic.ts';
 
 test('with 3 zones of 10 peers, a write crosses between zones at most 2.5 times', () => {
   const { copies } = new ZonedCluster(1, { zones: 3, peersPerZone: 10 }).measureWrites(100);

@@ -1,7 +1,7 @@
-import { Random } from '../../../src/model/base/random.js';
-import type { LocalOp } from '../../../src/model/write-op.js';
-import type { PlanAction, BatchedWrite, Setup } from './plan.js';
-import { WorkloadGenerator } from './workload.js';
+import { Random } from '../../../src/model/base/random.ts';
+import type { LocalOp } from '../../../src/model/write-op.ts';
+import type { PlanAction, BatchedWrite, Setup } from './plan.ts';
+import { WorkloadGenerator } from './workload.ts';
 
 /** The maximum number of writes that are added to a write when it is turned into a batch. */
 const MAX_EXTRA_WRITES = 6;

@@ -1,7 +1,7 @@
-import type { Random } from '../../../src/model/base/random.js';
-import { PARTITION_MODES } from '../../../simulator/sim-network.js';
-import type { NetworkFault, PeerFault, PlannedPeer, Setup } from './plan.js';
-import type { WorkloadGenerator } from './workload.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { PARTITION_MODES } from '../../../simulator/sim-network.ts';
+import type { NetworkFault, PeerFault, PlannedPeer, Setup } from './plan.ts';
+import type { WorkloadGenerator } from './workload.ts';
 
 const HOUR_MS = 3_600_000;
 const MAX_PEERS = 7;

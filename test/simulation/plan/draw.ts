@@ -1,10 +1,10 @@
-import { Random } from '../../../src/model/base/random.js';
-import { POLICIES, type PolicyName } from '../../../src/model/policies/policy.js';
-import { addBatches } from './batches.js';
-import { drawFault, drawFaultNames } from './draw-faults.js';
-import { addRetries } from './retries.js';
-import { WorkloadGenerator } from './workload.js';
-import type { PlanAction, Plan, PlannedPeer, Setup } from './plan.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { POLICIES, type PolicyName } from '../../../src/model/policies/policy.ts';
+import { addBatches } from './batches.ts';
+import { drawFault, drawFaultNames } from './draw-faults.ts';
+import { addRetries } from './retries.ts';
+import { WorkloadGenerator } from './workload.ts';
+import type { PlanAction, Plan, PlannedPeer, Setup } from './plan.ts';
 
 /** Number of actions in a plan. */
 const ACTIONS = 150;

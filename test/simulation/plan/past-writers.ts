@@ -1,4 +1,4 @@
-import type { PlanAction, Plan, Write } from './plan.js';
+import type { PlanAction, Plan, Write } from './plan.ts';
 
 /**
  * `RUN_MS` is how long each past writer id is in use. `SETTLE_MS` is the pause after the last one. Both are

@@ -1,5 +1,5 @@
-import type { PolicyName } from '../../../src/model/policies/policy.js';
-import type { PartitionMode } from '../../../simulator/sim-network.js';
+import type { PolicyName } from '../../../src/model/policies/policy.ts';
+import type { PartitionMode } from '../../../simulator/sim-network.ts';
 
 /** The configuration of one peer. Plans refer to peers by index, starting at 0. */
 export interface PlannedPeer {

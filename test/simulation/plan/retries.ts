@@ -1,6 +1,6 @@
-import { Random } from '../../../src/model/base/random.js';
-import { scopeToCaller } from '../../../src/model/idempotency-record-keys.js';
-import type { PlanAction, Plan } from './plan.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { scopeToCaller } from '../../../src/model/idempotency-record-keys.ts';
+import type { PlanAction, Plan } from './plan.ts';
 
 /**
  * The caller that makes all but one of a plan's idempotent writes. This caller may exhaust its quota of

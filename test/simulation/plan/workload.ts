@@ -1,6 +1,6 @@
-import type { Random } from '../../../src/model/base/random.js';
-import type { PolicyName } from '../../../src/model/policies/policy.js';
-import type { PlanAction, Setup, Ttl, Write } from './plan.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import type { PolicyName } from '../../../src/model/policies/policy.ts';
+import type { PlanAction, Setup, Ttl, Write } from './plan.ts';
 
 /** Number of slots for saved causal contexts. */
 const SLOTS = 4;

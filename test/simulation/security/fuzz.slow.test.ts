@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { isLong } from '../../tools/long.js';
-import { fuzzHandshakes, fuzzLinks } from './fuzz.js';
+import { isLong } from '../../tools/long.ts';
+import { fuzzHandshakes, fuzzLinks } from './fuzz.ts';
 
 /** The number of mutated inputs per test. For a longer run, `npm run simulate -- fuzz` uses ten million. */
 const FRAMES = isLong ? 200_000 : 3_000;

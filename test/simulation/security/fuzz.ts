@@ -1,15 +1,15 @@
-import { BUCKET } from '../../../simulator/world.js';
-import { assert, RumeurError } from '../../../src/model/base/errors.js';
-import type { LinkId } from '../../../src/model/base/ids.js';
-import { Random } from '../../../src/model/base/random.js';
-import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import { TrustStore } from '../../../src/model/security/trust-store.js';
-import { KeyPair } from '../../../src/security/key-pair.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import { dial, listen, type HandshakeSteps } from '../../../src/protocol/peer-authentication.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import { SecureWorld, getKey, getTrustStore } from './secure-world.js';
-import { REDEEMER, buildHandshakeContext } from './handshake.js';
+import { BUCKET } from '../../../simulator/world.ts';
+import { assert, RumeurError } from '../../../src/model/base/errors.ts';
+import type { LinkId } from '../../../src/model/base/ids.ts';
+import { Random } from '../../../src/model/base/random.ts';
+import { computeDigest } from '../../../src/model/security/key-fingerprint.ts';
+import { TrustStore } from '../../../src/model/security/trust-store.ts';
+import { KeyPair } from '../../../src/security/key-pair.ts';
+import { encodeMessage } from '../../../src/protocol/codec.ts';
+import { dial, listen, type HandshakeSteps } from '../../../src/protocol/peer-authentication.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import { SecureWorld, getKey, getTrustStore } from './secure-world.ts';
+import { REDEEMER, buildHandshakeContext } from './handshake.ts';
 
 /** Counts by outcome. */
 type OutcomeCounts = Record<string, number>;

@@ -1,10 +1,10 @@
-import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import { TrustStore } from '../../../src/model/security/trust-store.js';
+import { computeDigest } from '../../../src/model/security/key-fingerprint.ts';
+import { TrustStore } from '../../../src/model/security/trust-store.ts';
 import type {
   InvitationRedeemer,
   HandshakeContext,
   HandshakeSteps,
-} from '../../../src/protocol/peer-authentication.js';
+} from '../../../src/protocol/peer-authentication.ts';
 
 /** Creates a trust store with fake signatures. ECDSA signatures are random, which would break determinism. */
 export function createTrustStore(name: string, kept: readonly string[] = []): TrustStore {

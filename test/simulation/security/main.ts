@@ -1,5 +1,5 @@
 // npm run simulate -- fuzz [-- frames seed]
-import { fuzzHandshakes, fuzzLinks } from './fuzz.js';
+import { fuzzHandshakes, fuzzLinks } from './fuzz.ts';
 
 const [frames = 10_000_000, seed = 1] = process.argv.slice(2).map(Number);
 const BATCH_SIZE = Math.min(frames, 500_000);

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
-import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import { isLong } from '../../tools/long.js';
-import { SecureWorld, getKey, getTrustStore } from './secure-world.js';
-import { listSeeds } from '../../tools/seeds.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../simulator/world.ts';
+import { computeDigest } from '../../../src/model/security/key-fingerprint.ts';
+import { isLong } from '../../tools/long.ts';
+import { SecureWorld, getKey, getTrustStore } from './secure-world.ts';
+import { listSeeds } from '../../tools/seeds.ts';
 
 const SEEDS = listSeeds(isLong ? 500 : 6);
 

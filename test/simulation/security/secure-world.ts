@@ -1,11 +1,11 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { buildPeerUrl, World } from '../../../simulator/world.js';
-import { assert, RumeurError } from '../../../src/model/base/errors.js';
-import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import type { TrustStatement } from '../../../src/model/security/trust-statement-schemas.js';
-import type { PeerIdentity } from '../../../src/protocol/authenticated-peer-identity.js';
-import { dial, listen } from '../../../src/protocol/peer-authentication.js';
-import { runHandshake, REDEEMER, createTrustStore, buildHandshakeContext } from './handshake.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { buildPeerUrl, World } from '../../../simulator/world.ts';
+import { assert, RumeurError } from '../../../src/model/base/errors.ts';
+import type { TrustStore } from '../../../src/model/security/trust-store.ts';
+import type { TrustStatement } from '../../../src/model/security/trust-statement-schemas.ts';
+import type { PeerIdentity } from '../../../src/protocol/authenticated-peer-identity.ts';
+import { dial, listen } from '../../../src/protocol/peer-authentication.ts';
+import { runHandshake, REDEEMER, createTrustStore, buildHandshakeContext } from './handshake.ts';
 
 export function getTrustStore({ options }: SimPeer): TrustStore {
   assert(options.settings.trustStore !== undefined, 'every peer of a SecureWorld must have a trust store');

@@ -1,9 +1,9 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { Violation } from '../violation.js';
-import { ELECTION_MS, getGroup, type TransactionCluster } from './cluster.js';
-import { type AuditedState, formatKey, type TransactionHistory } from './history.js';
-import type { ModelValue } from './serializable.js';
-import { ACCOUNTS, MARKERS } from './workload.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { Violation } from '../violation.ts';
+import { ELECTION_MS, getGroup, type TransactionCluster } from './cluster.ts';
+import { type AuditedState, formatKey, type TransactionHistory } from './history.ts';
+import type { ModelValue } from './serializable.ts';
+import { ACCOUNTS, MARKERS } from './workload.ts';
 
 /** The time for the faults to end, for a dial to time out, and for recovery. */
 const DEADLINE_MS = 80 * ELECTION_MS;

@@ -1,15 +1,15 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { RumeurError } from '../../../src/model/base/errors.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Random } from '../../../src/model/base/random.js';
-import { coordinate } from '../../../src/model/transactions/coordinator.js';
-import type { StepMachine, TransactionOutcome } from '../../../src/model/transactions/transaction-types.js';
-import { filterVisible } from '../../../src/model/ttl.js';
-import { dotToText } from '../../../src/model/vector/dot.js';
-import { Violation } from '../violation.js';
-import { getGroup, type TransactionCluster, WITHIN_MS } from './cluster.js';
-import type { TransactionKey, ClientRequest, KeyReading, TransactionHistory } from './history.js';
-import type { StepRouter } from './router.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { RumeurError } from '../../../src/model/base/errors.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import { coordinate } from '../../../src/model/transactions/coordinator.ts';
+import type { StepMachine, TransactionOutcome } from '../../../src/model/transactions/transaction-types.ts';
+import { filterVisible } from '../../../src/model/ttl.ts';
+import { dotToText } from '../../../src/model/vector/dot.ts';
+import { Violation } from '../violation.ts';
+import { getGroup, type TransactionCluster, WITHIN_MS } from './cluster.ts';
+import type { TransactionKey, ClientRequest, KeyReading, TransactionHistory } from './history.ts';
+import type { StepRouter } from './router.ts';
 
 type OutcomeCallback = (outcome: TransactionOutcome | RumeurError) => void;
 

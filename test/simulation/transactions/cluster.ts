@@ -1,12 +1,12 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { buildPeerUrl, World } from '../../../simulator/world.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { CommandResult, LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
-import type { PendingTransaction } from '../../../src/model/transactions/transaction-types.js';
-import type { RaftGroup } from '../../../src/replica/consensus/raft-group.js';
-import type { Effects, ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
-import { Violation } from '../violation.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { buildPeerUrl, World } from '../../../simulator/world.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { CommandResult, LeaderCommand } from '../../../src/model/consensus/leader-command-types.ts';
+import type { PendingTransaction } from '../../../src/model/transactions/transaction-types.ts';
+import type { RaftGroup } from '../../../src/replica/consensus/raft-group.ts';
+import type { Effects, ReplicaInput } from '../../../src/replica/core/inputs-and-effects.ts';
+import { Violation } from '../violation.ts';
 
 export const ELECTION_MS = 100;
 /** The timeout of a request. It exceeds the age at which a leader recovers a prepared transaction. */

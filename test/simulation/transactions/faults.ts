@@ -1,9 +1,9 @@
-import { PARTITION_MODES } from '../../../simulator/sim-network.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Random } from '../../../src/model/base/random.js';
-import type { TransactionStep } from '../../../src/model/transactions/transaction-types.js';
-import { ELECTION_MS, type TransactionCluster } from './cluster.js';
+import { PARTITION_MODES } from '../../../simulator/sim-network.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import type { TransactionStep } from '../../../src/model/transactions/transaction-types.ts';
+import { ELECTION_MS, type TransactionCluster } from './cluster.ts';
 
 export const STEP_KINDS = ['commit', 'prepare', 'decide', 'finish', 'forget', 'resolve', 'inquire'] as const;
 /** The sender of a step is the coordinator, or a leader that runs recovery. */

@@ -1,19 +1,19 @@
-import type { World } from '../../../simulator/world.js';
-import type { RumeurError } from '../../../src/model/base/errors.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { OpResultRow } from '../../../src/model/consensus/leader-command-types.js';
+import type { World } from '../../../simulator/world.ts';
+import type { RumeurError } from '../../../src/model/base/errors.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { OpResultRow } from '../../../src/model/consensus/leader-command-types.ts';
 import type {
   TransactionOutcome,
   TransactionPlan,
-} from '../../../src/model/transactions/transaction-types.js';
-import { Violation } from '../violation.js';
+} from '../../../src/model/transactions/transaction-types.ts';
+import { Violation } from '../violation.ts';
 import {
   isStrictlySerializable,
   type ModelAccess,
   type ModelState,
   type ModelTransaction,
   type ModelValue,
-} from './serializable.js';
+} from './serializable.ts';
 
 export interface TransactionKey {
   readonly bucket: BucketName;

@@ -1,12 +1,12 @@
 /* `npm run simulate -- transactions`: runs the transaction simulation for a range of seeds. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { parseWholeNumber, selectMutants } from '../long/options.js';
-import { SeedProgress } from '../long/progress.js';
-import { importPatched } from '../source-patches.js';
-import { MUTANTS, type TransactionMutant } from './mutants.js';
-import { runTransactionSeeds } from './run-seeds.js';
-import { TransactionSummary } from './summary.js';
+import { parseWholeNumber, selectMutants } from '../long/options.ts';
+import { SeedProgress } from '../long/progress.ts';
+import { importPatched } from '../source-patches.ts';
+import { MUTANTS, type TransactionMutant } from './mutants.ts';
+import { runTransactionSeeds } from './run-seeds.ts';
+import { TransactionSummary } from './summary.ts';
 
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));

@@ -1,17 +1,17 @@
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import type { Random } from '../../../src/model/base/random.js';
-import { recover } from '../../../src/model/transactions/recovery.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import { recover } from '../../../src/model/transactions/recovery.ts';
 import type {
   PendingTransaction,
   StepMachine,
   StepReply,
   TransactionOutcome,
   TransactionStep,
-} from '../../../src/model/transactions/transaction-types.js';
-import { createUnknownError, ELECTION_MS, type TransactionCluster, WITHIN_MS } from './cluster.js';
-import type { StepFault, TransactionFaults } from './faults.js';
-import type { ClientRequest } from './history.js';
+} from '../../../src/model/transactions/transaction-types.ts';
+import { createUnknownError, ELECTION_MS, type TransactionCluster, WITHIN_MS } from './cluster.ts';
+import type { StepFault, TransactionFaults } from './faults.ts';
+import type { ClientRequest } from './history.ts';
 
 /** More ids than the fence of a decider holds. */
 const FENCE_OVERFLOW = 65;

@@ -1,11 +1,11 @@
-import { getErrorMessage, getViolationKind } from '../violation.js';
-import { audit } from './audit.js';
-import { TransactionClients } from './clients.js';
-import { TransactionCluster } from './cluster.js';
-import { TransactionFaults } from './faults.js';
-import { type AuditedState, TransactionHistory } from './history.js';
-import { StepRouter } from './router.js';
-import { TransactionWorkload } from './workload.js';
+import { getErrorMessage, getViolationKind } from '../violation.ts';
+import { audit } from './audit.ts';
+import { TransactionClients } from './clients.ts';
+import { TransactionCluster } from './cluster.ts';
+import { TransactionFaults } from './faults.ts';
+import { type AuditedState, TransactionHistory } from './history.ts';
+import { StepRouter } from './router.ts';
+import { TransactionWorkload } from './workload.ts';
 
 /** Consecutive seeds share a cluster, because its bootstrap costs more than a seed. */
 const SEEDS_PER_CLUSTER = 20;

@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
-import { isLong, longTest } from '../../tools/long.js';
-import { patchSources } from '../source-patches.js';
-import { MUTANTS } from './mutants.js';
-import { runTransactionSeeds } from './run-seeds.js';
-import { TransactionSummary } from './summary.js';
+import { isLong, longTest } from '../../tools/long.ts';
+import { patchSources } from '../source-patches.ts';
+import { MUTANTS } from './mutants.ts';
+import { runTransactionSeeds } from './run-seeds.ts';
+import { TransactionSummary } from './summary.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 2_000 : 200;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { isStrictlySerializable, type ModelAccess, type ModelTransaction } from './serializable.js';
+import { isStrictlySerializable, type ModelAccess, type ModelTransaction } from './serializable.ts';
 
 const during = (begin: number, end: number, ...accesses: ModelAccess[]): ModelTransaction => ({
   begin,

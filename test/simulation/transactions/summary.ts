@@ -1,5 +1,5 @@
-import { FAULT_KINDS, MOMENTS, STEP_KINDS } from './faults.js';
-import type { TransactionRunResult } from './run-seeds.js';
+import { FAULT_KINDS, MOMENTS, STEP_KINDS } from './faults.ts';
+import type { TransactionRunResult } from './run-seeds.ts';
 
 /** The minimum average count of each event per seed. Below it, a passing run proves too little. */
 const MIN_PER_SEED: Readonly<Record<string, number>> = {

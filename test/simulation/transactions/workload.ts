@@ -1,9 +1,9 @@
-import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Random } from '../../../src/model/base/random.js';
-import { Violation } from '../violation.js';
-import type { TransactionClients } from './clients.js';
-import { ELECTION_MS, type TransactionCluster } from './cluster.js';
-import type { TransactionKey, KeyReading } from './history.js';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import { Violation } from '../violation.ts';
+import type { TransactionClients } from './clients.ts';
+import { ELECTION_MS, type TransactionCluster } from './cluster.ts';
+import type { TransactionKey, KeyReading } from './history.ts';
 
 /** The accounts of each bucket. The balances of all buckets add up to 0. */
 export const ACCOUNTS = ['a', 'b'];

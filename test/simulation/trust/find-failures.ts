@@ -1,6 +1,6 @@
 import { AssertionError } from 'node:assert';
-import { REPLICA_SCENARIOS } from './replicas.js';
-import { SCENARIOS } from './scenarios.js';
+import { REPLICA_SCENARIOS } from './replicas.ts';
+import { SCENARIOS } from './scenarios.ts';
 
 export const ALL_SCENARIOS = {
   ...SCENARIOS,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { Random } from '../../../src/model/base/random.js';
-import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import { createClient, DAY_MS, TrustCluster } from './trust-cluster.js';
+import { Random } from '../../../src/model/base/random.ts';
+import type { TrustStore } from '../../../src/model/security/trust-store.ts';
+import { createClient, DAY_MS, TrustCluster } from './trust-cluster.ts';
 
 const ROUNDS = 8;
 const PEERS = 6;

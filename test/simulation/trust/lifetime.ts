@@ -1,8 +1,8 @@
 /** Long runs with one kind of churn. */
 import assert from 'node:assert/strict';
-import { Random } from '../../../src/model/base/random.js';
-import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import { createClient, DAY_MS, TrustCluster } from './trust-cluster.js';
+import { Random } from '../../../src/model/base/random.ts';
+import type { TrustStore } from '../../../src/model/security/trust-store.ts';
+import { createClient, DAY_MS, TrustCluster } from './trust-cluster.ts';
 
 const DAYS = 730;
 const SKEW_MS = 3650 * DAY_MS;

@@ -1,13 +1,13 @@
 /* `npm run simulate -- trust`: checks the rules for admissions, evictions and ended tokens. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { parseWholeNumber } from '../long/options.js';
-import { importPatched } from '../source-patches.js';
-import { findFailures } from './find-failures.js';
-import { fuzzSeed } from './fuzz-seed.js';
-import { churnPeers, churnTokens } from './lifetime.js';
-import { MUTANTS } from './mutants.js';
-import { churnReplicas } from './replicas.js';
+import { parseWholeNumber } from '../long/options.ts';
+import { importPatched } from '../source-patches.ts';
+import { findFailures } from './find-failures.ts';
+import { fuzzSeed } from './fuzz-seed.ts';
+import { churnPeers, churnTokens } from './lifetime.ts';
+import { MUTANTS } from './mutants.ts';
+import { churnReplicas } from './replicas.ts';
 
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));

@@ -1,4 +1,4 @@
-import type { SourcePatch } from '../source-patches.js';
+import type { SourcePatch } from '../source-patches.ts';
 
 interface TrustMutant {
   readonly name: string;

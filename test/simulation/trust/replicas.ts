@@ -1,12 +1,12 @@
 /** Reclamation among real replicas, with a retention time of seconds. */
 import assert from 'node:assert/strict';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { World, type WorldOptions } from '../../../simulator/world.js';
-import { TRUST_BUCKET } from '../../../src/model/base/ids.js';
-import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import { createTrustStore } from '../security/handshake.js';
-import { authenticate, getKey, getTrustStore, invite } from '../security/secure-world.js';
-import { DAY_MS } from './trust-cluster.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { World, type WorldOptions } from '../../../simulator/world.ts';
+import { TRUST_BUCKET } from '../../../src/model/base/ids.ts';
+import { computeDigest } from '../../../src/model/security/key-fingerprint.ts';
+import { createTrustStore } from '../security/handshake.ts';
+import { authenticate, getKey, getTrustStore, invite } from '../security/secure-world.ts';
+import { DAY_MS } from './trust-cluster.ts';
 
 const RETENTION_MS = 16_000;
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { patchSources } from '../source-patches.js';
-import { ALL_SCENARIOS } from './find-failures.js';
-import { MUTANTS } from './mutants.js';
+import { patchSources } from '../source-patches.ts';
+import { ALL_SCENARIOS } from './find-failures.ts';
+import { MUTANTS } from './mutants.ts';
 
 test.each(Object.entries(ALL_SCENARIOS))('%s', (_name, run) => {
   expect(run).not.toThrow();

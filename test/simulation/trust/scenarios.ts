@@ -1,8 +1,8 @@
 /** Scenarios for the rules in docs/internals/security.md. Each throws an `AssertionError` if its rule fails. */
 import assert from 'node:assert/strict';
-import { MAX_PERMANENT_PEERS, type TrustStore } from '../../../src/model/security/trust-store.js';
-import { REDEEMER } from '../security/handshake.js';
-import { createClient, DAY_MS, TrustCluster } from './trust-cluster.js';
+import { MAX_PERMANENT_PEERS, type TrustStore } from '../../../src/model/security/trust-store.ts';
+import { REDEEMER } from '../security/handshake.ts';
+import { createClient, DAY_MS, TrustCluster } from './trust-cluster.ts';
 
 const YEAR_MS = 365 * DAY_MS;
 /** More than the admissions that a handshake carries. */

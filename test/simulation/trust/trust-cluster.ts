@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
-import { EPOCH } from '../../../simulator/world.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import { listDeadRecords, purgeEndedTokens } from '../../../src/model/security/sweep-trust-store.js';
-import type { TrustStore } from '../../../src/model/security/trust-store.js';
+import { EPOCH } from '../../../simulator/world.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { computeDigest } from '../../../src/model/security/key-fingerprint.ts';
+import { listDeadRecords, purgeEndedTokens } from '../../../src/model/security/sweep-trust-store.ts';
+import type { TrustStore } from '../../../src/model/security/trust-store.ts';
 import {
   buildMembershipProof,
   formatClusterFingerprint,
   getEvictionPin,
   passesEvictions,
   verifyMembershipProof,
-} from '../../../src/protocol/membership-proof.js';
-import { dial, type HandshakeContext, listen } from '../../../src/protocol/peer-authentication.js';
-import { buildHandshakeContext, createTrustStore, REDEEMER, runHandshake } from '../security/handshake.js';
+} from '../../../src/protocol/membership-proof.ts';
+import { dial, type HandshakeContext, listen } from '../../../src/protocol/peer-authentication.ts';
+import { buildHandshakeContext, createTrustStore, REDEEMER, runHandshake } from '../security/handshake.ts';
 
 export const DAY_MS = 86_400_000;
 const RETENTION_MS = 7 * DAY_MS;

@@ -1,16 +1,16 @@
 /** An increment that is concurrent with the delete of a counter must bring back no deleted amount. */
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { counterValue } from '../../../src/model/policies/counter.js';
-import { preparePinnedCopy } from '../../../src/model/policies/counter-deletes.js';
-import type { WriteContent } from '../../../src/model/policies/policy.js';
-import { createStamp } from '../../../src/model/timestamp.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import type { Frame } from '../../../src/protocol/frame/frame.js';
-import { buildFrames } from '../../../src/protocol/frame/frame-builder.js';
-import { Violation } from '../violation.js';
-import { COUNTS, WriterWorld } from './writer-world.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { type Entry, sealEntry } from '../../../src/model/entry.ts';
+import { counterValue } from '../../../src/model/policies/counter.ts';
+import { preparePinnedCopy } from '../../../src/model/policies/counter-deletes.ts';
+import type { WriteContent } from '../../../src/model/policies/policy.ts';
+import { createStamp } from '../../../src/model/timestamp.ts';
+import { encodeMessage } from '../../../src/protocol/codec.ts';
+import type { Frame } from '../../../src/protocol/frame/frame.ts';
+import { buildFrames } from '../../../src/protocol/frame/frame-builder.ts';
+import { Violation } from '../violation.ts';
+import { COUNTS, WriterWorld } from './writer-world.ts';
 
 const SETTLE_MS = 5_000;
 /** Two full scans of the tombstones. */

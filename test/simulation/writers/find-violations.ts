@@ -1,8 +1,8 @@
-import { getErrorMessage, getViolationKind } from '../violation.js';
-import { COUNTER_SCENARIOS } from './counter-scenarios.js';
-import { ROLLBACK_SCENARIOS } from './rollback-scenarios.js';
-import { runFaults } from './run-faults.js';
-import { SCENARIOS } from './scenarios.js';
+import { getErrorMessage, getViolationKind } from '../violation.ts';
+import { COUNTER_SCENARIOS } from './counter-scenarios.ts';
+import { ROLLBACK_SCENARIOS } from './rollback-scenarios.ts';
+import { runFaults } from './run-faults.ts';
+import { SCENARIOS } from './scenarios.ts';
 
 interface Failure {
   readonly run: string;

@@ -1,11 +1,11 @@
 /* `npm run simulate -- writers`: the reuse of writer ids, over two years or under faults. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { parseWholeNumber, selectMutants } from '../long/options.js';
-import { importPatched } from '../source-patches.js';
-import { findViolations } from './find-violations.js';
-import { MUTANTS, type WriterMutant } from './mutants.js';
-import { type ChurnResult, runChurn } from './run-churn.js';
+import { parseWholeNumber, selectMutants } from '../long/options.ts';
+import { importPatched } from '../source-patches.ts';
+import { findViolations } from './find-violations.ts';
+import { MUTANTS, type WriterMutant } from './mutants.ts';
+import { type ChurnResult, runChurn } from './run-churn.ts';
 
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));

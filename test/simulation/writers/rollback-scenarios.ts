@@ -1,10 +1,10 @@
 /** A rolled-back disk makes its peer reuse versions. The peer must neither lose nor repeat a write. */
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { BucketName } from '../../../src/model/base/ids.js';
-import { counterValue } from '../../../src/model/policies/counter.js';
-import { activeLinks } from '../../../src/replica/core/replica-core.js';
-import { Violation } from '../violation.js';
-import { COUNTS, WriterWorld } from './writer-world.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { BucketName } from '../../../src/model/base/ids.ts';
+import { counterValue } from '../../../src/model/policies/counter.ts';
+import { activeLinks } from '../../../src/replica/core/replica-core.ts';
+import { Violation } from '../violation.ts';
+import { COUNTS, WriterWorld } from './writer-world.ts';
 
 const ROUNDS = 4;
 const SYNC_MS = 60_000;

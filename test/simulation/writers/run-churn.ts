@@ -1,12 +1,12 @@
 /** Two years of deploys: temporary peers start one after another, write at once, and stop or crash. */
-import { SimMemoryStore } from '../../../simulator/sim-memory-store.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { PeerId, WriterId } from '../../../src/model/base/ids.js';
-import type { PolicyName } from '../../../src/model/policies/policy.js';
-import type { Replica } from '../../../src/replica/replica.js';
-import type { StoredBucket } from '../../../src/replica/state/store-interface.js';
-import { Violation } from '../violation.js';
-import { WriterWorld } from './writer-world.js';
+import { SimMemoryStore } from '../../../simulator/sim-memory-store.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import type { PeerId, WriterId } from '../../../src/model/base/ids.ts';
+import type { PolicyName } from '../../../src/model/policies/policy.ts';
+import type { Replica } from '../../../src/replica/replica.ts';
+import type { StoredBucket } from '../../../src/replica/state/store-interface.ts';
+import { Violation } from '../violation.ts';
+import { WriterWorld } from './writer-world.ts';
 
 const BUCKETS = 10;
 const CRASH_SHARE = 0.02;

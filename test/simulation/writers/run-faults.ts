@@ -1,10 +1,10 @@
 /** Concurrent temporary peers and four members, under random faults. One counter bucket keeps moving. */
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { PARTITION_MODES } from '../../../simulator/sim-network.js';
-import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
-import type { BucketChange } from '../../../src/model/placement/placement-view.js';
-import type { WriteChecks } from './write-checks.js';
-import { COUNTS, POLICIES, WriterWorld } from './writer-world.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { PARTITION_MODES } from '../../../simulator/sim-network.ts';
+import { CATALOG_BUCKET } from '../../../src/model/base/ids.ts';
+import type { BucketChange } from '../../../src/model/placement/placement-view.ts';
+import type { WriteChecks } from './write-checks.ts';
+import { COUNTS, POLICIES, WriterWorld } from './writer-world.ts';
 
 const STEPS = 80;
 const TEMPORARY_PEERS = 4;

@@ -1,8 +1,8 @@
 /** Cases that random faults rarely reach, or in which the number of writer ids is exact. Each throws a `Violation`. */
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { getMessageType } from '../../../simulator/sim-network.js';
-import { Violation } from '../violation.js';
-import { COUNTS, WriterWorld } from './writer-world.js';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { getMessageType } from '../../../simulator/sim-network.ts';
+import { Violation } from '../violation.ts';
+import { COUNTS, WriterWorld } from './writer-world.ts';
 
 const SETTLE_MS = 300;
 const COLLECTION_MS = 60_000;

@@ -1,19 +1,19 @@
-import type { SimObserver, SimPeer } from '../../../simulator/sim-peer.js';
-import { getOrCreate } from '../../../src/model/base/collections.js';
-import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
-import { without } from '../../../src/model/cell.js';
-import type { Entry } from '../../../src/model/entry.js';
-import { counterValue, parseTotalValue } from '../../../src/model/policies/counter.js';
-import type { Dot } from '../../../src/model/vector/dot.js';
-import type { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { SimObserver, SimPeer } from '../../../simulator/sim-peer.ts';
+import { getOrCreate } from '../../../src/model/base/collections.ts';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
+import { without } from '../../../src/model/cell.ts';
+import type { Entry } from '../../../src/model/entry.ts';
+import { counterValue, parseTotalValue } from '../../../src/model/policies/counter.ts';
+import type { Dot } from '../../../src/model/vector/dot.ts';
+import type { VersionVector } from '../../../src/model/vector/version-vector.ts';
 import type {
   Effects,
   LocalWrite,
   ReplicaInput,
   WriteOutcome,
-} from '../../../src/replica/core/inputs-and-effects.js';
-import type { CellChange } from '../../../src/replica/state/store-interface.js';
-import { Violation } from '../violation.js';
+} from '../../../src/replica/core/inputs-and-effects.ts';
+import type { CellChange } from '../../../src/replica/state/store-interface.ts';
+import { Violation } from '../violation.ts';
 
 /** One increment by 1, and the total of its writer id afterwards. */
 interface Increment extends Dot {

@@ -1,9 +1,9 @@
-import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
-import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { World, type WorldOptions } from '../../../simulator/world.js';
-import { type BucketName, isSystemBucket } from '../../../src/model/base/ids.js';
-import { Violation } from '../violation.js';
-import { WriteChecks } from './write-checks.js';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.ts';
+import type { SimPeer } from '../../../simulator/sim-peer.ts';
+import { World, type WorldOptions } from '../../../simulator/world.ts';
+import { type BucketName, isSystemBucket } from '../../../src/model/base/ids.ts';
+import { Violation } from '../violation.ts';
+import { WriteChecks } from './write-checks.ts';
 
 export const COUNTS = 'counts' as BucketName;
 export const POLICIES = { default: 'lww', [COUNTS]: 'counter' } as const;

@@ -4,12 +4,12 @@ import { RedisStore } from 'connect-redis';
 import type { SessionData } from 'express-session';
 import { randomUUID } from 'node:crypto';
 import { createClient } from 'redis';
-import type { Peer } from '../../../src/index.js';
-import { RumeurStore } from '../../../src/integrations/express-session.js';
-import fc, { scaleRuns } from '../../tools/properties.js';
-import { RedisServer } from '../../tools/redis-server.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { ODD_IDS, SEED, testDifferences } from '../../integration/adapters/stores/comparison.js';
+import type { Peer } from '../../../src/index.ts';
+import { RumeurStore } from '../../../src/integrations/express-session.ts';
+import fc, { scaleRuns } from '../../tools/properties.ts';
+import { RedisServer } from '../../tools/redis-server.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { ODD_IDS, SEED, testDifferences } from '../../integration/adapters/stores/comparison.ts';
 
 const HOUR_MS = 3_600_000;
 const YEAR_HOURS = 365 * 24;

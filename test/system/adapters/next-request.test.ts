@@ -12,16 +12,16 @@ import { text } from 'node:stream/consumers';
 import { Server } from 'socket.io';
 import { io } from 'socket.io-client';
 import { createStorage } from 'unstorage';
-import type { Bucket } from '../../../src/index.js';
-import { RumeurStore } from '../../../src/integrations/express-session.js';
-import { RumeurSessionStore } from '../../../src/integrations/fastify-session.js';
-import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
-import { rumeurDriver } from '../../../src/integrations/unstorage.js';
-import { createApp, logIn } from '../../integration/adapters/stores/fastify-app.js';
-import { eventually } from '../../tools/eventually.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { launchChromium } from '../browser/chromium.js';
+import type { Bucket } from '../../../src/index.ts';
+import { RumeurStore } from '../../../src/integrations/express-session.ts';
+import { RumeurSessionStore } from '../../../src/integrations/fastify-session.ts';
+import { RumeurKeyvStore } from '../../../src/integrations/keyv.ts';
+import { rumeurDriver } from '../../../src/integrations/unstorage.ts';
+import { createApp, logIn } from '../../integration/adapters/stores/fastify-app.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { launchChromium } from '../browser/chromium.ts';
 
 const CHUNKS = Array.from({ length: 20 }, (_, index) => String(index).repeat(20_000));
 

@@ -3,21 +3,21 @@ import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@j
 import { createAdapter as createRedisAdapter } from '@socket.io/redis-adapter';
 import { Redis } from 'ioredis';
 import type { ServerOptions } from 'socket.io';
-import { sampleRows } from '../../tools/long.js';
-import fc from '../../tools/properties.js';
-import { RedisServer } from '../../tools/redis-server.js';
+import { sampleRows } from '../../tools/long.ts';
+import fc from '../../tools/properties.ts';
+import { RedisServer } from '../../tools/redis-server.ts';
 import {
   AdapterFixture,
   CLONING_PARSER,
   PATIENT_MS,
   type TestServer,
   waitForCount,
-} from '../../integration/adapters/socket-io/fixture.js';
+} from '../../integration/adapters/socket-io/fixture.ts';
 import {
   ALL_ACTIONS,
   runScenario,
   type ScenarioDomain,
-} from '../../integration/adapters/socket-io/scenario.js';
+} from '../../integration/adapters/socket-io/scenario.ts';
 
 // Each test makes hundreds of round trips in turn, while the other workers compete for the cores.
 jest.setTimeout(60_000);

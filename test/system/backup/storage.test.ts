@@ -3,17 +3,17 @@ import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { listBackups } from '../../../src/backup/targets/locations.js';
-import { ROOT } from '../../tools/markdown.js';
-import { cli, Cluster } from '../../tools/test-peer.js';
-import { requireProgram } from '../../tools/programs.js';
-import { SmallDisk } from '../../tools/small-disk.js';
+import { listBackups } from '../../../src/backup/targets/locations.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { cli, Cluster } from '../../tools/test-peer.ts';
+import { requireProgram } from '../../tools/programs.ts';
+import { SmallDisk } from '../../tools/small-disk.ts';
 import {
   listPartial,
   verifyAll,
   waitForFailure,
   waitForSuccess,
-} from '../../integration/backup/schedule/helpers.js';
+} from '../../integration/backup/schedule/helpers.ts';
 
 jest.setTimeout(120_000);
 let cluster: Cluster;

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { buildBase, describeCommit, resolveBase } from '../../../bench/harness/base-commit.js';
+import { buildBase, describeCommit, resolveBase } from '../../../bench/harness/base-commit.ts';
 
 const SETTINGS = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false'];
 

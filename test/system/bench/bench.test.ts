@@ -4,9 +4,9 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { ResultRow } from '../../../bench/report/result-table.js';
-import { ROOT } from '../../tools/markdown.js';
-import { requireProgram } from '../../tools/programs.js';
+import type { ResultRow } from '../../../bench/report/result-table.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { requireProgram } from '../../tools/programs.ts';
 
 let folder: string;
 beforeEach(async () => {

@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type { Browser, Page } from 'playwright-core';
 import { io } from 'socket.io-client';
-import { eventually } from '../../tools/eventually.js';
-import { isLong } from '../../tools/long.js';
-import { ROOT } from '../../tools/markdown.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { launchChromium } from './chromium.js';
-import { expectAccessible } from './console/visit.js';
+import { eventually } from '../../tools/eventually.ts';
+import { isLong } from '../../tools/long.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { launchChromium } from './chromium.ts';
+import { expectAccessible } from './console/visit.ts';
 
 const ALL = [0, 1, 2];
 const USERS = ['Ada', 'Bob', '<i>Eve</i>'];

@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Browser, Page } from 'playwright-core';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import type { Ack } from '../../tools/socket-client.js';
-import { launchChromium } from './chromium.js';
-import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { serveClient } from './serve-client.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import type { Ack } from '../../tools/socket-client.ts';
+import { launchChromium } from './chromium.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { serveClient } from './serve-client.ts';
 
 /**
  * A page script that defines three globals: `socket` (a connected client with default options), `received`

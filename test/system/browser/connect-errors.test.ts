@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Browser } from 'playwright-core';
-import { Proxy } from '../../tools/proxy.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { launchChromium } from './chromium.js';
-import { type ClientSite, serveClient } from './serve-client.js';
+import { Proxy } from '../../tools/proxy.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { launchChromium } from './chromium.ts';
+import { type ClientSite, serveClient } from './serve-client.ts';
 
 const peers = new PeerFixture(SECURE);
 let site: ClientSite;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { Cluster } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { launchChromium } from './chromium.js';
+import { Cluster } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { launchChromium } from './chromium.ts';
 
 const script = `
   const changes = new EventSource('/changes?since=start');

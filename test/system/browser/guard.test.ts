@@ -5,8 +5,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { Server } from 'socket.io';
 
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
-import { launchChromium } from './chromium.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.ts';
+import { launchChromium } from './chromium.ts';
 
 /**
  * Records the HTTP status of each request that a browser page makes. This includes WebSocket handshakes, and

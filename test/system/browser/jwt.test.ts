@@ -2,12 +2,12 @@ import { expect, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../src/client/connect.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { JWT_CLAIMS, JwtSigner } from '../../tools/jwt-signer.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { launchChromium } from './chromium.js';
-import { serveClient } from './serve-client.js';
+import { connect } from '../../../src/client/connect.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { JWT_CLAIMS, JwtSigner } from '../../tools/jwt-signer.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { launchChromium } from './chromium.ts';
+import { serveClient } from './serve-client.ts';
 
 const TTL_MS = 3000;
 const track = closeAfterEach();

@@ -5,15 +5,15 @@ import { createServer, type IncomingMessage, request, type RequestListener } fro
 import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect, type Server } from 'node:net';
 import { type Duplex, pipeline } from 'node:stream';
-import type { Peer } from '../../../src/index.js';
-import { CertificateAuthority } from '../../tools/certificate-authority.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { eventually } from '../../tools/eventually.js';
-import { JWT_CLAIMS, JwtSigner } from '../../tools/jwt-signer.js';
-import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { launchChromium } from './chromium.js';
-import { serveClient } from './serve-client.js';
+import type { Peer } from '../../../src/index.ts';
+import { CertificateAuthority } from '../../tools/certificate-authority.ts';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { JWT_CLAIMS, JwtSigner } from '../../tools/jwt-signer.ts';
+import { parseCodeBlocks, readPage } from '../../tools/markdown.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { launchChromium } from './chromium.ts';
+import { serveClient } from './serve-client.ts';
 
 const TABS = 10;
 const HOST = 'shop.test';

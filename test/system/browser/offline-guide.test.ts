@@ -1,14 +1,14 @@
 import { expect, test } from '@jest/globals';
 import type * as Esbuild from 'esbuild';
 import { createRequire } from 'node:module';
-import { connect } from '../../../src/client/connect.js';
-import type { ConfigInput } from '../../../src/index.js';
-import { eventuallyPasses } from '../../tools/eventually.js';
-import { JWT_CLAIMS, JwtSigner } from '../../tools/jwt-signer.js';
-import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { launchChromium } from './chromium.js';
-import { serveClient } from './serve-client.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { ConfigInput } from '../../../src/index.ts';
+import { eventuallyPasses } from '../../tools/eventually.ts';
+import { JWT_CLAIMS, JwtSigner } from '../../tools/jwt-signer.ts';
+import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { launchChromium } from './chromium.ts';
+import { serveClient } from './serve-client.ts';
 
 const blocks = parseCodeBlocks(readPage('docs/guides/offline.md')).map(({ text }) => text);
 const [config = '', start = '', component, resolvers, reviewRejected, signOut] = blocks;

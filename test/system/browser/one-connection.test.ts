@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { closeAfterEach } from '../../tools/close-after-each.js';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { launchChromium } from './chromium.js';
-import { serveClient } from './serve-client.js';
+import { closeAfterEach } from '../../tools/close-after-each.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { launchChromium } from './chromium.ts';
+import { serveClient } from './serve-client.ts';
 
 const track = closeAfterEach();
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
-import { ROOT } from '../../tools/markdown.js';
+import { ROOT } from '../../tools/markdown.ts';
 
 export interface ClientSite {
   readonly origin: string;

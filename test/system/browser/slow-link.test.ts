@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Browser } from 'playwright-core';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { Proxy } from '../../tools/proxy.js';
-import { launchChromium } from './chromium.js';
-import { type ClientSite, serveClient } from './serve-client.js';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { launchChromium } from './chromium.ts';
+import { type ClientSite, serveClient } from './serve-client.ts';
 
 const BYTES_PER_SECOND = 20_000;
 /** Its transfer outlasts the probes of a client and the pings to an owner. Fragments split its characters. */

@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { appendFileSync, cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
-import { eventuallyPasses } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { launchChromium } from './chromium.js';
+import { eventuallyPasses } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { launchChromium } from './chromium.ts';
 
 /** Runs the copy of the example in the fixture's folder, which a test may change. */
 async function startExample(fixture: PeerFixture, ports: readonly number[]) {

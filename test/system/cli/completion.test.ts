@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { requireProgram } from '../../tools/programs.js';
-import { CLI, NODE } from '../../tools/test-peer.js';
+import { eventually } from '../../tools/eventually.ts';
+import { requireProgram } from '../../tools/programs.ts';
+import { CLI, NODE } from '../../tools/test-peer.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'rumeur-completion-'));
 

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { listFromPs } from '../../../cli/lock/process-table.js';
-import { LockedJob, startLoneLeader } from '../../tools/locked-job.js';
-import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
-import { requireProgram } from '../../tools/programs.js';
-import { Terminal } from '../../tools/terminal.js';
+import { listFromPs } from '../../../cli/lock/process-table.ts';
+import { LockedJob, startLoneLeader } from '../../tools/locked-job.ts';
+import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.ts';
+import { requireProgram } from '../../tools/programs.ts';
+import { Terminal } from '../../tools/terminal.ts';
 
 const cluster = new Cluster();
 const cleanups: (() => unknown)[] = [];

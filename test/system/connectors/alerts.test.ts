@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ROOT } from '../../tools/markdown.js';
-import { requireProgram } from '../../tools/programs.js';
+import { ROOT } from '../../tools/markdown.ts';
+import { requireProgram } from '../../tools/programs.ts';
 
 /** The connector moves to the next of its `states` every minute. */
 test.each([

@@ -5,20 +5,20 @@
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect, type Database } from '../../../src/client/connect.js';
-import { type ConnectorStatus, getConnector } from '../../../src/connectors/index.js';
-import type { ConfigInput } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
-import { DelayingProxy } from '../../integration/connectors/faults/delaying-proxy.js';
+import { connect, type Database } from '../../../src/client/connect.ts';
+import { type ConnectorStatus, getConnector } from '../../../src/connectors/index.ts';
+import type { ConfigInput } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { DelayingProxy } from '../../integration/connectors/faults/delaying-proxy.ts';
 import {
   createPostgresTarget,
   createRedisTarget,
   type RecordedTarget,
-} from '../../integration/connectors/faults/recorded-targets.js';
-import { findRegressions, SourceWorkload } from '../../integration/connectors/faults/workload.js';
+} from '../../integration/connectors/faults/recorded-targets.ts';
+import { findRegressions, SourceWorkload } from '../../integration/connectors/faults/workload.ts';
 
 const OUTAGE_MS = 60_000;
 const STEP_TIMEOUT_MS = 180_000;

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { jetstreamManager, type StoredMsg } from '@nats-io/jetstream';
 import { spawn } from 'node:child_process';
-import { eventually } from '../../tools/eventually.js';
-import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
-import { NatsServer } from '../../tools/nats-server.js';
+import { eventually } from '../../tools/eventually.ts';
+import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.ts';
+import { NatsServer } from '../../tools/nats-server.ts';
 import {
   createRecord,
   createTextRecord,
@@ -11,7 +11,7 @@ import {
   SinkFixture,
   type SinkHarness,
   WRONG_SECRET,
-} from '../../integration/connectors/sinks/sink.suite.js';
+} from '../../integration/connectors/sinks/sink.suite.ts';
 
 const nats = new NatsServer();
 beforeAll(() => nats.start());

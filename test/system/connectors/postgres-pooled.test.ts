@@ -1,11 +1,11 @@
 /** The PostgreSQL sink behind PgBouncer, with tables that round, change and stall. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import pg from 'pg';
-import type { SinkSession } from '../../../src/contract/connectors/sink.js';
-import { eventually } from '../../tools/eventually.js';
-import { PgBouncer } from '../../tools/pgbouncer.js';
-import { Postgres } from '../../tools/postgres.js';
-import { createTextRecord, SinkFixture } from '../../integration/connectors/sinks/sink.suite.js';
+import type { SinkSession } from '../../../src/contract/connectors/sink.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { PgBouncer } from '../../tools/pgbouncer.ts';
+import { Postgres } from '../../tools/postgres.ts';
+import { createTextRecord, SinkFixture } from '../../integration/connectors/sinks/sink.suite.ts';
 
 const server = new Postgres({ extra_float_digits: '0', timezone: 'Asia/Tokyo' });
 const pooler = new PgBouncer(server);

@@ -1,7 +1,7 @@
 /** The comparison of the PostgreSQL sink accepts what the writer stores, and reports what a faulty one would. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { Postgres } from '../../tools/postgres.js';
-import { createTextRecord, SinkFixture } from '../../integration/connectors/sinks/sink.suite.js';
+import { Postgres } from '../../tools/postgres.ts';
+import { createTextRecord, SinkFixture } from '../../integration/connectors/sinks/sink.suite.ts';
 
 const server = new Postgres({ extra_float_digits: '0', timezone: 'Asia/Tokyo' });
 beforeAll(async () => {

@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Sink, SinkRecord, SinkSession } from '../../../src/contract/connectors/sink.js';
-import { PostgresSink } from '../../../src/connectors/sinks/postgres.js';
-import { Postgres } from '../../tools/postgres.js';
-import { createRecord, describeSink, WRONG_SECRET } from '../../integration/connectors/sinks/sink.suite.js';
+import type { Sink, SinkRecord, SinkSession } from '../../../src/contract/connectors/sink.ts';
+import { PostgresSink } from '../../../src/connectors/sinks/postgres.ts';
+import { Postgres } from '../../tools/postgres.ts';
+import { createRecord, describeSink, WRONG_SECRET } from '../../integration/connectors/sinks/sink.suite.ts';
 
 const server = new Postgres();
 beforeAll(() => server.start(), 90_000);

@@ -1,15 +1,15 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { type ConnectorDefinition, getConnector, runConnector } from '../../../src/connectors/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { readPage } from '../../tools/markdown.js';
-import { RedisServer } from '../../tools/redis-server.js';
+import { type ConnectorDefinition, getConnector, runConnector } from '../../../src/connectors/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { readPage } from '../../tools/markdown.ts';
+import { RedisServer } from '../../tools/redis-server.ts';
 import {
   createRecord,
   describeSink,
   SinkFixture,
   type SinkHarness,
   WRONG_SECRET,
-} from '../../integration/connectors/sinks/sink.suite.js';
+} from '../../integration/connectors/sinks/sink.suite.ts';
 
 const redis = new RedisServer();
 beforeAll(() => redis.start());

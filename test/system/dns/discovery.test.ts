@@ -2,11 +2,11 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ConfigInput, Leadership, Status } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { DnsServer } from '../../integration/dns/dns-server.js';
+import type { ConfigInput, Leadership, Status } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { DnsServer } from '../../integration/dns/dns-server.ts';
 
 const SERVICE = 'rumeur.default.svc.cluster.local';
 const PATIENT = { withinMs: 40_000, everyMs: 100 };

@@ -4,12 +4,12 @@ import { execFile } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
-import { OPERATIONS } from '../../../src/services/dispatcher.js';
-import type { Peer } from '../../../src/index.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { ApiValidator } from '../../tools/api-validator.js';
-import { call, callForValue, connect } from '../../tools/socket-client.js';
-import { requireProgram } from '../../tools/programs.js';
+import { OPERATIONS } from '../../../src/services/dispatcher.ts';
+import type { Peer } from '../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { ApiValidator } from '../../tools/api-validator.ts';
+import { call, callForValue, connect } from '../../tools/socket-client.ts';
+import { requireProgram } from '../../tools/programs.ts';
 
 const require = createRequire(import.meta.url);
 

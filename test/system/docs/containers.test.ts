@@ -4,10 +4,10 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { parseCodeBlocks, ROOT } from '../../tools/markdown.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Terminal } from '../../tools/terminal.js';
+import { parseCodeBlocks, ROOT } from '../../tools/markdown.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Terminal } from '../../tools/terminal.ts';
 
 const fixture = new PeerFixture(SECURE);
 afterEach(() => fixture.close());

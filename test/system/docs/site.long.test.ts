@@ -3,10 +3,10 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { launchChromium } from '../browser/chromium.js';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { launchChromium } from '../browser/chromium.ts';
 
 // The first start installs VitePress, so it needs the npm registry.
 const TIMEOUT_MS = 180_000;

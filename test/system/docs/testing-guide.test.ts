@@ -1,8 +1,8 @@
 /** Runs the example with two peers against the built package. The test of the runners needs the npm registry. */
 import { expect, test } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
-import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
-import { NODE } from '../../tools/test-peer.js';
+import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.ts';
+import { NODE } from '../../tools/test-peer.ts';
 
 const TIMEOUT_MS = 60_000;
 

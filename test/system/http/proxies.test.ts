@@ -5,18 +5,18 @@ import { createServer, type IncomingMessage, type OutgoingHttpHeaders } from 'no
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { connect as connectClient } from '../../../src/client/connect.js';
-import type { Peer } from '../../../src/index.js';
-import { CLIENTS_PATH } from '../../../src/net/url-paths.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { requireProgram } from '../../tools/programs.js';
-import { connect, callForValue } from '../../tools/socket-client.js';
-import type { Terminal } from '../../tools/terminal.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { readProxyConfigs, startProxy } from './start-proxy.js';
+import { connect as connectClient } from '../../../src/client/connect.ts';
+import type { Peer } from '../../../src/index.ts';
+import { CLIENTS_PATH } from '../../../src/net/url-paths.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { requireProgram } from '../../tools/programs.ts';
+import { connect, callForValue } from '../../tools/socket-client.ts';
+import type { Terminal } from '../../tools/terminal.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { readProxyConfigs, startProxy } from './start-proxy.ts';
 
 const BEHIND_PROXY = { trustedProxies: ['127.0.0.1'] };
 

@@ -1,7 +1,7 @@
-import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
-import type { PeerFixture } from '../../tools/peer-fixture.js';
-import { requireProgram } from '../../tools/programs.js';
-import { Terminal } from '../../tools/terminal.js';
+import { parseCodeBlocks, readPage } from '../../tools/markdown.ts';
+import type { PeerFixture } from '../../tools/peer-fixture.ts';
+import { requireProgram } from '../../tools/programs.ts';
+import { Terminal } from '../../tools/terminal.ts';
 
 /** Each function writes a configuration to a file, and returns the arguments that run it in the foreground. */
 const LAUNCHERS = {

@@ -10,15 +10,15 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
-import type { Status } from '../../../src/contract/schemas/status.js';
-import { matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.js';
-import { eventually } from '../../tools/eventually.js';
-import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
-import { Seaweed } from '../../tools/seaweed.js';
-import { ControlPlane } from './control-plane.js';
-import { Kubelet } from './kubelet.js';
-import { PodNetwork } from './pod-network.js';
-import type { Pod } from './pod-types.js';
+import type { Status } from '../../../src/contract/schemas/status.ts';
+import { matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.ts';
+import { Seaweed } from '../../tools/seaweed.ts';
+import { ControlPlane } from './control-plane.ts';
+import { Kubelet } from './kubelet.ts';
+import { PodNetwork } from './pod-network.ts';
+import type { Pod } from './pod-types.ts';
 
 jest.setTimeout(400_000);
 

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { findProgram, requireProgram } from '../../tools/programs.js';
+import { findProgram, requireProgram } from '../../tools/programs.ts';
 
 export const CONTAINER_PATH = '/usr/local/bin:/usr/bin:/bin';
 const UTILITIES = ['env', 'mkdir', 'chmod', 'chown', 'ln', 'rm'];

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ContainerSpec, ProbeSpec } from './pod-types.js';
+import type { ContainerSpec, ProbeSpec } from './pod-types.ts';
 
 /** One container's process and probes. Where a kubelet would restart it, this class reports a problem. */
 export class Container {

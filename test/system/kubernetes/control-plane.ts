@@ -8,10 +8,10 @@ import { request } from 'node:https';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { requireProgram } from '../../tools/programs.js';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { requireProgram } from '../../tools/programs.ts';
 
 /** Call `start` first and `stop` last. All files, including the logs, are in `directory`. */
 export class ControlPlane {

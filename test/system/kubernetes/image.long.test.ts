@@ -18,11 +18,11 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { findProgram, requireProgram } from '../../tools/programs.js';
-import { CONTAINER_PATH, createBaseRoot, writeEnterScript } from './container-root.js';
-import { PodNetwork } from './pod-network.js';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { findProgram, requireProgram } from '../../tools/programs.ts';
+import { CONTAINER_PATH, createBaseRoot, writeEnterScript } from './container-root.ts';
+import { PodNetwork } from './pod-network.ts';
 
 interface ImageConfig {
   readonly User: string;

@@ -15,12 +15,12 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { ROOT } from '../../tools/markdown.js';
-import { CONTAINER_PATH, createBaseRoot, writeEnterScript } from './container-root.js';
-import { Container } from './container.js';
-import type { ControlPlane } from './control-plane.js';
-import type { PodAddress, PodNetwork } from './pod-network.js';
-import type { ContainerSpec, EndpointSlice, Pod, Volume } from './pod-types.js';
+import { ROOT } from '../../tools/markdown.ts';
+import { CONTAINER_PATH, createBaseRoot, writeEnterScript } from './container-root.ts';
+import { Container } from './container.ts';
+import type { ControlPlane } from './control-plane.ts';
+import type { PodAddress, PodNetwork } from './pod-network.ts';
+import type { ContainerSpec, EndpointSlice, Pod, Volume } from './pod-types.ts';
 
 const PODS = '/api/v1/namespaces/default/pods';
 const POLL_MS = 250;

@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { requireProgram } from '../../tools/programs.js';
+import { requireProgram } from '../../tools/programs.ts';
 
 /** The pool is small, so that a new pod soon gets the former address of another pod. */
 const POD_HOSTS = [10, 11, 12, 13, 14, 15, 16, 17];

@@ -2,13 +2,13 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { getHost, NamespaceNetwork } from '../../tools/namespace-network.js';
-import { Clipboard, matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { readPage, ROOT } from '../../tools/markdown.js';
-import { CLI, type CliResult } from '../../tools/test-peer.js';
-import { requireProgram } from '../../tools/programs.js';
-import { Terminal } from '../../tools/terminal.js';
+import { getHost, NamespaceNetwork } from '../../tools/namespace-network.ts';
+import { Clipboard, matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { readPage, ROOT } from '../../tools/markdown.ts';
+import { CLI, type CliResult } from '../../tools/test-peer.ts';
+import { requireProgram } from '../../tools/programs.ts';
+import { Terminal } from '../../tools/terminal.ts';
 
 /** Each namespace has its own ports. */
 const PORT = 3001;

@@ -1,14 +1,14 @@
 /** Runs the installed package with several versions of each library, against real servers. */
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
-import { ROOT } from '../../tools/markdown.js';
-import { NatsServer } from '../../tools/nats-server.js';
-import { Postgres } from '../../tools/postgres.js';
-import { RedisServer } from '../../tools/redis-server.js';
-import { Seaweed } from '../../tools/seaweed.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
-import { RUN_TIMEOUT_MS, runIn } from '../stacks/installed-project.js';
-import { NEWEST, OLDEST, REFUSED } from './library-versions.js';
+import { ROOT } from '../../tools/markdown.ts';
+import { NatsServer } from '../../tools/nats-server.ts';
+import { Postgres } from '../../tools/postgres.ts';
+import { RedisServer } from '../../tools/redis-server.ts';
+import { Seaweed } from '../../tools/seaweed.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
+import { RUN_TIMEOUT_MS, runIn } from '../stacks/installed-project.ts';
+import { NEWEST, OLDEST, REFUSED } from './library-versions.ts';
 
 jest.setTimeout(RUN_TIMEOUT_MS);
 

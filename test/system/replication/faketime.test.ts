@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { findFaketimeLibrary } from '../../tools/faketime.js';
-import { sampleRows } from '../../tools/long.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { findFaketimeLibrary } from '../../tools/faketime.ts';
+import { sampleRows } from '../../tools/long.ts';
 
 /** Uses Debian's faketime to start processes with a wrong wall clock. */
 describe('a process whose clock is one hour off', () => {

@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { label, failFastList } from '../../../src/model/security/trust-statement-schemas.js';
-import { CertificateAuthority } from '../../tools/certificate-authority.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../tools/wait-until-linked.js';
-import { eventually } from '../../tools/eventually.js';
-import { Intruder, createUnknownIdentity } from '../../tools/intruder.js';
+import { label, failFastList } from '../../../src/model/security/trust-statement-schemas.ts';
+import { CertificateAuthority } from '../../tools/certificate-authority.ts';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Intruder, createUnknownIdentity } from '../../tools/intruder.ts';
 
 const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { build, transform } from 'esbuild';
 import express from 'express';
 import type { Browser } from 'playwright-core';
-import { launchChromium } from '../browser/chromium.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
-import { FIXTURE, type InstalledPeer, RUN_TIMEOUT_MS, runIn, startSecurePeer } from './installed-project.js';
+import { launchChromium } from '../browser/chromium.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
+import { FIXTURE, type InstalledPeer, RUN_TIMEOUT_MS, runIn, startSecurePeer } from './installed-project.ts';
 
 jest.setTimeout(RUN_TIMEOUT_MS);
 

@@ -4,14 +4,14 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { io } from 'socket.io-client';
-import { withTestCluster } from '../../tools/cluster-name.js';
-import { eventually, eventuallyPasses } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Postgres } from '../../tools/postgres.js';
-import { Proxy } from '../../tools/proxy.js';
-import { stopProcess } from '../../tools/stop-process.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
+import { withTestCluster } from '../../tools/cluster-name.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Postgres } from '../../tools/postgres.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { stopProcess } from '../../tools/stop-process.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
 
 const PACKAGES = [
   // Otherwise npm resolves each of the frameworks that Better Auth lists as an optional peer.

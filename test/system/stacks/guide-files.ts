@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
+import { parseCodeBlocks, readPage } from '../../tools/markdown.ts';
 
 /** Writes each code block of a guide to the file that its first line names, as in `// lib/db.mjs`. */
 export async function writeGuideFiles(guide: string, directory: string): Promise<void> {

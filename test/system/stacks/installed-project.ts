@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ROOT } from '../../tools/markdown.js';
+import { ROOT } from '../../tools/markdown.ts';
 
 export const FIXTURE = join(ROOT, 'test/system/stacks/installed');
 export const RUN_TIMEOUT_MS = 120_000;

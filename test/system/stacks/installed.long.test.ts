@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../../tools/markdown.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
-import { FIXTURE, RUN_TIMEOUT_MS, runIn } from './installed-project.js';
+import { ROOT } from '../../tools/markdown.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
+import { FIXTURE, RUN_TIMEOUT_MS, runIn } from './installed-project.ts';
 
 jest.setTimeout(RUN_TIMEOUT_MS);
 

@@ -1,9 +1,9 @@
 /** Keyv's official test suite depends on Vitest and on a native SQLite module, so only this test installs it. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import { ROOT } from '../../tools/markdown.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
-import { RUN_TIMEOUT_MS, runIn } from './installed-project.js';
+import { ROOT } from '../../tools/markdown.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
+import { RUN_TIMEOUT_MS, runIn } from './installed-project.ts';
 
 let project: UserProject;
 

@@ -3,12 +3,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { NEXT_VERSION } from '../../tools/next-version.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { createUserProject, type UserProject } from '../../tools/user-project.js';
-import { writeGuideFiles } from './guide-files.js';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { NEXT_VERSION } from '../../tools/next-version.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { createUserProject, type UserProject } from '../../tools/user-project.ts';
+import { writeGuideFiles } from './guide-files.ts';
 
 const PACKAGES = [`next@${NEXT_VERSION}`, 'react@19.3.1', 'react-dom@19.3.1'];
 export const NEXT_CLI = 'node_modules/next/dist/bin/next';

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { appendFile, cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
-import { INSTALL_TIMEOUT_MS } from '../../tools/user-project.js';
-import { PeerFixture } from '../../tools/peer-fixture.js';
-import { COMPILE_TIMEOUT_MS, NEXT_CLI, NextApp, request } from './next-app.js';
+import { eventually } from '../../tools/eventually.ts';
+import { ROOT } from '../../tools/markdown.ts';
+import { INSTALL_TIMEOUT_MS } from '../../tools/user-project.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { COMPILE_TIMEOUT_MS, NEXT_CLI, NextApp, request } from './next-app.ts';
 
 let app: NextApp;
 beforeAll(async () => {

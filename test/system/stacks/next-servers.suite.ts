@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { randomUUID } from 'node:crypto';
 import { cp, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { connect } from '../../../src/client/connect.js';
-import { eventually } from '../../tools/eventually.js';
-import { INSTALL_TIMEOUT_MS } from '../../tools/user-project.js';
+import { connect } from '../../../src/client/connect.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { INSTALL_TIMEOUT_MS } from '../../tools/user-project.ts';
 import {
   COMPILE_TIMEOUT_MS,
   NEXT_CLI,
@@ -13,7 +13,7 @@ import {
   type NextProcess,
   type NextSettings,
   request,
-} from './next-app.js';
+} from './next-app.ts';
 
 /** Builds the application, and runs it as servers that each have their own peer. */
 export function testServers(settings: NextSettings, buildFlags: string[] = []): void {

@@ -1,3 +1,3 @@
-import { testServers } from './next-servers.suite.js';
+import { testServers } from './next-servers.suite.ts';
 
 testServers({ cacheComponents: false, output: 'standalone' }, ['--webpack']);

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { ROOT } from '../../tools/markdown.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
-import { writeGuideFiles } from './guide-files.js';
+import { ROOT } from '../../tools/markdown.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
+import { writeGuideFiles } from './guide-files.ts';
 
 const PACKAGES = ['@opentelemetry/api@1.9.1', '@opentelemetry/sdk-trace-node@2.12.2'];
 const STATUS_UNSET = 0;

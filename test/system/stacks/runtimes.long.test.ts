@@ -1,10 +1,10 @@
 /** Checks every cell of the table in docs/reference/runtimes.md, with the installed package. */
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
-import { CertificateAuthority } from '../../tools/certificate-authority.js';
-import { parseTableRows, readPage } from '../../tools/markdown.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
-import { FIXTURE, type InstalledPeer, RUN_TIMEOUT_MS, runIn, startSecurePeer } from './installed-project.js';
+import { CertificateAuthority } from '../../tools/certificate-authority.ts';
+import { parseTableRows, readPage } from '../../tools/markdown.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
+import { FIXTURE, type InstalledPeer, RUN_TIMEOUT_MS, runIn, startSecurePeer } from './installed-project.ts';
 
 jest.setTimeout(RUN_TIMEOUT_MS);
 

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
-import { NODE } from '../../tools/test-peer.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
+import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.ts';
+import { NODE } from '../../tools/test-peer.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
 
 const RUN_TIMEOUT_MS = 120_000;
 const JEST = ['node_modules/jest/bin/jest.js', '--testTimeout=30000', '--runInBand'];

@@ -5,10 +5,10 @@ import { once } from 'node:events';
 import { appendFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { eventually } from '../../tools/eventually.js';
-import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
-import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
-import { RUN_TIMEOUT_MS } from './installed-project.js';
+import { eventually } from '../../tools/eventually.ts';
+import { parseCodeBlocks, readPage } from '../../tools/markdown.ts';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
+import { RUN_TIMEOUT_MS } from './installed-project.ts';
 
 const SERVER = `const server = require('./app.cjs').listen(0, '127.0.0.1', () => {
   console.log('http://127.0.0.1:' + server.address().port);

@@ -1,9 +1,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { describe, expect, test } from '@jest/globals';
-import { lockDirectory } from '../../../src/storage/lock/directory-lock.js';
-import { requireProgram } from '../../tools/programs.js';
-import { SmallDisk } from '../../tools/small-disk.js';
-import { folder, hold, inUseBy } from '../../unit/storage/lock-holders.js';
+import { lockDirectory } from '../../../src/storage/lock/directory-lock.ts';
+import { requireProgram } from '../../tools/programs.ts';
+import { SmallDisk } from '../../tools/small-disk.ts';
+import { folder, hold, inUseBy } from '../../unit/storage/lock-holders.ts';
 
 const apart = [requireProgram('unshare'), '--map-root-user', '--net'];
 const canUnshare = spawnSync('unshare', [...apart.slice(1), 'true']).status === 0;

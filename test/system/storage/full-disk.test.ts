@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { SmallDisk } from '../../tools/small-disk.js';
-import { type Ack, call, nextEvent } from '../../tools/socket-client.js';
-import { longTest } from '../../tools/long.js';
-import { requireProgram } from '../../tools/programs.js';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { SmallDisk } from '../../tools/small-disk.ts';
+import { type Ack, call, nextEvent } from '../../tools/socket-client.ts';
+import { longTest } from '../../tools/long.ts';
+import { requireProgram } from '../../tools/programs.ts';
 
 const VALUE = 'x'.repeat(20_000);
 

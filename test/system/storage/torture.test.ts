@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import { corruption } from '../../torture/corruption/suite.js';
-import { faults } from '../../torture/faults/suite.js';
-import { PowerLossSuite, power } from '../../torture/power/suite.js';
-import type { Suite } from '../../torture/run/suite.js';
-import { runCases, getSkipReason, listUnexpected } from '../../torture/jest-helpers.js';
-import { isLong, longTest } from '../../tools/long.js';
+import { corruption } from '../../torture/corruption/suite.ts';
+import { faults } from '../../torture/faults/suite.ts';
+import { PowerLossSuite, power } from '../../torture/power/suite.ts';
+import type { Suite } from '../../torture/run/suite.ts';
+import { runCases, getSkipReason, listUnexpected } from '../../torture/jest-helpers.ts';
+import { isLong, longTest } from '../../tools/long.ts';
 
 /**
  * This file runs short versions of the `npm run torture` suites (docs/internals/simulator.md). `selectTest`

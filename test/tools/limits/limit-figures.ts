@@ -2,7 +2,7 @@
  * Generates the figures of docs/reference/limits.md. A comment before each figure holds its expression, as in
  * `<!--=MAX_LIST-->1,000`. The end of the constant's name selects the unit.
  */
-import type { SourceConstants } from './source-constants.js';
+import type { SourceConstants } from './source-constants.ts';
 
 const FIGURE = /<!--=(.+?)-->(?:\d+(?:,\d{3})*(?: (?:bytes|KiB|MiB|ms|s|min|h|days?)\b)?)?/g;
 

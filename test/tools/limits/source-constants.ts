@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
-import { ROOT } from '../markdown.js';
+import { ROOT } from '../markdown.ts';
 
 interface SourceConstant {
   /** The path below src, without the extension. */

@@ -1,5 +1,5 @@
 import { rmSync, writeFileSync } from 'node:fs';
-import { findFaketimeLibrary } from '../../tools/faketime.js';
+import { findFaketimeLibrary } from '../../tools/faketime.ts';
 
 /**
  * Controls the wall clock of a child process through libfaketime, which reads its setting from a file on

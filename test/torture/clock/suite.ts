@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Random } from '../../../src/model/base/random.js';
-import { LoadedCluster } from '../kill/loaded-cluster.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { LoadedCluster } from '../kill/loaded-cluster.ts';
 import {
   type CaseResult,
   type SuiteContext,
@@ -10,8 +10,8 @@ import {
   type OpenSuite,
   type Suite,
   type Problem,
-} from '../run/suite.js';
-import { FakeClock } from './fake-clock.js';
+} from '../run/suite.ts';
+import { FakeClock } from './fake-clock.ts';
 
 const HOUR_S = 3600;
 /** Duration of the load before, during and after the clock fault, in milliseconds. */

@@ -1,9 +1,9 @@
 /** Derives from the placement and the current step which calls must succeed although the cluster is not healthy. */
-import type { BucketDetails, Leadership } from '../../../src/index.js';
-import { findShard } from '../../../src/model/base/find-shard.js';
-import type { OperatorActionName, PlannedBucket, PlannedStep } from './plan.js';
-import type { PooledClient } from './testbed/client-pool.js';
-import type { OperatedPeer } from './testbed/operated-peer.js';
+import type { BucketDetails, Leadership } from '../../../src/index.ts';
+import { findShard } from '../../../src/model/base/find-shard.ts';
+import type { OperatorActionName, PlannedBucket, PlannedStep } from './plan.ts';
+import type { PooledClient } from './testbed/client-pool.ts';
+import type { OperatedPeer } from './testbed/operated-peer.ts';
 
 /** The calls of these workloads need only the peer of their client, unless they have `acks`. */
 const LOCAL_FEATURES = ['values', 'ttls', 'tags', 'ephemeral', 'counters', 'visible', 'call-order'];

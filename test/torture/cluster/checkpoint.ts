@@ -7,15 +7,15 @@ import type {
   PeerInfo,
   Status,
   SyncCheck,
-} from '../../../src/index.js';
-import type { Choices } from './choices.js';
-import { findDifferences } from './model.js';
-import { describeError } from './recorder.js';
-import type { Deployment } from './testbed/deployment.js';
-import type { OperatedPeer } from './testbed/operated-peer.js';
-import type { TestApplication } from './work/application.js';
-import { allowLossOfEphemeralKeys, MAX_TTL_MS } from './work/keys.js';
-import type { ClusterContents } from './work/workload.js';
+} from '../../../src/index.ts';
+import type { Choices } from './choices.ts';
+import { findDifferences } from './model.ts';
+import { describeError } from './recorder.ts';
+import type { Deployment } from './testbed/deployment.ts';
+import type { OperatedPeer } from './testbed/operated-peer.ts';
+import type { TestApplication } from './work/application.ts';
+import { allowLossOfEphemeralKeys, MAX_TTL_MS } from './work/keys.ts';
+import type { ClusterContents } from './work/workload.ts';
 
 /** Longer than the longest backoff of a peer, a client or a connector. */
 export const MAX_RECOVERY_MS = 40_000;

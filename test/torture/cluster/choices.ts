@@ -1,4 +1,4 @@
-import { Random } from '../../../src/model/base/random.js';
+import { Random } from '../../../src/model/base/random.ts';
 
 /** The random choices of a seed. */
 export class Choices {

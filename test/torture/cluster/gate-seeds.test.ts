@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../../tools/markdown.js';
-import { AGEING_WORKLOADS, createPlan, EVENTS, INTERFACES, LAYOUTS, POLICIES, WORKLOADS } from './plan.js';
+import { ROOT } from '../../tools/markdown.ts';
+import { AGEING_WORKLOADS, createPlan, EVENTS, INTERFACES, LAYOUTS, POLICIES, WORKLOADS } from './plan.ts';
 
 const script = readFileSync(join(ROOT, '.ci/run'), 'utf8');
 const seeds = /cluster --cover ([\d,]+)/.exec(script)?.[1]?.split(',') ?? [];

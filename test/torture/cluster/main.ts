@@ -1,12 +1,12 @@
 /** The cluster test. docs/internals/robustness.md explains it. */
 import { rmSync } from 'node:fs';
 import { Command, Option } from 'commander';
-import { parsePositive } from '../../tools/parse-positive.js';
-import { getSeed } from '../../tools/seeds.js';
-import { createPlan, EVENTS, type PlannedStep } from './plan.js';
-import { formatCoverage, formatFailure, formatSteps, formatViolations, getKind } from './report.js';
-import { type PlanResult, runPlan } from './run-plan.js';
-import { shorten } from './shorten.js';
+import { parsePositive } from '../../tools/parse-positive.ts';
+import { getSeed } from '../../tools/seeds.ts';
+import { createPlan, EVENTS, type PlannedStep } from './plan.ts';
+import { formatCoverage, formatFailure, formatSteps, formatViolations, getKind } from './report.ts';
+import { type PlanResult, runPlan } from './run-plan.ts';
+import { shorten } from './shorten.ts';
 
 const DEFAULT_MINUTES = 3;
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { RumeurError } from '../../../src/index.js';
-import { BucketModel, CounterModel, RegisterModel } from './model.js';
-import { createPlan } from './plan.js';
-import { HistoryRecorder } from './recorder.js';
-import { shorten } from './shorten.js';
+import { RumeurError } from '../../../src/index.ts';
+import { BucketModel, CounterModel, RegisterModel } from './model.ts';
+import { createPlan } from './plan.ts';
+import { HistoryRecorder } from './recorder.ts';
+import { shorten } from './shorten.ts';
 
 describe('the reference model', () => {
   test('reports a lost write', () => {

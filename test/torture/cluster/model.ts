@@ -2,8 +2,8 @@
  * The reference model. A workload writes each key with one call at a time, and all peers share one clock, so
  * the last write must win. Only unknown outcomes leave a choice, which the next checkpoint resolves.
  */
-import type { CallOutcome } from './recorder.js';
-import { UNMODELLED_PREFIX } from './work/workload.js';
+import type { CallOutcome } from './recorder.ts';
+import { UNMODELLED_PREFIX } from './work/workload.ts';
 
 /** The JSON text of a value, or `undefined` for an absent key. */
 export type ValueState = string | undefined;

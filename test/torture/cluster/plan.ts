@@ -2,7 +2,7 @@
  * Derives a set-up, the work and the steps from a seed. Each seed uses only a subset of the features, because
  * a frequent feature can hide the faults of another (Groce et al., "Swarm Testing", 2012).
  */
-import { Choices } from './choices.js';
+import { Choices } from './choices.ts';
 
 export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
 export const LAYOUTS = ['config', 'everywhere', 'placed', 'sharded'] as const;

@@ -1,5 +1,5 @@
 /** Records the history of one seed, its violations, and the pairs of feature and action that it covers. */
-import { RumeurError } from '../../../src/index.js';
+import { RumeurError } from '../../../src/index.ts';
 
 /** The errors that promise that the call changed nothing. */
 const WITHOUT_EFFECT = new Set([

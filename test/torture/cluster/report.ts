@@ -7,8 +7,8 @@ import {
   type PlannedStep,
   POLICIES,
   WORKLOADS,
-} from './plan.js';
-import type { PlanResult } from './run-plan.js';
+} from './plan.ts';
+import type { PlanResult } from './run-plan.ts';
 
 const FEATURES = [
   ...WORKLOADS,

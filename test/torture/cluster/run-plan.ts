@@ -8,23 +8,23 @@ import {
   ViolationFound,
   waitUntilConverged,
   waitUntilStable,
-} from './checkpoint.js';
-import { Choices } from './choices.js';
-import { findLoggedBugs } from './logged-bugs.js';
-import { type OperatorActionName, type ClusterPlan, describeStep, type PlannedStep } from './plan.js';
-import { describeError, type HistoryRecorder } from './recorder.js';
-import * as backupActions from './steps/backup-actions.js';
-import * as bucketActions from './steps/bucket-actions.js';
-import { churnBuckets, churnTokens } from './steps/churn-actions.js';
-import { deploy } from './steps/deploy.js';
-import { BEGIN_FAULT } from './steps/faults.js';
-import { burstCalls, burstMessages, writeAllSizes } from './steps/load-actions.js';
-import { race, restartLeader } from './steps/long-faults.js';
-import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.js';
-import * as peerActions from './steps/peer-actions.js';
-import { prepareTakeover, runTakeover } from './steps/takeovers.js';
-import { Deployment } from './testbed/deployment.js';
-import { TestApplication } from './work/application.js';
+} from './checkpoint.ts';
+import { Choices } from './choices.ts';
+import { findLoggedBugs } from './logged-bugs.ts';
+import { type OperatorActionName, type ClusterPlan, describeStep, type PlannedStep } from './plan.ts';
+import { describeError, type HistoryRecorder } from './recorder.ts';
+import * as backupActions from './steps/backup-actions.ts';
+import * as bucketActions from './steps/bucket-actions.ts';
+import { churnBuckets, churnTokens } from './steps/churn-actions.ts';
+import { deploy } from './steps/deploy.ts';
+import { BEGIN_FAULT } from './steps/faults.ts';
+import { burstCalls, burstMessages, writeAllSizes } from './steps/load-actions.ts';
+import { race, restartLeader } from './steps/long-faults.ts';
+import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.ts';
+import * as peerActions from './steps/peer-actions.ts';
+import { prepareTakeover, runTakeover } from './steps/takeovers.ts';
+import { Deployment } from './testbed/deployment.ts';
+import { TestApplication } from './work/application.ts';
 
 const HEALTHY_WORK_MS = 700;
 /** The longest fault outlasts an election, a lock and the host of an ephemeral key. */

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type SubscriberEvent, TopicModel } from './topic-model.js';
+import { type SubscriberEvent, TopicModel } from './topic-model.ts';
 
 const model = new TopicModel<string>();
 // The call of message 4 has failed.

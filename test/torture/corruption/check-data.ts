@@ -1,5 +1,5 @@
-import type { Problem } from '../run/suite.js';
-import type { ReadResult, TemplateKey, PeerData } from './peer-group-protocol.js';
+import type { Problem } from '../run/suite.ts';
+import type { ReadResult, TemplateKey, PeerData } from './peer-group-protocol.ts';
 
 /** The keys of the template (the data that every case starts with), and their expected values. */
 export interface Expected {

@@ -9,10 +9,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { Random } from '../../../src/model/base/random.js';
-import { segmentFileName } from '../../../src/storage/log/segment-frame-source.js';
-import { findNewestSegment } from '../tools/segments.js';
-import { pickWeighted } from '../../tools/pick-weighted.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { segmentFileName } from '../../../src/storage/log/segment-frame-source.ts';
+import { findNewestSegment } from '../tools/segments.ts';
+import { pickWeighted } from '../../tools/pick-weighted.ts';
 
 const BLOCK = 4096;
 

@@ -1,10 +1,10 @@
 import type { Buffer } from 'node:buffer';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.js';
-import type { LogRecord } from '../../../src/storage/log/record-codec.js';
-import { closeMarkerFileName, segmentFileName } from '../../../src/storage/log/segment-frame-source.js';
-import { readRecords, parseSegmentNumbers } from '../tools/segments.js';
+import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.ts';
+import type { LogRecord } from '../../../src/storage/log/record-codec.ts';
+import { closeMarkerFileName, segmentFileName } from '../../../src/storage/log/segment-frame-source.ts';
+import { readRecords, parseSegmentNumbers } from '../tools/segments.ts';
 
 export type StoreFiles = ReadonlyMap<string, Buffer>;
 

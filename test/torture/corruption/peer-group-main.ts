@@ -1,7 +1,7 @@
 /* Runs one peer, or a cluster of three, in a child process, because a corrupt store may crash the process. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Peer, RumeurError, type Status } from '../../../src/index.js';
-import { useSmallSegments } from '../tools/small-segments.js';
+import { Peer, RumeurError, type Status } from '../../../src/index.ts';
+import { useSmallSegments } from '../tools/small-segments.ts';
 import {
   type ReadResult,
   type BucketKey,
@@ -10,7 +10,7 @@ import {
   TEMPLATE_BUCKETS,
   type PeerGroupCommand,
   type PeerData,
-} from './peer-group-protocol.js';
+} from './peer-group-protocol.ts';
 
 /** Number of `lww` keys in a template. */
 const KEYS = 160;

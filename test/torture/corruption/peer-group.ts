@@ -1,6 +1,6 @@
-import { RpcProcess } from '../tools/rpc-process.js';
-import { compiled } from '../tools/paths.js';
-import type { PeerGroupCommand } from './peer-group-protocol.js';
+import { RpcProcess } from '../tools/rpc-process.ts';
+import { compiled } from '../tools/paths.ts';
+import type { PeerGroupCommand } from './peer-group-protocol.ts';
 
 /** The process counts as hung if it does not reply within this many milliseconds. */
 const TIMEOUT_MS = 30_000;

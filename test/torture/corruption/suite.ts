@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Random } from '../../../src/model/base/random.js';
+import { Random } from '../../../src/model/base/random.ts';
 import {
   type CaseResult,
   type SuiteContext,
@@ -10,14 +10,14 @@ import {
   type OpenSuite,
   type Suite,
   type Problem,
-} from '../run/suite.js';
-import { copyStore } from '../tools/store.js';
-import { checkPeerData } from './check-data.js';
-import { PeerGroup } from './peer-group.js';
-import type { OpenResults, PeerData } from './peer-group-protocol.js';
-import { readStoreFiles, computeExpectedLoss } from './expected-loss.js';
-import { type CorruptionKind, CORRUPTION_KINDS, corruptStore } from './corrupt-store.js';
-import { hideModification, Template } from './template.js';
+} from '../run/suite.ts';
+import { copyStore } from '../tools/store.ts';
+import { checkPeerData } from './check-data.ts';
+import { PeerGroup } from './peer-group.ts';
+import type { OpenResults, PeerData } from './peer-group-protocol.ts';
+import { readStoreFiles, computeExpectedLoss } from './expected-loss.ts';
+import { type CorruptionKind, CORRUPTION_KINDS, corruptStore } from './corrupt-store.ts';
+import { hideModification, Template } from './template.ts';
 
 const CHUNK = 20;
 /** Peers must serve again and converge within this many milliseconds. */

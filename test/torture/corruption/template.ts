@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, linkSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { closeMarkerFileName, segmentFileName } from '../../../src/storage/log/segment-frame-source.js';
-import { findNewestSegment } from '../tools/segments.js';
-import type { Expected } from './check-data.js';
-import type { PeerGroup } from './peer-group.js';
-import type { TemplateKey, OpenResults, PeerData } from './peer-group-protocol.js';
-import { type StoreFiles, readStoreFiles } from './expected-loss.js';
+import { closeMarkerFileName, segmentFileName } from '../../../src/storage/log/segment-frame-source.ts';
+import { findNewestSegment } from '../tools/segments.ts';
+import type { Expected } from './check-data.ts';
+import type { PeerGroup } from './peer-group.ts';
+import type { TemplateKey, OpenResults, PeerData } from './peer-group-protocol.ts';
+import { type StoreFiles, readStoreFiles } from './expected-loss.ts';
 
 /**
  * The stores of an idle cluster, from which every test case starts. Each case gets hard links to the files

@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { io, type Socket } from 'socket.io-client';
-import { eventually } from '../../tools/eventually.js';
-import type { UserEvents } from './app-protocol.js';
-import type { Recorder } from './recorder.js';
+import { eventually } from '../../tools/eventually.ts';
+import type { UserEvents } from './app-protocol.ts';
+import type { Recorder } from './recorder.ts';
 
 /** A broadcast that takes longer counts as missed. */
 const DELIVERY_TIMEOUT_MS = 5000;

@@ -1,9 +1,9 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Agent, request } from 'node:https';
 import { createSecureContext } from 'node:tls';
-import { USER_HEADER } from '../../../bench/scenarios/app/create-app.js';
-import { APP_HEADER } from './app-protocol.js';
-import type { Recorder } from './recorder.js';
+import { USER_HEADER } from '../../../bench/scenarios/app/create-app.ts';
+import { APP_HEADER } from './app-protocol.ts';
+import type { Recorder } from './recorder.ts';
 
 /** The default deadline of a call. */
 const REQUEST_TIMEOUT_MS = 10_000;

@@ -3,11 +3,11 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
-import { THIS_CHECKOUT } from '../../../bench/systems/rumeur-peer.js';
-import { parsePositive } from '../../tools/parse-positive.js';
-import { Recorder } from './recorder.js';
-import { type ProfileName, PROFILES, runDeploy } from './run.js';
-import { scalePace, type SetupName, SETUPS } from './testbed.js';
+import { THIS_CHECKOUT } from '../../../bench/systems/rumeur-peer.ts';
+import { parsePositive } from '../../tools/parse-positive.ts';
+import { Recorder } from './recorder.ts';
+import { type ProfileName, PROFILES, runDeploy } from './run.ts';
+import { scalePace, type SetupName, SETUPS } from './testbed.ts';
 
 const SETUP_NAMES = Object.keys(SETUPS);
 

@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { eventually } from '../../tools/eventually.js';
-import { parseCodeBlocks } from '../../tools/markdown.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { requireProgram } from '../../tools/programs.js';
-import { stopProcess } from '../../tools/stop-process.js';
+import { eventually } from '../../tools/eventually.ts';
+import { parseCodeBlocks } from '../../tools/markdown.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { requireProgram } from '../../tools/programs.ts';
+import { stopProcess } from '../../tools/stop-process.ts';
 
 const GUIDE = 'docs/guides/proxies.md';
 /** The consecutive `server` lines of the upstream. The group is the parameters of the last one. */

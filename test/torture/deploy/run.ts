@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LOCK_TTL_MS } from '../../../src/contract/lock-retry.js';
-import { eventually } from '../../tools/eventually.js';
-import { Audience, type StepImpact } from './audience.js';
-import { measureIdleCpu } from './idle-cpu.js';
-import type { Recorder } from './recorder.js';
-import type { Service } from './service.js';
-import { type Host, type Pace, SEED_COUNT, Testbed, type TestbedOptions } from './testbed.js';
-import { Users } from './users.js';
+import { LOCK_TTL_MS } from '../../../src/contract/lock-retry.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Audience, type StepImpact } from './audience.ts';
+import { measureIdleCpu } from './idle-cpu.ts';
+import type { Recorder } from './recorder.ts';
+import type { Service } from './service.ts';
+import { type Host, type Pace, SEED_COUNT, Testbed, type TestbedOptions } from './testbed.ts';
+import { Users } from './users.ts';
 
 /** The traffic continues for this long between two steps. */
 const STEP_PAUSE_MS = 1000;

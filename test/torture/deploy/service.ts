@@ -1,11 +1,11 @@
 import { closeSync, openSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { join } from 'node:path';
-import { PeerProcess } from '../../../cli/demo/peer-process.js';
-import { waitAtMost } from '../../../src/contract/abort.js';
-import { NODE } from '../tools/paths.js';
-import type { AppEvent } from './app-protocol.js';
-import type { Recorder } from './recorder.js';
+import { PeerProcess } from '../../../cli/demo/peer-process.ts';
+import { waitAtMost } from '../../../src/contract/abort.ts';
+import { NODE } from '../tools/paths.ts';
+import type { AppEvent } from './app-protocol.ts';
+import type { Recorder } from './recorder.ts';
 
 const START_TIMEOUT_MS = 90_000;
 /** The default grace period of Kubernetes. */

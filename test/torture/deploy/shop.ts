@@ -9,12 +9,12 @@ import {
   RATE_LIMIT,
   SESSION_OPTIONS,
   USER_HEADER,
-} from '../../../bench/scenarios/app/create-app.js';
-import { importLibrary } from '../../../bench/systems/rumeur-peer.js';
-import type { Database, RumeurError } from '../../../src/index.js';
-import type * as Sessions from '../../../src/integrations/express-session.js';
-import type * as Limits from '../../../src/integrations/rate-limit.js';
-import { addItem, type Cart, COUPON_LIMIT } from './app-protocol.js';
+} from '../../../bench/scenarios/app/create-app.ts';
+import { importLibrary } from '../../../bench/systems/rumeur-peer.ts';
+import type { Database, RumeurError } from '../../../src/index.ts';
+import type * as Sessions from '../../../src/integrations/express-session.ts';
+import type * as Limits from '../../../src/integrations/rate-limit.ts';
+import { addItem, type Cart, COUPON_LIMIT } from './app-protocol.ts';
 
 const readUser = (request: Request): string => request.get(USER_HEADER) ?? '';
 

@@ -4,15 +4,15 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { APP_BUCKETS } from '../../../bench/scenarios/app/open-stores.js';
-import type { ConfigInput } from '../../../src/index.js';
-import { CertificateAuthority } from '../../tools/certificate-authority.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { compiled, NODE } from '../tools/paths.js';
-import type { AppSettings, DatabaseSettings } from './app-protocol.js';
-import { Nginx } from './nginx.js';
-import type { Recorder } from './recorder.js';
-import { Service } from './service.js';
+import { APP_BUCKETS } from '../../../bench/scenarios/app/open-stores.ts';
+import type { ConfigInput } from '../../../src/index.ts';
+import { CertificateAuthority } from '../../tools/certificate-authority.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { compiled, NODE } from '../tools/paths.ts';
+import type { AppSettings, DatabaseSettings } from './app-protocol.ts';
+import { Nginx } from './nginx.ts';
+import type { Recorder } from './recorder.ts';
+import { Service } from './service.ts';
 
 /**
  * The times are the mean interval between two requests of a user, and the duration of the shared job. The

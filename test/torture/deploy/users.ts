@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createRandom } from '../../tools/seeds.js';
-import { addItem, type Cart, COUPON_LIMIT } from './app-protocol.js';
-import type { Audience } from './audience.js';
-import { Browser } from './browser.js';
-import type { ProblemKind, Recorder } from './recorder.js';
-import type { Pace } from './testbed.js';
+import { createRandom } from '../../tools/seeds.ts';
+import { addItem, type Cart, COUPON_LIMIT } from './app-protocol.ts';
+import type { Audience } from './audience.ts';
+import { Browser } from './browser.ts';
+import type { ProblemKind, Recorder } from './recorder.ts';
+import type { Pace } from './testbed.ts';
 
 const PUBLISHERS = 4;
 /** The shoppers take these habits in turn. */

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Problem } from '../run/suite.js';
-import { listDataPaths } from '../tools/segments.js';
-import { Strace } from '../tools/strace.js';
-import type { BurstResult } from '../victim/protocol.js';
-import { Victim } from '../victim/victim.js';
-import { type SyscallFault, formatInjection } from './plan.js';
-import { missingAfterRestart } from './restart.js';
-import { checkTrace } from './trace.js';
+import type { Problem } from '../run/suite.ts';
+import { listDataPaths } from '../tools/segments.ts';
+import { Strace } from '../tools/strace.ts';
+import type { BurstResult } from '../victim/protocol.ts';
+import { Victim } from '../victim/victim.ts';
+import { type SyscallFault, formatInjection } from './plan.ts';
+import { missingAfterRestart } from './restart.ts';
+import { checkTrace } from './trace.ts';
 
 /** The paths of one case. */
 export interface CasePaths {

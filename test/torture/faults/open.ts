@@ -1,11 +1,11 @@
-import type { Problem } from '../run/suite.js';
-import { listDataPaths } from '../tools/segments.js';
-import { buildStraceCommand } from '../tools/strace.js';
-import { Victim } from '../victim/victim.js';
-import type { CasePaths } from './commit.js';
-import { type SyscallFault, formatInjection } from './plan.js';
-import { missingAfterRestart } from './restart.js';
-import { checkTrace } from './trace.js';
+import type { Problem } from '../run/suite.ts';
+import { listDataPaths } from '../tools/segments.ts';
+import { buildStraceCommand } from '../tools/strace.ts';
+import { Victim } from '../victim/victim.ts';
+import type { CasePaths } from './commit.ts';
+import { type SyscallFault, formatInjection } from './plan.ts';
+import { missingAfterRestart } from './restart.ts';
+import { checkTrace } from './trace.ts';
 
 /** Number of writes to make if the store opens despite the fault. */
 const BURST = 4;

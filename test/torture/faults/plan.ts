@@ -1,4 +1,4 @@
-import { readSyscalls } from '../tools/strace.js';
+import { readSyscalls } from '../tools/strace.ts';
 
 /** A fault injected into one system call. */
 export interface SyscallFault {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Peer } from '../../../src/index.js';
-import { buildKey, parseWriteNumber } from '../victim/protocol.js';
+import { Peer } from '../../../src/index.ts';
+import { buildKey, parseWriteNumber } from '../victim/protocol.ts';
 
 /** Time allowed for salvage after a start, in milliseconds. */
 const WITHIN_MS = 10_000;

@@ -1,10 +1,10 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CaseResult, SuiteContext, OpenSuite, Suite, Problem } from '../run/suite.js';
-import { copyStore } from '../tools/store.js';
-import { Victim } from '../victim/victim.js';
-import { type CasePaths, runCommitFault } from './commit.js';
-import { runOpenFault } from './open.js';
+import type { CaseResult, SuiteContext, OpenSuite, Suite, Problem } from '../run/suite.ts';
+import { copyStore } from '../tools/store.ts';
+import { Victim } from '../victim/victim.ts';
+import { type CasePaths, runCommitFault } from './commit.ts';
+import { runOpenFault } from './open.ts';
 import {
   countCalls,
   type SyscallFault,
@@ -12,7 +12,7 @@ import {
   listFaults,
   formatFault,
   type FaultStage,
-} from './plan.js';
+} from './plan.ts';
 
 /** Number of writes in the existing store. */
 const USED = 12;

@@ -1,5 +1,5 @@
-import type { Problem } from '../run/suite.js';
-import { readSyscalls } from '../tools/strace.js';
+import type { Problem } from '../run/suite.ts';
+import { readSyscalls } from '../tools/strace.ts';
 
 /** The analysis of one case's trace. */
 export interface TraceReport {

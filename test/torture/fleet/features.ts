@@ -1,7 +1,7 @@
 import { deepStrictEqual } from 'node:assert';
-import type { Subscription } from '../../../src/index.js';
-import type { FleetPeer } from '../../tools/peer-fleet.js';
-import { waitForPeers } from './wait-for-peers.js';
+import type { Subscription } from '../../../src/index.ts';
+import type { FleetPeer } from '../../tools/peer-fleet.ts';
+import { waitForPeers } from './wait-for-peers.ts';
 
 const LEADER_BUCKET = 'ledger';
 const SHARDED_BUCKET = 'events';

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ROOT } from '../../tools/markdown.js';
+import { ROOT } from '../../tools/markdown.ts';
 
 const TIMEOUT_MS = 600_000;
 

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { parsePositive } from '../../tools/parse-positive.js';
-import { type FleetTortureOptions, tortureFleet } from './run.js';
-import { formatSecondsSince } from './wait-for-peers.js';
+import { parsePositive } from '../../tools/parse-positive.ts';
+import { type FleetTortureOptions, tortureFleet } from './run.ts';
+import { formatSecondsSince } from './wait-for-peers.ts';
 
 /** A third of the peers must include the three seeds. */
 const MIN_PEERS = 9;

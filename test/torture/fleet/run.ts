@@ -1,10 +1,10 @@
-import { Random } from '../../../src/model/base/random.js';
-import { type FleetPeer, PeerFleet } from '../../tools/peer-fleet.js';
-import { PEER_HOST } from '../cluster/testbed/routes.js';
-import { checkFeatures, createBuckets } from './features.js';
-import { SplitNetwork } from './split-network.js';
-import { formatSecondsSince, waitForPeers } from './wait-for-peers.js';
-import { FleetWorkload } from './workload.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { type FleetPeer, PeerFleet } from '../../tools/peer-fleet.ts';
+import { PEER_HOST } from '../cluster/testbed/routes.ts';
+import { checkFeatures, createBuckets } from './features.ts';
+import { SplitNetwork } from './split-network.ts';
+import { formatSecondsSince, waitForPeers } from './wait-for-peers.ts';
+import { FleetWorkload } from './workload.ts';
 
 /** The fewest writes between two steps of the test. */
 const MIN_WRITES = 8;

@@ -1,8 +1,8 @@
-import type { FleetPeer } from '../../tools/peer-fleet.js';
-import { Proxy } from '../../tools/proxy.js';
-import { PEER_HOST, PROXY_HOST, ROUTES_VARIABLE } from '../cluster/testbed/routes.js';
+import type { FleetPeer } from '../../tools/peer-fleet.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { PEER_HOST, PROXY_HOST, ROUTES_VARIABLE } from '../cluster/testbed/routes.ts';
 
-const ROUTES_MODULE = new URL('../cluster/testbed/routes.js', import.meta.url).href;
+const ROUTES_MODULE = new URL('../cluster/testbed/routes.ts', import.meta.url).href;
 
 /**
  * Divides the peers into two sides, each with a seed. A peer dials its own side directly, and the other side

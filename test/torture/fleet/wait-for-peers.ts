@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { FleetPeer } from '../../tools/peer-fleet.js';
+import type { FleetPeer } from '../../tools/peer-fleet.ts';
 
 /** Among 100 members, the slowest wait takes a few announcement intervals of 50 s. */
 const TIMEOUT_MS = 300_000;

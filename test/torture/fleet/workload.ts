@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { toRumeurError } from '../../../src/model/base/errors.js';
-import type { Random } from '../../../src/model/base/random.js';
-import { eventually } from '../../tools/eventually.js';
-import type { FleetPeer, PeerFleet } from '../../tools/peer-fleet.js';
+import { toRumeurError } from '../../../src/model/base/errors.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import { eventually } from '../../tools/eventually.ts';
+import type { FleetPeer, PeerFleet } from '../../tools/peer-fleet.ts';
 
 const WRITE_INTERVAL_MS = 500;
 /** Every fourth write is a delete. */

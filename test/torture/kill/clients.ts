@@ -1,8 +1,8 @@
 import type { Socket } from 'socket.io-client';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Random } from '../../../src/model/base/random.js';
-import { type Ack, connect } from '../../tools/socket-client.js';
-import type { KillTestbed, PeerSlot } from './testbed.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { type Ack, connect } from '../../tools/socket-client.ts';
+import type { KillTestbed, PeerSlot } from './testbed.ts';
 
 const CALL_MS = 4000;
 const CONNECT_MS = 1500;

@@ -1,5 +1,5 @@
-import { eventually } from '../../tools/eventually.js';
-import type { KillTestbed, PeerSlot } from './testbed.js';
+import { eventually } from '../../tools/eventually.ts';
+import type { KillTestbed, PeerSlot } from './testbed.ts';
 
 const TIMEOUT_MS = 20_000;
 

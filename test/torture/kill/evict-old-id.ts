@@ -1,5 +1,5 @@
-import { eventually } from '../../tools/eventually.js';
-import type { TestPeer } from '../../tools/test-peer.js';
+import { eventually } from '../../tools/eventually.ts';
+import type { TestPeer } from '../../tools/test-peer.ts';
 
 /** Has `witness` evict the id that a peer had before it was wiped, so that no peer waits for that id. */
 export async function evictOldId(witness: TestPeer, wiped: TestPeer, oldId: string): Promise<void> {

@@ -1,11 +1,11 @@
-import { Random } from '../../../src/model/base/random.js';
-import { type Attempt, WritingClient, UnansweredAttempts } from './clients.js';
-import { BUCKET_NAMES, KillTestbed, type PeerSlot } from './testbed.js';
-import { findErrors } from './logs.js';
-import { dumpPeer, serializeDump } from './peer-dump.js';
-import { eventually } from '../../tools/eventually.js';
-import { compiled, scratch } from '../tools/paths.js';
-import { createCheckers } from './checkers/create-checkers.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { type Attempt, WritingClient, UnansweredAttempts } from './clients.ts';
+import { BUCKET_NAMES, KillTestbed, type PeerSlot } from './testbed.ts';
+import { findErrors } from './logs.ts';
+import { dumpPeer, serializeDump } from './peer-dump.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { compiled, scratch } from '../tools/paths.ts';
+import { createCheckers } from './checkers/create-checkers.ts';
 
 /** The bucket used for imports. No client writes to it. */
 export const IMPORTED = 'imported';

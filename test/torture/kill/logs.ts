@@ -1,4 +1,4 @@
-import type { KillTestbed } from './testbed.js';
+import type { KillTestbed } from './testbed.ts';
 
 const ERROR_LEVEL = 50;
 

@@ -1,5 +1,5 @@
-import { type Ack, call, callForValue } from '../../tools/socket-client.js';
-import { BUCKET_NAMES, type TestbedBucket, type PeerSlot } from './testbed.js';
+import { type Ack, call, callForValue } from '../../tools/socket-client.ts';
+import { BUCKET_NAMES, type TestbedBucket, type PeerSlot } from './testbed.ts';
 
 export interface DumpRow {
   readonly key: string;

@@ -1,14 +1,14 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Random } from '../../../src/model/base/random.js';
-import { drainPeer } from './drain-peer.js';
-import type { PeerSlot } from './testbed.js';
-import { findNewestSegment } from '../tools/segments.js';
-import { EXIT_SIGNAL } from './signal.js';
-import { IMPORTED, type LoadedCluster } from './loaded-cluster.js';
-import { pickWeighted } from '../../tools/pick-weighted.js';
-import { evictOldId } from './evict-old-id.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { drainPeer } from './drain-peer.ts';
+import type { PeerSlot } from './testbed.ts';
+import { findNewestSegment } from '../tools/segments.ts';
+import { EXIT_SIGNAL } from './signal.ts';
+import { IMPORTED, type LoadedCluster } from './loaded-cluster.ts';
+import { pickWeighted } from '../../tools/pick-weighted.ts';
+import { evictOldId } from './evict-old-id.ts';
 
 const IMPORTED_KEYS = 3000;
 

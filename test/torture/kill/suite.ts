@@ -1,5 +1,5 @@
-import { Random } from '../../../src/model/base/random.js';
-import type { PeerSlot } from './testbed.js';
+import { Random } from '../../../src/model/base/random.ts';
+import type { PeerSlot } from './testbed.ts';
 import {
   type CaseResult,
   type SuiteContext,
@@ -8,11 +8,11 @@ import {
   type OpenSuite,
   type Suite,
   type Problem,
-} from '../run/suite.js';
-import { isCompacting } from '../tools/segments.js';
-import { findCorruption, readStore } from '../tools/store.js';
-import { drawKillScenario } from './scenarios.js';
-import { LoadedCluster } from './loaded-cluster.js';
+} from '../run/suite.ts';
+import { isCompacting } from '../tools/segments.ts';
+import { findCorruption, readStore } from '../tools/store.ts';
+import { drawKillScenario } from './scenarios.ts';
+import { LoadedCluster } from './loaded-cluster.ts';
 
 /** Number of kills per cluster. The whole cluster is checked after the last one. */
 const CHUNK = 20;

@@ -1,8 +1,8 @@
 import type { Socket } from 'socket.io-client';
-import type { ConfigInput, Status } from '../../../src/index.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { connect } from '../../tools/socket-client.js';
-import { findFreePorts } from '../../tools/ports.js';
+import type { ConfigInput, Status } from '../../../src/index.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { connect } from '../../tools/socket-client.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 /** One bucket per policy. */
 const BUCKETS = {

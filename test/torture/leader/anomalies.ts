@@ -1,4 +1,4 @@
-import type { RegisterCall } from './history.js';
+import type { RegisterCall } from './history.ts';
 
 /** Injects an anomaly into a key's history. Returns `undefined` if the history has no suitable call. */
 type InjectAnomaly = (calls: readonly RegisterCall[]) => RegisterCall[] | undefined;

@@ -1,11 +1,11 @@
 import { setTimeout } from 'node:timers/promises';
 import { io, type Socket } from 'socket.io-client';
-import type { Random } from '../../../src/model/base/random.js';
-import { eventually } from '../../tools/eventually.js';
-import type { TestPeer } from '../../tools/test-peer.js';
-import type { Ack } from '../../tools/socket-client.js';
-import type { RegisterResult, RegisterCall, RegisterOp } from './history.js';
-import { EventCounts } from './event-counts.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { eventually } from '../../tools/eventually.ts';
+import type { TestPeer } from '../../tools/test-peer.ts';
+import type { Ack } from '../../tools/socket-client.ts';
+import type { RegisterResult, RegisterCall, RegisterOp } from './history.ts';
+import { EventCounts } from './event-counts.ts';
 
 const KEYS_AT_A_TIME = 2;
 /**

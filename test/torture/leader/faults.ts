@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
-import type { Random } from '../../../src/model/base/random.js';
-import { EventCounts } from './event-counts.js';
-import type { VoterProcess, VoterCluster } from './voters.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { EventCounts } from './event-counts.ts';
+import type { VoterProcess, VoterCluster } from './voters.ts';
 
 const AT_LEADER = 2 / 3;
 /** Probability that another fault starts before the previous one is healed. */

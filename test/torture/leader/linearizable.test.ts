@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { Random } from '../../../src/model/base/random.js';
-import { type RegisterResult, apply, type RegisterCall, type RegisterOp, type Value } from './history.js';
-import { isLinearizable } from './linearizable.js';
-import { ANOMALIES } from './anomalies.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { type RegisterResult, apply, type RegisterCall, type RegisterOp, type Value } from './history.ts';
+import { isLinearizable } from './linearizable.ts';
+import { ANOMALIES } from './anomalies.ts';
 
 const READ: RegisterOp = { do: 'read' };
 const DELETE: RegisterOp = { do: 'delete' };

@@ -1,4 +1,4 @@
-import { apply, type RegisterCall, type Value } from './history.js';
+import { apply, type RegisterCall, type Value } from './history.ts';
 
 /**
  * Returns whether the calls on one key are linearizable. The calls are linearizable if some sequential order

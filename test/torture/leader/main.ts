@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { parsePositive } from '../../tools/parse-positive.js';
-import { printRun } from './report.js';
-import { torture } from './run.js';
+import { parsePositive } from '../../tools/parse-positive.ts';
+import { printRun } from './report.ts';
+import { torture } from './run.ts';
 
 const { minutes, seed } = new Command('npm run torture -- leader')
   .description(

@@ -1,7 +1,7 @@
 /** Reporting for the torture tests that run on a `VoterCluster`. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VoterCluster } from './voters.js';
+import type { VoterCluster } from './voters.ts';
 
 /** One line of the result. */
 export interface ReportLine {

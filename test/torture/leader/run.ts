@@ -1,10 +1,10 @@
-import { Random } from '../../../src/model/base/random.js';
-import { LeaderClients, type KeyHistory, OUTCOMES } from './clients.js';
-import { VoterFaultInjector } from './faults.js';
-import { isLinearizable } from './linearizable.js';
-import { ANOMALIES } from './anomalies.js';
-import { checkLogs, keepEvidence, type ReportLine } from './report.js';
-import { VOTER_COUNT, VoterCluster } from './voters.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { LeaderClients, type KeyHistory, OUTCOMES } from './clients.ts';
+import { VoterFaultInjector } from './faults.ts';
+import { isLinearizable } from './linearizable.ts';
+import { ANOMALIES } from './anomalies.ts';
+import { checkLogs, keepEvidence, type ReportLine } from './report.ts';
+import { VOTER_COUNT, VoterCluster } from './voters.ts';
 
 /** The maximum number of keys into which each kind of anomaly is injected. */
 const MAX_ANOMALIES = 50;

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import type { ConfigInput } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
-import { FakeClock } from '../clock/fake-clock.js';
+import type { ConfigInput } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { findFreePorts } from '../../tools/ports.ts';
+import { Proxy } from '../../tools/proxy.ts';
+import { FakeClock } from '../clock/fake-clock.ts';
 
 export const VOTER_COUNT = 5;
 const MAX_BACKOFF_MS = 500;

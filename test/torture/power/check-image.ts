@@ -1,9 +1,9 @@
-import { newId } from '../../../src/runtime/new-id.js';
-import { openMemory } from '../../../src/storage/open-store.js';
-import type { Problem } from '../run/suite.js';
-import { readContent } from '../tools/store.js';
-import { KEYS, buildKey, parseStoredWriteNumber } from '../victim/protocol.js';
-import { type Image, ImageFileSystem, type Recording } from './image.js';
+import { newId } from '../../../src/runtime/new-id.ts';
+import { openMemory } from '../../../src/storage/open-store.ts';
+import type { Problem } from '../run/suite.ts';
+import { readContent } from '../tools/store.ts';
+import { KEYS, buildKey, parseStoredWriteNumber } from '../victim/protocol.ts';
+import { type Image, ImageFileSystem, type Recording } from './image.ts';
 
 /** Every seventh write is a delete. */
 export const isDelete = (n: number): boolean => n % 7 === 3;

@@ -1,11 +1,11 @@
 import { Buffer } from 'node:buffer';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Random } from '../../../src/model/base/random.js';
-import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.js';
-import type { FileIdentity } from '../../../src/storage/log/file-system.js';
-import { Disk, type DiskFile } from '../../simulation/log/disk.js';
-import type { DiskEvent, MarkedFile } from './recorder.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.ts';
+import type { FileIdentity } from '../../../src/storage/log/file-system.ts';
+import { Disk, type DiskFile } from '../../simulation/log/disk.ts';
+import type { DiskEvent, MarkedFile } from './recorder.ts';
 
 /** Block sizes that a disk writes atomically. */
 const BLOCKS = [512, 4096];

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { Random } from '../../../src/model/base/random.js';
-import { type ConfigInput, Peer } from '../../../src/index.js';
-import { buildKey, buildValue } from '../victim/protocol.js';
-import { filesAfter, type Files, type Recording, writeImage } from './image.js';
-import { getDurableWrites, isDelete } from './check-image.js';
-import { type DiskEvent, DiskRecorder } from './recorder.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { type ConfigInput, Peer } from '../../../src/index.ts';
+import { buildKey, buildValue } from '../victim/protocol.ts';
+import { filesAfter, type Files, type Recording, writeImage } from './image.ts';
+import { getDurableWrites, isDelete } from './check-image.ts';
+import { type DiskEvent, DiskRecorder } from './recorder.ts';
 
 export interface RecordOptions {
   readonly folder: string;

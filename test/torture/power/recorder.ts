@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.js';
-import type { IoCallback, FileSystem } from '../../../src/storage/log/file-system.js';
+import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.ts';
+import type { IoCallback, FileSystem } from '../../../src/storage/log/file-system.ts';
 
 /** One recorded event: a disk operation, a client request, or the acknowledgement of a request. */
 export type DiskEvent =

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Random } from '../../../src/model/base/random.js';
+import { Random } from '../../../src/model/base/random.ts';
 import {
   type CaseResult,
   type SuiteContext,
@@ -8,11 +8,11 @@ import {
   SEEDS_PER_RUN,
   type OpenSuite,
   type Suite,
-} from '../run/suite.js';
-import { useSmallSegments } from '../tools/small-segments.js';
-import { drawImage, type Recording, writeImage } from './image.js';
-import { checkImage } from './check-image.js';
-import { record } from './record.js';
+} from '../run/suite.ts';
+import { useSmallSegments } from '../tools/small-segments.ts';
+import { drawImage, type Recording, writeImage } from './image.ts';
+import { checkImage } from './check-image.ts';
+import { record } from './record.ts';
 
 /** The number of disk images generated from one set of recordings. */
 const CHUNK = 500;

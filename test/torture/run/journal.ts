@@ -1,6 +1,6 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { CaseResult } from './suite.js';
+import type { CaseResult } from './suite.ts';
 
 /** The result of one case, with the code version and the seed. */
 export interface JournalRow extends CaseResult {

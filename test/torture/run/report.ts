@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import type { RunKey } from './journal.js';
-import { getExpectedReason, isExpected } from './known-problems.js';
-import type { CaseResult } from './suite.js';
-import type { SuiteResult } from './runner.js';
+import type { RunKey } from './journal.ts';
+import { getExpectedReason, isExpected } from './known-problems.ts';
+import type { CaseResult } from './suite.ts';
+import type { SuiteResult } from './runner.ts';
 
 /** The results replace the text between these markers. */
 const FROM = '<!-- torture:results -->';

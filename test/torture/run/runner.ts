@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { hashCodeVersion } from '../../simulation/long/code-version.js';
-import type { TortureOptions } from '../options.js';
-import { missingTool } from '../tools/install-tool.js';
-import { scratch } from '../tools/paths.js';
-import { Journal, type RunKey } from './journal.js';
-import type { CaseResult, SuiteContext, OpenSuite, Suite } from './suite.js';
-import { SuiteProgress } from './progress.js';
+import { hashCodeVersion } from '../../simulation/long/code-version.ts';
+import type { TortureOptions } from '../options.ts';
+import { missingTool } from '../tools/install-tool.ts';
+import { scratch } from '../tools/paths.ts';
+import { Journal, type RunKey } from './journal.ts';
+import type { CaseResult, SuiteContext, OpenSuite, Suite } from './suite.ts';
+import { SuiteProgress } from './progress.ts';
 
 /** The results of one suite, including results from earlier runs with the same code version and seed. */
 export interface SuiteResult {

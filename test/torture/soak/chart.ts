@@ -1,4 +1,4 @@
-import { listSampledPeers, MEASURES, type SoakMeasure, type SoakSample } from './samples.js';
+import { listSampledPeers, MEASURES, type SoakMeasure, type SoakSample } from './samples.ts';
 
 const COLUMNS = 2;
 const PANEL = { width: 366, height: 160 };

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
-import { parsePositive } from '../../tools/parse-positive.js';
-import { formatSoakChart } from './chart.js';
-import { formatVerdicts, judgeSamples, type SoakSample } from './samples.js';
-import { SoakCluster, type SoakPeer } from './soak-cluster.js';
-import { SoakWorkload } from './soak-workload.js';
+import { parsePositive } from '../../tools/parse-positive.ts';
+import { formatSoakChart } from './chart.ts';
+import { formatVerdicts, judgeSamples, type SoakSample } from './samples.ts';
+import { SoakCluster, type SoakPeer } from './soak-cluster.ts';
+import { SoakWorkload } from './soak-workload.ts';
 
 const MINUTE_MS = 60_000;
 const INTERVALS_MS = { deploy: 30_000, replacement: 180_000, login: 5_000, bucket: 15_000 };

@@ -8,10 +8,10 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapCodeStatistics, writeHeapSnapshot } from 'node:v8';
-import { type ConfigInput, Peer } from '../../../src/index.js';
-import { AUDIT_LIMITS } from '../../../src/services/auth/audit-file.js';
-import { DEFAULT_LOG_LIMITS } from '../../../src/storage/log/log.js';
-import type { ResourceUsage } from './samples.js';
+import { type ConfigInput, Peer } from '../../../src/index.ts';
+import { AUDIT_LIMITS } from '../../../src/services/auth/audit-file.ts';
+import { DEFAULT_LOG_LIMITS } from '../../../src/storage/log/log.ts';
+import type { ResourceUsage } from './samples.ts';
 
 const MIB = 2 ** 20;
 /** At this rate, the removal history and the history of `explain` fill within ten minutes. */

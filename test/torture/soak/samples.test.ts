@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { judgeSamples } from './samples.js';
+import { judgeSamples } from './samples.ts';
 
 const MINUTES = 45;
 

@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseReadyLine, PeerProcess, type ReadyPeer } from '../../../cli/demo/peer-process.js';
-import type { ConfigInput } from '../../../src/index.js';
-import { compiled } from '../tools/paths.js';
-import type { ResourceUsage } from './samples.js';
+import { parseReadyLine, PeerProcess, type ReadyPeer } from '../../../cli/demo/peer-process.ts';
+import type { ConfigInput } from '../../../src/index.ts';
+import { compiled } from '../tools/paths.ts';
+import type { ResourceUsage } from './samples.ts';
 
 const RETENTION_MS = 30_000;
 const SAMPLE_TIMEOUT_MS = 120_000;

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../src/client/connect.js';
-import { type Database, type ErrorCode, RumeurError } from '../../../src/index.js';
-import type { SoakCluster, SoakPeer } from './soak-cluster.js';
+import { connect } from '../../../src/client/connect.ts';
+import { type Database, type ErrorCode, RumeurError } from '../../../src/index.ts';
+import type { SoakCluster, SoakPeer } from './soak-cluster.ts';
 
 const TEMPORARY_PEERS = 2;
 /** One of this many temporary peers ends with `kill -9`. */

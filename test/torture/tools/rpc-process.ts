@@ -1,5 +1,5 @@
 import type { ChildProcess } from 'node:child_process';
-import { PeerProcess } from '../../../cli/demo/peer-process.js';
+import { PeerProcess } from '../../../cli/demo/peer-process.ts';
 
 /** Reports that a child process exited or hung. The `how` field is the signal, the exit code or `hang`. */
 class ChildExitError extends Error {

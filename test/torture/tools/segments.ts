@@ -1,13 +1,13 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.js';
-import type { FileSystem } from '../../../src/storage/log/file-system.js';
-import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.js';
+import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.ts';
+import type { FileSystem } from '../../../src/storage/log/file-system.ts';
+import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.ts';
 import {
   closeMarkerFileName,
   segmentFileName,
   parseSegmentNumber,
-} from '../../../src/storage/log/segment-frame-source.js';
+} from '../../../src/storage/log/segment-frame-source.ts';
 
 /** The segment numbers that a short test may reach. strace needs the paths before the files exist. */
 const POSSIBLE_SEGMENTS = Array.from({ length: 40 }, (_, n) => n + 1);

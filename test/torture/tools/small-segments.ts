@@ -1,4 +1,4 @@
-import { DEFAULT_LOG_LIMITS } from '../../../src/storage/log/log.js';
+import { DEFAULT_LOG_LIMITS } from '../../../src/storage/log/log.ts';
 
 /**
  * Makes the logs in this process start new segments and compact old ones after a few writes instead of after

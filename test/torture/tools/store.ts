@@ -1,9 +1,9 @@
 import { cpSync } from 'node:fs';
-import { has, type Intervals } from '../../../src/model/base/intervals.js';
-import { newId } from '../../../src/runtime/new-id.js';
-import { verifyStore } from '../../../src/storage/offline-maintenance.js';
-import { openStore } from '../../../src/storage/open-store.js';
-import type { ReadableStore } from '../../../src/storage/store-types.js';
+import { has, type Intervals } from '../../../src/model/base/intervals.ts';
+import { newId } from '../../../src/runtime/new-id.ts';
+import { verifyStore } from '../../../src/storage/offline-maintenance.ts';
+import { openStore } from '../../../src/storage/open-store.ts';
+import type { ReadableStore } from '../../../src/storage/store-types.ts';
 
 /** Copies a data directory, except for the lock's sockets, which cannot be copied. */
 export const copyStore = (from: string, to: string): void =>

@@ -1,9 +1,9 @@
 import { setTimeout } from 'node:timers/promises';
-import { connect, type Database, RumeurError } from '../../../src/client/connect.js';
-import type { Random } from '../../../src/model/base/random.js';
-import { eventually } from '../../tools/eventually.js';
-import { EventCounts } from '../leader/event-counts.js';
-import type { ReportLine } from '../leader/report.js';
+import { connect, type Database, RumeurError } from '../../../src/client/connect.ts';
+import type { Random } from '../../../src/model/base/random.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { EventCounts } from '../leader/event-counts.ts';
+import type { ReportLine } from '../leader/report.ts';
 import {
   ACCOUNTS,
   type BankKey,
@@ -12,7 +12,7 @@ import {
   checkLedger,
   listReceipts,
   OPENING_BALANCE,
-} from './ledger.js';
+} from './ledger.ts';
 
 const MAX_PAUSE_MS = 600;
 const TIMEOUT_MS = 1500;

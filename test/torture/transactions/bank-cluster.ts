@@ -1,7 +1,7 @@
-import type { Status } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
-import { VOTER_COUNT, VoterCluster } from '../leader/voters.js';
-import { BUCKETS } from './ledger.js';
+import type { Status } from '../../../src/index.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { VOTER_COUNT, VoterCluster } from '../leader/voters.ts';
+import { BUCKETS } from './ledger.ts';
 
 export const ELECTION_TIMEOUT_MS = 500;
 const REGION_VOTERS = 3;

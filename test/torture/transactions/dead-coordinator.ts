@@ -1,13 +1,13 @@
 /** Measures how long the keys of a killed coordinator stay unusable. */
 import { setTimeout } from 'node:timers/promises';
 import type { Socket } from 'socket.io-client';
-import type { Random } from '../../../src/model/base/random.js';
-import { eventually } from '../../tools/eventually.js';
-import type { Ack } from '../../tools/socket-client.js';
-import type { ReportLine } from '../leader/report.js';
-import type { VoterProcess } from '../leader/voters.js';
-import { type BankCluster, ELECTION_TIMEOUT_MS } from './bank-cluster.js';
-import { BUCKETS } from './ledger.js';
+import type { Random } from '../../../src/model/base/random.ts';
+import { eventually } from '../../tools/eventually.ts';
+import type { Ack } from '../../tools/socket-client.ts';
+import type { ReportLine } from '../leader/report.ts';
+import type { VoterProcess } from '../leader/voters.ts';
+import { type BankCluster, ELECTION_TIMEOUT_MS } from './bank-cluster.ts';
+import { BUCKETS } from './ledger.ts';
 
 /** Each key has its own stream of transactions, so one kill interrupts them at different steps. */
 const KEYS = ['probe-1', 'probe-2', 'probe-3', 'probe-4'];

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { ACCOUNTS, type BankTransfer, checkLedger, OPENING_BALANCE, TOTAL } from './ledger.js';
+import { ACCOUNTS, type BankTransfer, checkLedger, OPENING_BALANCE, TOTAL } from './ledger.ts';
 
 const from = { bucket: 'eu', key: 'eu-1' };
 const to = { bucket: 'us', key: 'us-1' };

@@ -1,5 +1,5 @@
 /** The bank's accounts, and the check of a finished run. */
-import type { ReportLine } from '../leader/report.js';
+import type { ReportLine } from '../leader/report.ts';
 
 export const BUCKETS = ['default', 'eu', 'us'] as const;
 export const OPENING_BALANCE = 1000;

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { parsePositive } from '../../tools/parse-positive.js';
-import { printRun } from '../leader/report.js';
-import { tortureBank } from './run.js';
+import { parsePositive } from '../../tools/parse-positive.ts';
+import { printRun } from '../leader/report.ts';
+import { tortureBank } from './run.ts';
 
 const options = new Command('npm run torture -- transactions')
   .description('Kills, pauses and partitions five peers during bank transfers across three leader buckets.')

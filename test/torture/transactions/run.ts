@@ -1,9 +1,9 @@
-import { Random } from '../../../src/model/base/random.js';
-import { VoterFaultInjector } from '../leader/faults.js';
-import { checkLogs, keepEvidence, type ReportLine } from '../leader/report.js';
-import { BankClients } from './bank-clients.js';
-import { BankCluster } from './bank-cluster.js';
-import { checkInterrupted, type CoordinatorKill, killCoordinator, reportKills } from './dead-coordinator.js';
+import { Random } from '../../../src/model/base/random.ts';
+import { VoterFaultInjector } from '../leader/faults.ts';
+import { checkLogs, keepEvidence, type ReportLine } from '../leader/report.ts';
+import { BankClients } from './bank-clients.ts';
+import { BankCluster } from './bank-cluster.ts';
+import { checkInterrupted, type CoordinatorKill, killCoordinator, reportKills } from './dead-coordinator.ts';
 
 /** The run alternates between this much time of random faults and one measured kill of a coordinator. */
 const FAULTS_MS = 10_000;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { tortureBank } from './run.js';
+import { tortureBank } from './run.ts';
 
 test('bank transfers apply exactly once through 20 s of crashes, pauses and partitions', async () => {
   // Parallel tests can stall any process, so only the long run limits the time until locks are released.

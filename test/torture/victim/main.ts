@@ -5,7 +5,7 @@
  */
 import { openSync, writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { Peer, RumeurError } from '../../../src/index.js';
+import { Peer, RumeurError } from '../../../src/index.ts';
 import {
   buildKey,
   parseWriteNumber,
@@ -15,7 +15,7 @@ import {
   buildValue,
   type VictimOptions,
   type BurstResult,
-} from './protocol.js';
+} from './protocol.ts';
 
 const options = JSON.parse(process.argv[2] ?? '{}') as VictimOptions;
 const acks = options.acks === undefined ? undefined : openSync(options.acks, 'a');

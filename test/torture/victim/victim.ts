@@ -1,7 +1,7 @@
-import { PeerProcess } from '../../../cli/demo/peer-process.js';
-import type { Status } from '../../../src/index.js';
-import { compiled, NODE } from '../tools/paths.js';
-import type { VictimCommand, Reading, VictimOptions, BurstResult } from './protocol.js';
+import { PeerProcess } from '../../../cli/demo/peer-process.ts';
+import type { Status } from '../../../src/index.ts';
+import { compiled, NODE } from '../tools/paths.ts';
+import type { VictimCommand, Reading, VictimOptions, BurstResult } from './protocol.ts';
 
 /** The process counts as hung if it does not respond within this many milliseconds. */
 const RESPONSE_TIMEOUT_MS = 30_000;

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import { parseOptions } from '../../../bench/harness/options.js';
-import type { BenchResults } from '../../../bench/report/results.js';
-import { APP_FIGURES } from '../../../bench/scenarios/app/figures.js';
-import { renderAppDocs } from '../../../bench/scenarios/app/report.js';
-import type { BenchRound } from '../../../bench/scenarios/core/scenario.js';
-import { readPage } from '../../tools/markdown.js';
+import { parseOptions } from '../../../bench/harness/options.ts';
+import type { BenchResults } from '../../../bench/report/results.ts';
+import { APP_FIGURES } from '../../../bench/scenarios/app/figures.ts';
+import { renderAppDocs } from '../../../bench/scenarios/app/report.ts';
+import type { BenchRound } from '../../../bench/scenarios/core/scenario.ts';
+import { readPage } from '../../tools/markdown.ts';
 
 const fill = (value: number) => Object.fromEntries(APP_FIGURES.map(({ figure }) => [figure, value]));
 const ROUND = {

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { buildKey, buildValue } from '../../../bench/harness/test-data.js';
-import { BaselinePeer } from '../../../bench/systems/baseline-peer.js';
-import { eventually } from '../../tools/eventually.js';
+import { buildKey, buildValue } from '../../../bench/harness/test-data.ts';
+import { BaselinePeer } from '../../../bench/systems/baseline-peer.ts';
+import { eventually } from '../../tools/eventually.ts';
 
 describe('BaselinePeer', () => {
   const peers: BaselinePeer[] = [];

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseGossipOptions } from '../../../bench/scenarios/gossip/options.js';
-import { formatMarkdownTable, type ExperimentTable } from '../../../bench/scenarios/gossip/markdown-table.js';
-import { buildExperiments } from '../../../bench/scenarios/gossip/experiments.js';
-import { extractProse, readPage } from '../../tools/markdown.js';
+import { parseGossipOptions } from '../../../bench/scenarios/gossip/options.ts';
+import { formatMarkdownTable, type ExperimentTable } from '../../../bench/scenarios/gossip/markdown-table.ts';
+import { buildExperiments } from '../../../bench/scenarios/gossip/experiments.ts';
+import { extractProse, readPage } from '../../tools/markdown.ts';
 
 const TABLE: ExperimentTable = {
   name: 'hops',

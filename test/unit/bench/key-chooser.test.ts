@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { createZipfian, scatter } from '../../../bench/harness/key-chooser.js';
+import { createZipfian, scatter } from '../../../bench/harness/key-chooser.ts';
 
 test('zipfian ranks follow the distribution with the constant 0.99', () => {
   const count = 1000;

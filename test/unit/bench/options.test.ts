@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseOptions } from '../../../bench/harness/options.js';
+import { parseOptions } from '../../../bench/harness/options.ts';
 
 describe('benchmark options', () => {
   test('--quick reduces every size', () => {

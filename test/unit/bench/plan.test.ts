@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { parseOptions } from '../../../bench/harness/options.js';
-import { ALL_ROWS, planRun } from '../../../bench/harness/plan.js';
-import { rotate } from '../../../bench/scenarios/core/scenario.js';
+import { parseOptions } from '../../../bench/harness/options.ts';
+import { ALL_ROWS, planRun } from '../../../bench/harness/plan.ts';
+import { rotate } from '../../../bench/scenarios/core/scenario.ts';
 
 const SCENARIOS = ['write', 'write-ttl', 'ycsb', 'leader', 'shop'].map((name) => ({
   name,

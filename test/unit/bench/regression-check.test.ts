@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { parseOptions } from '../../../bench/harness/options.js';
-import { judgeRounds, toExitCode } from '../../../bench/report/regression-check.js';
-import { Random } from '../../../src/model/base/random.js';
+import { parseOptions } from '../../../bench/harness/options.ts';
+import { judgeRounds, toExitCode } from '../../../bench/report/regression-check.ts';
+import { Random } from '../../../src/model/base/random.ts';
 
 const repeat = (ratio: number, count: number): number[] => Array.from({ length: count }, () => ratio);
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { formatBarChart } from '../../../bench/report/chart.js';
-import { formatConditions, formatRatioTable } from '../../../bench/report/comparison-tables.js';
-import { renderDocs } from '../../../bench/report/docs-report.js';
-import { parseOptions } from '../../../bench/harness/options.js';
-import { mergeResults, type BenchResults } from '../../../bench/report/results.js';
-import { ROOT } from '../../tools/markdown.js';
+import { formatBarChart } from '../../../bench/report/chart.ts';
+import { formatConditions, formatRatioTable } from '../../../bench/report/comparison-tables.ts';
+import { renderDocs } from '../../../bench/report/docs-report.ts';
+import { parseOptions } from '../../../bench/harness/options.ts';
+import { mergeResults, type BenchResults } from '../../../bench/report/results.ts';
+import { ROOT } from '../../tools/markdown.ts';
 
 const results: BenchResults = {
   date: '2026-01-01',

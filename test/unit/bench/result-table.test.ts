@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { evaluate, type RowSpec, formatResultTable } from '../../../bench/report/result-table.js';
+import { evaluate, type RowSpec, formatResultTable } from '../../../bench/report/result-table.ts';
 
 const spec: RowSpec = {
   scenario: 'write',

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { ROWS, type ResultRow } from '../../../bench/report/result-table.js';
+import { ROWS, type ResultRow } from '../../../bench/report/result-table.ts';
 
 const BENCH = [fileURLToPath(new URL('../../../scripts/run.mjs', import.meta.url)), 'bench'];
 const run = promisify(execFile);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { median, quantile, formatNumber } from '../../../bench/harness/stats.js';
+import { median, quantile, formatNumber } from '../../../bench/harness/stats.ts';
 
 describe('benchmark statistics', () => {
   test('median returns the middle value of unsorted input', () => {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { warmUp } from '../../../bench/harness/warm-up.js';
+import { warmUp } from '../../../bench/harness/warm-up.ts';
 
 async function run(getRate: (index: number) => number): Promise<{ cold: number; windows: number }> {
   let windows = 0;

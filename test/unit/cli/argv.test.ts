@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseArgv } from '../../../cli/argv.js';
-import { suggestCommand } from '../../../cli/suggest-command.js';
+import { parseArgv } from '../../../cli/argv.ts';
+import { suggestCommand } from '../../../cli/suggest-command.ts';
 
 const parse = (line: string, url?: string) => parseArgv(line === '' ? [] : line.split(' '), url);
 const run = (config: string | undefined, command: string, ...rest: string[]) => ({

@@ -1,9 +1,9 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import { CallPipeline } from '../../../cli/bulk-load/call-pipeline.js';
-import { createImportPipeline, ImportWriter } from '../../../cli/import-export/import-writer.js';
-import { BulkLoader } from '../../../cli/bulk-load/bulk-loader.js';
-import type { ImportRecord } from '../../../cli/import-export/record-format.js';
-import { RumeurError, type ErrorCode } from '../../../src/model/base/errors.js';
+import { CallPipeline } from '../../../cli/bulk-load/call-pipeline.ts';
+import { createImportPipeline, ImportWriter } from '../../../cli/import-export/import-writer.ts';
+import { BulkLoader } from '../../../cli/bulk-load/bulk-loader.ts';
+import type { ImportRecord } from '../../../cli/import-export/record-format.ts';
+import { RumeurError, type ErrorCode } from '../../../src/model/base/errors.ts';
 
 const entry = (number: number, key = `k${number}`, value = String(number)): ImportRecord => ({
   number,

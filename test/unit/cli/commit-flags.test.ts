@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type CommandContext, parseCommitFlags } from '../../../cli/command.js';
+import { type CommandContext, parseCommitFlags } from '../../../cli/command.ts';
 
 test.each([
   { timeoutMs: 10_000, peerTimeoutMs: 9_000 },

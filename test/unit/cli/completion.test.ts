@@ -1,6 +1,6 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { listCommands } from '../../../cli/command-registry.js';
-import { printCandidates } from '../../../cli/print-candidates.js';
+import { listCommands } from '../../../cli/command-registry.ts';
+import { printCandidates } from '../../../cli/print-candidates.ts';
 
 afterEach(() => {
   jest.restoreAllMocks();

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { formatFindings } from '../../../cli/commands/doctor.js';
-import { type Finding, report } from '../../../cli/doctor/findings.js';
+import { formatFindings } from '../../../cli/commands/doctor.ts';
+import { type Finding, report } from '../../../cli/doctor/findings.ts';
 
 const createSlowDisks = (count: number): Finding[] =>
   Array.from({ length: count }, (_, i) => ({

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { getExitCode } from '../../../cli/exit-codes.js';
-import { ERROR_CODES, RumeurError } from '../../../src/model/base/errors.js';
-import { formatError, formatName } from '../../../cli/output.js';
+import { getExitCode } from '../../../cli/exit-codes.ts';
+import { ERROR_CODES, RumeurError } from '../../../src/model/base/errors.ts';
+import { formatError, formatName } from '../../../cli/output.ts';
 
 test('maps every error code to an exit code', () => {
   const listErrorCodes = (exit: number) => ERROR_CODES.filter((code) => getExitCode(code) === exit);

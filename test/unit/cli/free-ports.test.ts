@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { findFreePorts } from '../../../cli/free-ports.js';
+import { findFreePorts } from '../../../cli/free-ports.ts';
 
 /** Linux chooses among about 7,000 ports, so this many unreserved ports include about 10 repetitions. */
 const PORTS = 400;

@@ -4,19 +4,19 @@ import {
   type RawExplanation,
   formatExplanationJson,
   formatExplanation,
-} from '../../../cli/commands/explain.js';
-import { formatStatus } from '../../../cli/commands/status.js';
-import { formatDuration } from '../../../cli/format/units.js';
-import { formatChangeJson, formatChange } from '../../../cli/commands/watch.js';
-import { formatLogLine } from '../../../cli/demo/demo-process.js';
-import { buildHelp, parseCommand } from '../../../cli/command-parser-and-help.js';
-import { parseArgv } from '../../../cli/argv.js';
-import { COMMAND_GROUPS, COMMANDS, listCommands } from '../../../cli/command-registry.js';
-import { formatSeconds } from '../../../cli/import-export/progress.js';
-import { detectFormat } from '../../../cli/import-export/files.js';
-import type { PeerId } from '../../../src/model/base/ids.js';
-import { OPERATIONS } from '../../../src/services/dispatcher.js';
-import type { Status } from '../../../src/contract/schemas/status.js';
+} from '../../../cli/commands/explain.ts';
+import { formatStatus } from '../../../cli/commands/status.ts';
+import { formatDuration } from '../../../cli/format/units.ts';
+import { formatChangeJson, formatChange } from '../../../cli/commands/watch.ts';
+import { formatLogLine } from '../../../cli/demo/demo-process.ts';
+import { buildHelp, parseCommand } from '../../../cli/command-parser-and-help.ts';
+import { parseArgv } from '../../../cli/argv.ts';
+import { COMMAND_GROUPS, COMMANDS, listCommands } from '../../../cli/command-registry.ts';
+import { formatSeconds } from '../../../cli/import-export/progress.ts';
+import { detectFormat } from '../../../cli/import-export/files.ts';
+import type { PeerId } from '../../../src/model/base/ids.ts';
+import { OPERATIONS } from '../../../src/services/dispatcher.ts';
+import type { Status } from '../../../src/contract/schemas/status.ts';
 
 /** Returns the first word of each indented line. */
 const findCommandNames = (help: string): string[] => help.match(/(?<=^ {2})\w+/gm) ?? [];

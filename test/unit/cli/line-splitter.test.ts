@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import fc from '../../tools/properties.js';
-import { LineSplitter, type InputLine } from '../../../cli/import-export/line-splitter.js';
+import fc from '../../tools/properties.ts';
+import { LineSplitter, type InputLine } from '../../../cli/import-export/line-splitter.ts';
 
 function split(chunks: readonly (string | Uint8Array)[], maxBytes?: number): InputLine[] {
   const splitter = new LineSplitter(maxBytes);

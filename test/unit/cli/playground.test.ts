@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { DelayLine } from '../../../cli/demo/playground/link-faults.js';
-import { buildLinks } from '../../../cli/demo/playground/topology.js';
+import { DelayLine } from '../../../cli/demo/playground/link-faults.ts';
+import { buildLinks } from '../../../cli/demo/playground/topology.ts';
 
 test.each([1, 2, 3, 4, 5])('links %i peers as a full mesh', (count) => {
   expect(buildLinks(count)).toHaveLength((count * (count - 1)) / 2);

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import { Readable } from 'node:stream';
 import Papa from 'papaparse';
-import { DuplicateKeys } from '../../../cli/import-export/duplicate-keys.js';
-import { detectEncoding } from '../../../cli/import-export/encodings.js';
-import type { FileFormat } from '../../../cli/import-export/files.js';
-import { createRecordFormatter } from '../../../cli/import-export/plain-records.js';
-import { type InputOptions, readInput } from '../../../cli/import-export/read-input.js';
-import fc, { anyCharacter } from '../../tools/properties.js';
+import { DuplicateKeys } from '../../../cli/import-export/duplicate-keys.ts';
+import { detectEncoding } from '../../../cli/import-export/encodings.ts';
+import type { FileFormat } from '../../../cli/import-export/files.ts';
+import { createRecordFormatter } from '../../../cli/import-export/plain-records.ts';
+import { type InputOptions, readInput } from '../../../cli/import-export/read-input.ts';
+import fc, { anyCharacter } from '../../tools/properties.ts';
 
 /** Returns the records and the warnings. It fails if small chunks give another result than one large chunk. */
 async function read(

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { anyCharacter } from '../../tools/properties.js';
-import { parseLine } from '../../../cli/import-export/record-format.js';
+import fc, { anyCharacter } from '../../tools/properties.ts';
+import { parseLine } from '../../../cli/import-export/record-format.ts';
 
 const LIMITS = { valueBytes: 100, valueDepth: 3 };
 

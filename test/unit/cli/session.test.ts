@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
-import { CliSession } from '../../../cli/cli-session.js';
+import { CliSession } from '../../../cli/cli-session.ts';
 
 let server: Server;
 const sockets: Socket[] = [];

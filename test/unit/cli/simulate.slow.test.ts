@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { buildHelp } from '../../../cli/command-parser-and-help.js';
-import { parseExperimentOptions } from '../../../cli/simulate/options.js';
-import { formatReport } from '../../../cli/simulate/report.js';
-import { formatProgress } from '../../../cli/simulate/progress.js';
-import { TransferProgress, TerminalLine } from '../../../cli/import-export/progress.js';
-import { addMesh, buildMeasuredSettings } from '../../../simulator/experiment/cluster-setup.js';
-import { runExperiment } from '../../../simulator/experiment/experiment.js';
-import type { ExperimentProgress } from '../../../simulator/experiment/options.js';
-import { World } from '../../../simulator/world.js';
+import { buildHelp } from '../../../cli/command-parser-and-help.ts';
+import { parseExperimentOptions } from '../../../cli/simulate/options.ts';
+import { formatReport } from '../../../cli/simulate/report.ts';
+import { formatProgress } from '../../../cli/simulate/progress.ts';
+import { TransferProgress, TerminalLine } from '../../../cli/import-export/progress.ts';
+import { addMesh, buildMeasuredSettings } from '../../../simulator/experiment/cluster-setup.ts';
+import { runExperiment } from '../../../simulator/experiment/experiment.ts';
+import type { ExperimentProgress } from '../../../simulator/experiment/options.ts';
+import { World } from '../../../simulator/world.ts';
 
 const simulate = (written: Record<string, string>) => runExperiment(parseExperimentOptions(written));
 

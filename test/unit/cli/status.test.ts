@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { formatStatus } from '../../../cli/commands/status.js';
-import { formatGossipStats } from '../../../cli/format/gossip-stats.js';
-import { filterByBucket } from '../../../src/reporting/snapshot/build-status.js';
-import type { BucketStatus, PeerSync, Status } from '../../../src/contract/schemas/status.js';
-import type { PeerId } from '../../../src/model/base/ids.js';
+import { formatStatus } from '../../../cli/commands/status.ts';
+import { formatGossipStats } from '../../../cli/format/gossip-stats.ts';
+import { filterByBucket } from '../../../src/reporting/snapshot/build-status.ts';
+import type { BucketStatus, PeerSync, Status } from '../../../src/contract/schemas/status.ts';
+import type { PeerId } from '../../../src/model/base/ids.ts';
 
 const NOW = 1_000_000;
 const BUCKET: BucketStatus = {

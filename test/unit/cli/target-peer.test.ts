@@ -8,7 +8,7 @@ import {
   resolveConfigTarget,
   resolveUrlTarget,
   buildLocalUrl,
-} from '../../../cli/target-peer.js';
+} from '../../../cli/target-peer.ts';
 
 let folder: string;
 let root: string;

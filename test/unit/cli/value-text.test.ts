@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { formatValue, toJsonText, stripFinalNewline } from '../../../cli/value-text.js';
+import { formatValue, toJsonText, stripFinalNewline } from '../../../cli/value-text.ts';
 
 describe('toJsonText', () => {
   test.each([

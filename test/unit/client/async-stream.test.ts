@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { createAsyncStream } from '../../../src/client/async-stream.js';
+import { createAsyncStream } from '../../../src/client/async-stream.ts';
 
 test('ends the source on abort even if the stream is never read', async () => {
   let isOpen = true;

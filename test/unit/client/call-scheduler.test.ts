@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { MAX_WAITING_BYTES } from '../../../src/client/client-limits.js';
-import { CallOrder, type KeyAccess } from '../../../src/client/flow/call-order.js';
-import { CallWindow, type QueuedCall } from '../../../src/client/flow/call-window.js';
-import { ConditionVariable } from '../../../src/contract/condition-variable.js';
+import { MAX_WAITING_BYTES } from '../../../src/client/client-limits.ts';
+import { CallOrder, type KeyAccess } from '../../../src/client/flow/call-order.ts';
+import { CallWindow, type QueuedCall } from '../../../src/client/flow/call-window.ts';
+import { ConditionVariable } from '../../../src/contract/condition-variable.ts';
 
 describe('the order of calls', () => {
   test.each<[KeyAccess, KeyAccess, boolean]>([

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { KnownCluster } from '../../../src/client/sessions/known-cluster.js';
-import type { ClusterIdentity } from '../../../src/contract/types/peer-report.js';
-import { toRumeurError } from '../../../src/model/base/errors.js';
+import { KnownCluster } from '../../../src/client/sessions/known-cluster.ts';
+import type { ClusterIdentity } from '../../../src/contract/types/peer-report.ts';
+import { toRumeurError } from '../../../src/model/base/errors.ts';
 
 type Fields = Partial<ClusterIdentity>;
 

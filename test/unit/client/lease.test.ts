@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { Lease } from '../../../src/client/locks/lease.js';
+import { Lease } from '../../../src/client/locks/lease.ts';
 
 const TTL_MS = 3000;
 const reply = () => Promise.resolve(1);

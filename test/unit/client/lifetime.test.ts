@@ -1,5 +1,5 @@
 import { expect, jest, test } from '@jest/globals';
-import { Lifetime } from '../../../src/client/lifetime.js';
+import { Lifetime } from '../../../src/client/lifetime.ts';
 
 test('a database keeps no listener of a closed session', () => {
   const database = new Lifetime();

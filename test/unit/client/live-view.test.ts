@@ -1,10 +1,10 @@
 /** Drives a view with scripted feeds, for the orders of events that a real peer rarely produces. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { CallGuard } from '../../../src/client/call-guard.js';
-import { Lifetime } from '../../../src/client/lifetime.js';
-import { View } from '../../../src/client/live-view.js';
-import type { StreamOptions } from '../../../src/contract/types/options.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
+import type { CallGuard } from '../../../src/client/call-guard.ts';
+import { Lifetime } from '../../../src/client/lifetime.ts';
+import { View } from '../../../src/client/live-view.ts';
+import type { StreamOptions } from '../../../src/contract/types/options.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
 
 type Step = object | 'disconnected';
 const MAX_BYTES = 100_000;

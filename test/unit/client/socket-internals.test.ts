@@ -14,8 +14,8 @@ import {
   shortenPingTimeout,
   toFailedAttempt,
   writeEvent,
-} from '../../../src/client/platform/socket-internals.js';
-import { sendPing } from '../../../src/net/engine-internals.js';
+} from '../../../src/client/platform/socket-internals.ts';
+import { sendPing } from '../../../src/net/engine-internals.ts';
 
 let server: Server;
 let url: string;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { StreamBuffer } from '../../../src/contract/stream-buffer.js';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { StreamBuffer } from '../../../src/contract/stream-buffer.ts';
 
 describe('StreamBuffer', () => {
   let push: (item: number, bytes?: number) => void;

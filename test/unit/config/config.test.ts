@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { BUCKET_POLICIES } from '../../../src/config/schema.js';
-import { parseConfig } from '../../../src/config/config.js';
-import { isBucketName } from '../../../src/model/base/ids.js';
-import { POLICIES } from '../../../src/model/policies/policy.js';
-import { MAX_VALUE_BYTES } from '../../../src/protocol/limits.js';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { BUCKET_POLICIES } from '../../../src/config/schema.ts';
+import { parseConfig } from '../../../src/config/config.ts';
+import { isBucketName } from '../../../src/model/base/ids.ts';
+import { POLICIES } from '../../../src/model/policies/policy.ts';
+import { MAX_VALUE_BYTES } from '../../../src/protocol/limits.ts';
 
 function getConfigError(input: unknown): RumeurError {
   try {

@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseConfig } from '../../../src/config/config.js';
-import { configFromEnv, loadConfig } from '../../../src/config/load-config.js';
+import { parseConfig } from '../../../src/config/config.ts';
+import { configFromEnv, loadConfig } from '../../../src/config/load-config.ts';
 
 /** Returns the code, message and hint of the error that `action` throws, or an empty string. */
 function describeThrown(action: () => unknown): string {

@@ -8,7 +8,7 @@ import {
   type Field,
   listChildren,
   renderConfigInput,
-} from '../../tools/config-fields.js';
+} from '../../tools/config-fields.ts';
 
 const readDoc = (name: string): Promise<string> => readFile(join(process.cwd(), 'docs', name), 'utf8');
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { parseConfig } from '../../../src/config/config.js';
+import { parseConfig } from '../../../src/config/config.ts';
 
 const VALID = { keyFile: 'app.pub', issuer: 'shop', audience: 'rumeur', grants: ['read carts:{sub}/*'] };
 const parse = (jwt: object, security?: object) =>

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type ConfigInput, parseConfig } from '../../../src/config/config.js';
+import { type ConfigInput, parseConfig } from '../../../src/config/config.ts';
 
 type Fields = Partial<ConfigInput>;
 type Bucket = NonNullable<ConfigInput['buckets']>[string];

@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BUCKET_POLICIES } from '../../../src/config/schema.js';
-import { loadConfig } from '../../../src/config/load-config.js';
+import { BUCKET_POLICIES } from '../../../src/config/schema.ts';
+import { loadConfig } from '../../../src/config/load-config.ts';
 
 let folder: string;
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { findConsoleUrl } from '../../../console/base/console-url.js';
+import { findConsoleUrl } from '../../../console/base/console-url.ts';
 
 test.each([
   ['http://127.0.0.1:3002', 'http://localhost:3001', 'http://127.0.0.1:3002'],

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { TimeScale } from '../../../console/visualization/time-scale.js';
+import { TimeScale } from '../../../console/visualization/time-scale.ts';
 
 test('maps time linearly when there is no gap', () => {
   const scale = new TimeScale([10, 40, 10]);

@@ -1,16 +1,16 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
-import { checkValueBytes } from '../../../src/contract/attached-value.js';
-import { isCompactJson, isSpacedJson } from '../../../src/contract/compact-json.js';
-import { encodeRaw, measureDepth } from '../../../src/contract/key-value-validation.js';
-import { toRumeurError } from '../../../src/model/base/errors.js';
-import { isJson } from '../../../src/model/base/is-json.js';
+import fc from '../../tools/properties.ts';
+import { checkValueBytes } from '../../../src/contract/attached-value.ts';
+import { isCompactJson, isSpacedJson } from '../../../src/contract/compact-json.ts';
+import { encodeRaw, measureDepth } from '../../../src/contract/key-value-validation.ts';
+import { toRumeurError } from '../../../src/model/base/errors.ts';
+import { isJson } from '../../../src/model/base/is-json.ts';
 import {
   bytesToJson,
   measureValueBytes,
   toValueBytes,
   toValueText,
-} from '../../../src/model/base/stored-value.js';
+} from '../../../src/model/base/stored-value.ts';
 
 const limits = { valueBytes: 40, valueDepth: 3 };
 

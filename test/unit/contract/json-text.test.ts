@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
+import fc from '../../tools/properties.ts';
 import {
   compactIfLossless,
   compactJson,
@@ -7,7 +7,7 @@ import {
   findInexactNumber,
   listProperties,
   validateAndCompact,
-} from '../../../src/contract/json-text.js';
+} from '../../../src/contract/json-text.ts';
 
 describe('scanning JSON text', () => {
   test('removes white space only between tokens', () => {

@@ -1,8 +1,8 @@
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from '@jest/globals';
-import fc, { anyCharacter } from '../../tools/properties.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { checkKey, decodeValue, encodeRaw, encodeValue } from '../../../src/contract/key-value-validation.js';
+import fc, { anyCharacter } from '../../tools/properties.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { checkKey, decodeValue, encodeRaw, encodeValue } from '../../../src/contract/key-value-validation.ts';
 
 const limits = { valueBytes: 100_000, valueDepth: 100 };
 
@@ -125,7 +125,7 @@ describe('encodeValue', () => {
   });
 
   test('rejects a module namespace object', async () => {
-    const module: unknown = await import('../../../src/model/base/errors.js');
+    const module: unknown = await import('../../../src/model/base/errors.ts');
     expect(catchError(() => encodeValue(module, limits)).code).toBe('VALUE_INVALID');
   });
 

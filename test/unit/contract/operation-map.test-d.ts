@@ -3,13 +3,13 @@
  * The console has its own compiler settings, so its cases are in console/base/client.test-d.ts.
  */
 import * as z from 'zod';
-import type { CliSession } from '../../../cli/cli-session.js';
-import type { CallGuard } from '../../../src/client/call-guard.js';
-import type { Bucket, KeyValueStore } from '../../../src/contract/database.js';
-import type { Invoker } from '../../../src/contract/invoker.js';
-import { KEY, SET_MEMBERS } from '../../../src/contract/shared-arguments.js';
-import { pickOptions } from '../../../src/contract/shared-options.js';
-import { type Caller, defineOperation } from '../../../src/services/define-operation.js';
+import type { CliSession } from '../../../cli/cli-session.ts';
+import type { CallGuard } from '../../../src/client/call-guard.ts';
+import type { Bucket, KeyValueStore } from '../../../src/contract/database.ts';
+import type { Invoker } from '../../../src/contract/invoker.ts';
+import { KEY, SET_MEMBERS } from '../../../src/contract/shared-arguments.ts';
+import { pickOptions } from '../../../src/contract/shared-options.ts';
+import { type Caller, defineOperation } from '../../../src/services/define-operation.ts';
 
 declare function use(value: unknown): void;
 

@@ -1,7 +1,7 @@
 /** The compiler requires a row for each operation. These tests compare the rows with the definitions. */
 import { expect, test } from '@jest/globals';
-import { findTraits, namesKeys, OPERATION_TABLE } from '../../../src/contract/operations/operation-table.js';
-import { findOperation } from '../../../src/services/dispatcher.js';
+import { findTraits, namesKeys, OPERATION_TABLE } from '../../../src/contract/operations/operation-table.ts';
+import { findOperation } from '../../../src/services/dispatcher.ts';
 
 const ROWS = Object.entries(OPERATION_TABLE).map(([name, traits]) => ({ ...findOperation(name), traits }));
 

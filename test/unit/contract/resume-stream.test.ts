@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { resumeStream } from '../../../src/contract/resume-stream.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
+import { resumeStream } from '../../../src/contract/resume-stream.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
 
 const LOST = new RumeurError('PEER_UNREACHABLE', 'lost');
 const ignore = (): void => undefined;

@@ -1,7 +1,7 @@
 import { expect, jest, test } from '@jest/globals';
-import { pollUntil } from '../../../src/contract/poll-until.js';
-import { retry } from '../../../src/contract/retry.js';
-import { getBackoffMs } from '../../../src/model/base/backoff.js';
+import { pollUntil } from '../../../src/contract/poll-until.ts';
+import { retry } from '../../../src/contract/retry.ts';
+import { getBackoffMs } from '../../../src/model/base/backoff.ts';
 
 const FAILURE = new Error('failed');
 const ALWAYS = { shouldRetry: () => true, delayMs: 1 };

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
-import { type Frame, FrameReader, FrameWriter } from '../../../src/integrations/socket-io/frames.js';
+import fc from '../../tools/properties.ts';
+import { type Frame, FrameReader, FrameWriter } from '../../../src/integrations/socket-io/frames.ts';
 
 const LOSS = '<loss>';
 

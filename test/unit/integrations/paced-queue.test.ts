@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { PacedQueue } from '../../../src/integrations/stores/paced-queue.js';
+import { PacedQueue } from '../../../src/integrations/stores/paced-queue.ts';
 
 beforeEach(() => {
   jest.useFakeTimers();

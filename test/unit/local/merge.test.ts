@@ -1,8 +1,8 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
-import { copyJson, isEqual } from '../../../src/local/json.js';
-import { acceptIfEqual, merge } from '../../../src/local/merge.js';
-import { CONFLICT, type Resolve } from '../../../src/local/types.js';
+import fc from '../../tools/properties.ts';
+import { copyJson, isEqual } from '../../../src/local/json.ts';
+import { acceptIfEqual, merge } from '../../../src/local/merge.ts';
+import { CONFLICT, type Resolve } from '../../../src/local/types.ts';
 
 const mergeValues = (base: unknown, mine: unknown, theirs: unknown, resolve = acceptIfEqual): unknown =>
   merge({ key: 'k', base, value: mine }, theirs, resolve);

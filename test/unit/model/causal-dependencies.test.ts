@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { mergeCauses } from '../../../src/model/causal-dependencies.js';
-import type { Cause } from '../../../src/model/entry-metadata.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { mergeCauses } from '../../../src/model/causal-dependencies.ts';
+import type { Cause } from '../../../src/model/entry-metadata.ts';
 
 const NOW = 1_000_000;
 const WRITER = 'writer' as WriterId;

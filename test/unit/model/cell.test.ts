@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { EMPTY_CELL, without } from '../../../src/model/cell.js';
-import { sealEntry } from '../../../src/model/entry.js';
-import type { Stamp } from '../../../src/model/timestamp.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { EMPTY_CELL, without } from '../../../src/model/cell.ts';
+import { sealEntry } from '../../../src/model/entry.ts';
+import type { Stamp } from '../../../src/model/timestamp.ts';
 
 const writerId = 'o'.repeat(21) as WriterId;
 const write = (seq: number, value: string | null) =>

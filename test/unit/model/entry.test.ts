@@ -1,10 +1,10 @@
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { isPermanent } from '../../../src/model/cell.js';
-import { isSameDot } from '../../../src/model/vector/dot.js';
+import fc from '../../tools/properties.ts';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { isPermanent } from '../../../src/model/cell.ts';
+import { isSameDot } from '../../../src/model/vector/dot.ts';
 import {
   compareEntries,
   compareWrites,
@@ -12,11 +12,11 @@ import {
   isSameWrite,
   sealEntry,
   type UnsealedEntry,
-} from '../../../src/model/entry.js';
-import { getPolicy } from '../../../src/model/policies/get-policy.js';
-import { lww } from '../../../src/model/policies/lww.js';
-import { type Stamp, createStamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
+} from '../../../src/model/entry.ts';
+import { getPolicy } from '../../../src/model/policies/get-policy.ts';
+import { lww } from '../../../src/model/policies/lww.ts';
+import { type Stamp, createStamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
 
 /**
  * Generates entries from small ranges, so that ties are common. Two different writes may even share a version

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
-import { toHex } from '../../../src/model/base/bytes.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { SetHash, readHash128 } from '../../../src/model/state-hash.js';
-import { hashEntry } from '../../tools/hash-entry.js';
+import fc from '../../tools/properties.ts';
+import { toHex } from '../../../src/model/base/bytes.ts';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { SetHash, readHash128 } from '../../../src/model/state-hash.ts';
+import { hashEntry } from '../../tools/hash-entry.ts';
 
 const digest = fc.uint8Array({ minLength: 16, maxLength: 16 });
 /** Edge cases for the addition. A digest with all bits set causes a carry in every word. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
+import fc from '../../tools/properties.ts';
 import {
   nextStamp,
   type Stamp,
@@ -8,7 +8,7 @@ import {
   stampFromText,
   stampMillis,
   stampToText,
-} from '../../../src/model/timestamp.js';
+} from '../../../src/model/timestamp.ts';
 
 const STAMP_MAX = 2n ** 64n - 1n;
 const anyStamp = fc.bigInt({ min: 0n, max: STAMP_MAX }).map((n) => n as Stamp);

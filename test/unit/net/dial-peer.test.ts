@@ -5,11 +5,11 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { Server as SocketIoServer } from 'socket.io';
 import { WebSocketServer, type WebSocket } from 'ws';
 
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
-import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
-import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.js';
-import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
-import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.ts';
+import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.ts';
+import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.ts';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.ts';
+import { TransportRecorder } from '../../integration/compliance/transport.recorder.ts';
 
 const disposals: (() => unknown)[] = [];
 afterEach(async () => {

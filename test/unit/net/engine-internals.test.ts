@@ -6,10 +6,10 @@ import { type AddressInfo, createConnection } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Server, type ServerOptions, type Socket } from 'socket.io';
 import { WebSocket, WebSocketServer } from 'ws';
-import * as internals from '../../../src/net/engine-internals.js';
+import * as internals from '../../../src/net/engine-internals.ts';
 import { io, type Socket as ClientSocket } from '../../../src/net/socket-io-client.cjs';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
+import { eventually } from '../../tools/eventually.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {

@@ -5,15 +5,15 @@ import { encode } from '@msgpack/msgpack';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { io } from 'socket.io-client';
 import { WebSocket } from 'ws';
-import { eventually } from '../../tools/eventually.js';
-import { sampleRows } from '../../tools/long.js';
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
-import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
-import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.js';
-import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
-import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';
-import { open } from './raw-http.js';
-import { drawBytes } from '../../tools/seeds.js';
+import { eventually } from '../../tools/eventually.ts';
+import { sampleRows } from '../../tools/long.ts';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.ts';
+import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.ts';
+import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.ts';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.ts';
+import { TransportRecorder } from '../../integration/compliance/transport.recorder.ts';
+import { open } from './raw-http.ts';
+import { drawBytes } from '../../tools/seeds.ts';
 
 const MAX_MESSAGE_BYTES = 100_000;
 

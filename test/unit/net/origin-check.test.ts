@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { anyCharacter } from '../../tools/properties.js';
+import fc, { anyCharacter } from '../../tools/properties.ts';
 
 import {
   createOriginCheck,
   MAX_HEADERS,
   type OriginCheckOptions,
-} from '../../../src/net/http/origin-check.js';
+} from '../../../src/net/http/origin-check.ts';
 
 const options: OriginCheckOptions = {
   host: 'Box.lan',

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/model/base/ids.js';
-import { computeBacklogLimit, PeerLink } from '../../../src/net/peer-link.js';
+import type { LinkId } from '../../../src/model/base/ids.ts';
+import { computeBacklogLimit, PeerLink } from '../../../src/net/peer-link.ts';
 
 const MB = 2 ** 20;
 

@@ -5,14 +5,14 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { Server } from 'socket.io';
 import { io, type Socket as Client } from 'socket.io-client';
 
-import { explainHttpFailure } from '../../../src/client/platform/http-failure.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
-import { listenError } from '../../../src/net/http/listen-error.js';
-import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
-import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';
-import { eventually } from '../../tools/eventually.js';
-import { closing, exchange, open, request, upgrade } from './raw-http.js';
+import { explainHttpFailure } from '../../../src/client/platform/http-failure.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.ts';
+import { listenError } from '../../../src/net/http/listen-error.ts';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.ts';
+import { TransportRecorder } from '../../integration/compliance/transport.recorder.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { closing, exchange, open, request, upgrade } from './raw-http.ts';
 
 const POLLING = '/socket.io/?EIO=4&transport=polling';
 const WEBSOCKET = '/socket.io/?EIO=4&transport=websocket';

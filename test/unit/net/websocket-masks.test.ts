@@ -3,9 +3,9 @@ import type { IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from '@jest/globals';
 import { WebSocketServer, type WebSocket } from 'ws';
-import { connect } from '../../../src/client/connect-node.js';
-import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
-import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';
+import { connect } from '../../../src/client/connect-node.ts';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.ts';
+import { TransportRecorder } from '../../integration/compliance/transport.recorder.ts';
 
 const HANDSHAKE = '0{"sid":"abc","upgrades":[],"pingInterval":25000,"pingTimeout":20000,"maxPayload":1000}';
 const REFUSAL = '44{"message":"refused","data":{"code":"FORBIDDEN","message":"refused"}}';

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import type { PeerId } from '../../../src/model/base/ids.js';
-import { Random } from '../../../src/model/base/random.js';
+import type { PeerId } from '../../../src/model/base/ids.ts';
+import { Random } from '../../../src/model/base/random.ts';
 import {
   AddressBook,
   type AddressBookOptions,
   type AddressRecord,
   type KnownAddress,
-} from '../../../src/protocol/address-book.js';
+} from '../../../src/protocol/address-book.ts';
 
 const OPTIONS: AddressBookOptions = { ownUrl: 'http://self:1', capacity: 5, backoffMs: [200, 5000] };
 const peer = (letter: string): PeerId => letter.repeat(21) as PeerId;

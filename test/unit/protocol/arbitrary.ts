@@ -1,20 +1,20 @@
-import fc, { anyCharacter } from '../../tools/properties.js';
+import fc, { anyCharacter } from '../../tools/properties.ts';
 import { Buffer } from 'node:buffer';
-import type { BucketName, WriterId, PeerId, PeerSessionId } from '../../../src/model/base/ids.js';
-import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
-import type { Stamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { COPY_STATES } from '../../../src/model/placement/copy-state.js';
-import { Frame } from '../../../src/protocol/frame/frame.js';
-import { buildFrames } from '../../../src/protocol/frame/frame-builder.js';
-import { type MemberRecord, STATUS_FIELDS } from '../../../src/protocol/member-records.js';
+import type { BucketName, WriterId, PeerId, PeerSessionId } from '../../../src/model/base/ids.ts';
+import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.ts';
+import type { Stamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { COPY_STATES } from '../../../src/model/placement/copy-state.ts';
+import { Frame } from '../../../src/protocol/frame/frame.ts';
+import { buildFrames } from '../../../src/protocol/frame/frame-builder.ts';
+import { type MemberRecord, STATUS_FIELDS } from '../../../src/protocol/member-records.ts';
 import type {
   BucketDigest,
   CompareMessage,
   ListedEntry,
   PeerMessage,
-} from '../../../src/protocol/messages.js';
-import { RANGE_SHIFTS } from '../../../src/protocol/hash-tree-blocks.js';
+} from '../../../src/protocol/messages.ts';
+import { RANGE_SHIFTS } from '../../../src/protocol/hash-tree-blocks.ts';
 
 const ALPHABET = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-');
 const id = fc.string({ unit: fc.constantFrom(...ALPHABET), minLength: 21, maxLength: 21 });

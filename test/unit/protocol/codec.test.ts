@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../tools/properties.js';
-import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { packList } from '../../../src/protocol/codec/msgpack.js';
-import { MalformedMessage } from '../../../src/protocol/codec/fields.js';
-import { validateFrame } from '../../../src/protocol/frame/validate.js';
-import { MAX_MESSAGE_BYTES } from '../../../src/protocol/limits.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { message, MESSAGES, toPlainData } from './arbitrary.js';
+import fc, { scaleRuns } from '../../tools/properties.ts';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
+import { packList } from '../../../src/protocol/codec/msgpack.ts';
+import { MalformedMessage } from '../../../src/protocol/codec/fields.ts';
+import { validateFrame } from '../../../src/protocol/frame/validate.ts';
+import { MAX_MESSAGE_BYTES } from '../../../src/protocol/limits.ts';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { message, MESSAGES, toPlainData } from './arbitrary.ts';
 
 /** The type numbers of the messages that these tests build by hand. */
 const TYPE = {

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/model/base/ids.js';
-import { PUSH_WINDOW_BYTES } from '../../../src/protocol/limits.js';
-import { applyAck, type Link, openLink, tryAdmitControl } from '../../../src/protocol/link-state.js';
+import type { LinkId } from '../../../src/model/base/ids.ts';
+import { PUSH_WINDOW_BYTES } from '../../../src/protocol/limits.ts';
+import { applyAck, type Link, openLink, tryAdmitControl } from '../../../src/protocol/link-state.ts';
 
 function openFullLink(): Link {
   const link = openLink(1 as LinkId, 'in', 'remote', undefined, 0);

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { isBlock, RANGE_SHIFTS } from '../../../src/protocol/hash-tree-blocks.js';
+import { isBlock, RANGE_SHIFTS } from '../../../src/protocol/hash-tree-blocks.ts';
 
 test('isBlock accepts only existing levels and safe sequence numbers', () => {
   RANGE_SHIFTS.forEach((shift, level) => {

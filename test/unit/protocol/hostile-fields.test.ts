@@ -1,15 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { decodeMessage } from '../../../src/protocol/codec.js';
-import { packList } from '../../../src/protocol/codec/msgpack.js';
-import { MalformedMessage } from '../../../src/protocol/codec/fields.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { decodeMessage } from '../../../src/protocol/codec.ts';
+import { packList } from '../../../src/protocol/codec/msgpack.ts';
+import { MalformedMessage } from '../../../src/protocol/codec/fields.ts';
 import {
   MAX_BLOCKS,
   MAX_LISTED_ENTRIES,
   MAX_MEMBER_WRITER_IDS,
   MAX_MEMBERS,
-} from '../../../src/protocol/limits.js';
-import { forge } from './frame/forge.js';
+} from '../../../src/protocol/limits.ts';
+import { forge } from './frame/forge.ts';
 
 /*
  * Each message below has exactly one invalid field. The error must name that field, to prove that the message

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
-import type { LinkId, PeerId, PeerSessionId } from '../../../src/model/base/ids.js';
+import fc from '../../tools/properties.ts';
+import type { LinkId, PeerId, PeerSessionId } from '../../../src/model/base/ids.ts';
 import {
   checkHello,
   type Link,
@@ -8,8 +8,8 @@ import {
   findDuplicateLinks,
   type LocalIdentity,
   findNewestLink,
-} from '../../../src/protocol/link-state.js';
-import type { Hello } from '../../../src/protocol/messages.js';
+} from '../../../src/protocol/link-state.ts';
+import type { Hello } from '../../../src/protocol/messages.ts';
 
 const LOW = 'A'.repeat(21) as PeerId;
 const HIGH = 'B'.repeat(21) as PeerId;

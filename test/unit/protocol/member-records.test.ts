@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
+import fc from '../../tools/properties.ts';
 import { createHash } from 'node:crypto';
-import { toHex } from '../../../src/model/base/bytes.js';
-import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
-import { createStamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { toHex } from '../../../src/model/base/bytes.ts';
+import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import { createStamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
 import {
   isDown,
   isEvicted,
@@ -14,8 +14,8 @@ import {
   mergeRecord,
   NO_STATUS_STAMPS,
   mergeStatusStamps,
-} from '../../../src/protocol/member-records.js';
-import { record, toPlainData } from './arbitrary.js';
+} from '../../../src/protocol/member-records.ts';
+import { record, toPlainData } from './arbitrary.ts';
 
 const P = 'p'.repeat(21) as PeerId;
 const stamps = fc.nat(3).map((millis) => createStamp(millis));

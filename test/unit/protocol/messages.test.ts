@@ -1,18 +1,18 @@
 import { describe, expect, test } from '@jest/globals';
-import { toHex } from '../../../src/model/base/bytes.js';
+import { toHex } from '../../../src/model/base/bytes.ts';
 import {
   DEFAULT_BUCKET,
   type WriterId,
   type PeerId,
   type PeerSessionId,
-} from '../../../src/model/base/ids.js';
-import { sealEntry } from '../../../src/model/entry.js';
-import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { Frame } from '../../../src/protocol/frame/frame.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
-import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
+} from '../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../src/model/entry.ts';
+import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
+import { Frame } from '../../../src/protocol/frame/frame.ts';
+import type { PeerMessage } from '../../../src/protocol/messages.ts';
+import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.ts';
 
 const A = 'AAAAAAAAAAAAAAAAAAAAA' as WriterId;
 const B = 'BBBBBBBBBBBBBBBBBBBBB' as WriterId;

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { MAX_BUCKETS, TARGET_PART_INTERVALS } from '../../../src/protocol/limits.js';
-import { VectorParts } from '../../../src/protocol/vector-parts.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { MAX_BUCKETS, TARGET_PART_INTERVALS } from '../../../src/protocol/limits.ts';
+import { VectorParts } from '../../../src/protocol/vector-parts.ts';
 
 test('a link keeps no more empty vectors than an honest message can have', () => {
   const parts = new VectorParts();

@@ -1,14 +1,14 @@
 import { Buffer } from 'node:buffer';
-import { toHex } from '../../../src/model/base/bytes.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
-import { stampFromText, stampToText } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { Frame } from '../../../src/protocol/frame/frame.js';
-import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
-import { STATUS_FIELDS } from '../../../src/protocol/member-records.js';
+import { toHex } from '../../../src/model/base/bytes.ts';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.ts';
+import { stampFromText, stampToText } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
+import { Frame } from '../../../src/protocol/frame/frame.ts';
+import type { MemberRecord } from '../../../src/protocol/member-records.ts';
+import type { PeerMessage } from '../../../src/protocol/messages.ts';
+import { STATUS_FIELDS } from '../../../src/protocol/member-records.ts';
 
 /*
  * Converts messages to and from the JSON notation of docs/internals/protocol.md. In that notation:

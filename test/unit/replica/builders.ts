@@ -4,15 +4,15 @@ import {
   type WriterId,
   type PeerId,
   type PeerSessionId,
-} from '../../../src/model/base/ids.js';
-import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.js';
-import { hashEntry } from '../../tools/hash-entry.js';
-import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { Frame } from '../../../src/protocol/frame/frame.js';
-import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.js';
+} from '../../../src/model/base/ids.ts';
+import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.ts';
+import { hashEntry } from '../../tools/hash-entry.ts';
+import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
+import { Frame } from '../../../src/protocol/frame/frame.ts';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.ts';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.ts';
 import type {
   AnswerMessage,
   Chunk,
@@ -20,19 +20,19 @@ import type {
   Hello,
   PeerMessage,
   Push,
-} from '../../../src/protocol/messages.js';
-import { listFrames } from '../../../src/protocol/push-message-codec.js';
-import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import { activeLinks } from '../../../src/replica/core/replica-core.js';
-import { Replica, type ReplicaSettings } from '../../../src/replica/replica.js';
-import type { LocalOp } from '../../../src/model/write-op.js';
+} from '../../../src/protocol/messages.ts';
+import { listFrames } from '../../../src/protocol/push-message-codec.ts';
+import type { BucketState } from '../../../src/replica/core/bucket-state.ts';
+import { activeLinks } from '../../../src/replica/core/replica-core.ts';
+import { Replica, type ReplicaSettings } from '../../../src/replica/replica.ts';
+import type { LocalOp } from '../../../src/model/write-op.ts';
 import type {
   ReplicaInput,
   ReplicaReply,
   Effects,
   WriteOutcome,
-} from '../../../src/replica/core/inputs-and-effects.js';
-import { TestStore } from './store.js';
+} from '../../../src/replica/core/inputs-and-effects.ts';
+import { TestStore } from './store.ts';
 
 /** The wall clock at the beginning of every test. */
 export const EPOCH = 1_700_000_000_000;

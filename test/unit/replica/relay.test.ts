@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { TestReplica } from './builders.js';
+import { TestReplica } from './builders.ts';
 
 const CALL = Uint8Array.of(1);
 const STOP_NOTICE = { type: 'relay', payload: new Uint8Array(0) } as const;

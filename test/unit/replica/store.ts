@@ -1,19 +1,19 @@
-import { runToCompletion } from '../../../simulator/sim-store.js';
-import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
-import type { Cell } from '../../../src/model/cell.js';
-import type { Entry } from '../../../src/model/entry.js';
+import { runToCompletion } from '../../../simulator/sim-store.ts';
+import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.ts';
+import type { Cell } from '../../../src/model/cell.ts';
+import type { Entry } from '../../../src/model/entry.ts';
 import type {
   StoreBatch,
   StoredState,
   DotOrder,
   StoreView,
-} from '../../../src/replica/state/store-interface.js';
-import type { IndexRange } from '../../../src/model/base/key-range.js';
-import { LogIndex } from '../../../src/storage/index/log-index.js';
-import { ReplayTotals } from '../../../src/storage/index/replay-totals.js';
-import { applyChange, buildChange, commitBatch } from '../../../src/storage/log/change-records.js';
-import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
-import { loadStoredState } from '../../../src/storage/load-stored-state.js';
+} from '../../../src/replica/state/store-interface.ts';
+import type { IndexRange } from '../../../src/model/base/key-range.ts';
+import { LogIndex } from '../../../src/storage/index/log-index.ts';
+import { ReplayTotals } from '../../../src/storage/index/replay-totals.ts';
+import { applyChange, buildChange, commitBatch } from '../../../src/storage/log/change-records.ts';
+import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.ts';
+import { loadStoredState } from '../../../src/storage/load-stored-state.ts';
 
 /** The index records a log segment for every write. Without files, one segment number is enough. */
 const SEGMENT = 1;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, WriterId } from '../../../src/model/base/ids.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
+import type { LinkId, WriterId } from '../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import type { PeerMessage } from '../../../src/protocol/messages.ts';
 import {
   answer,
   BUCKET,
@@ -13,7 +13,7 @@ import {
   formatVector,
   TestReplica,
   vector,
-} from './builders.js';
+} from './builders.ts';
 
 const UNSOLICITED: readonly PeerMessage[] = [
   chunk({ request: 77 }),

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.js';
-import type { Status } from '../../../src/contract/schemas/status.js';
-import type { PlacementView } from '../../../src/model/placement/placement-view.js';
-import { toStoredName } from '../../../src/model/placement/stored-names.js';
-import { nameClusterStatus } from '../../../src/reporting/snapshot/display-names.js';
+import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.ts';
+import type { Status } from '../../../src/contract/schemas/status.ts';
+import type { PlacementView } from '../../../src/model/placement/placement-view.ts';
+import { toStoredName } from '../../../src/model/placement/stored-names.ts';
+import { nameClusterStatus } from '../../../src/reporting/snapshot/display-names.ts';
 
 const PLACEMENT = { findBuckets: () => [], getLabels: () => ({}) } as unknown as PlacementView;
 const ID = 'b1';

@@ -1,18 +1,18 @@
 import { expect, test } from '@jest/globals';
-import { formatClusterStatus } from '../../../cli/cluster-status.js';
-import { CODES } from '../../../cli/doctor/findings.js';
-import { getSeverity } from '../../../src/reporting/health/health-finding.js';
-import { HEALTH_FIXES } from '../../../src/reporting/health/health-fixes.js';
-import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
+import { formatClusterStatus } from '../../../cli/cluster-status.ts';
+import { CODES } from '../../../cli/doctor/findings.ts';
+import { getSeverity } from '../../../src/reporting/health/health-finding.ts';
+import { HEALTH_FIXES } from '../../../src/reporting/health/health-fixes.ts';
+import { runHealthChecks } from '../../../src/reporting/health/health-checks.ts';
 import type {
   PeerSummary,
   BucketSummary,
   ClusterStatus,
   ClusterPeer,
-} from '../../../src/contract/schemas/diagnostics.js';
-import type { ConnectorStatus } from '../../../src/contract/schemas/connectors.js';
-import type { PeerId } from '../../../src/model/base/ids.js';
-import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
+} from '../../../src/contract/schemas/diagnostics.ts';
+import type { ConnectorStatus } from '../../../src/contract/schemas/connectors.ts';
+import type { PeerId } from '../../../src/model/base/ids.ts';
+import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.ts';
 
 /** Applies a change to a cluster status. Peers are identified by number. */
 type Change = (clusterStatus: ClusterStatus) => ClusterStatus;

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { DEFAULT_GROUPING } from '../../../src/reporting/space/measure-space.js';
-import { type Breakdown, type Grouping, PrefixSums } from '../../../src/reporting/space/prefix-sums.js';
+import { DEFAULT_GROUPING } from '../../../src/reporting/space/measure-space.ts';
+import { type Breakdown, type Grouping, PrefixSums } from '../../../src/reporting/space/prefix-sums.ts';
 
 function sum(sizes: Record<string, number>, grouping: Partial<Grouping> = {}): Breakdown {
   const sums = new PrefixSums({ ...DEFAULT_GROUPING, ...grouping });

@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import { DEFAULT_BUCKET, type WriterId } from '../../../src/model/base/ids.js';
-import { sealEntry } from '../../../src/model/entry.js';
-import { createStamp } from '../../../src/model/timestamp.js';
-import type { StoreBatch } from '../../../src/replica/state/store-interface.js';
-import { DiskBacklog } from '../../../src/runtime/disk-backlog.js';
-import { openMemory } from '../../../src/storage/open-store.js';
-import { StallableDisk } from '../../tools/stallable-disk.js';
+import { DEFAULT_BUCKET, type WriterId } from '../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../src/model/entry.ts';
+import { createStamp } from '../../../src/model/timestamp.ts';
+import type { StoreBatch } from '../../../src/replica/state/store-interface.ts';
+import { DiskBacklog } from '../../../src/runtime/disk-backlog.ts';
+import { openMemory } from '../../../src/storage/open-store.ts';
+import { StallableDisk } from '../../tools/stallable-disk.ts';
 
 const MEBIBYTE = 2 ** 20;
 const WRITER_ID = 'o'.repeat(21) as WriterId;

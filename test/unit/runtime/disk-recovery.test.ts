@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import { type ErrorCode, RumeurError } from '../../../src/model/base/errors.js';
+import { type ErrorCode, RumeurError } from '../../../src/model/base/errors.ts';
 import {
   type RecoveryAction,
   type RecoveryOutcome,
   DiskRecovery,
-} from '../../../src/runtime/disk-recovery.js';
+} from '../../../src/runtime/disk-recovery.ts';
 
 const error = (code: ErrorCode): RumeurError => new RumeurError(code, 'no');
 const full = error('DISK_FULL');

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
-import { Inbox } from '../../../src/runtime/inbox.js';
-import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
+import type { BucketName, LinkId } from '../../../src/model/base/ids.ts';
+import { Inbox } from '../../../src/runtime/inbox.ts';
+import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.ts';
 
 const FIRST = 1 as LinkId;
 const SECOND = 2 as LinkId;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { LagDetector, NO_LAG } from '../../../src/runtime/lag-detector.js';
+import { LagDetector, NO_LAG } from '../../../src/runtime/lag-detector.ts';
 
 test('a loop that runs when it is due has no lag', () => {
   const detector = new LagDetector(10_000);

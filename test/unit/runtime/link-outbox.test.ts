@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import type { LinkId } from '../../../src/model/base/ids.js';
-import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { MalformedMessage } from '../../../src/protocol/codec/fields.js';
-import { bundlePushes, MAX_BUNDLE_BYTES, splitBundle } from '../../../src/protocol/push-bundles.js';
-import { LinkOutbox } from '../../../src/runtime/link-outbox.js';
-import { buildFrame, op } from '../replica/builders.js';
+import type { LinkId } from '../../../src/model/base/ids.ts';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
+import { MalformedMessage } from '../../../src/protocol/codec/fields.ts';
+import { bundlePushes, MAX_BUNDLE_BYTES, splitBundle } from '../../../src/protocol/push-bundles.ts';
+import { LinkOutbox } from '../../../src/runtime/link-outbox.ts';
+import { buildFrame, op } from '../replica/builders.ts';
 
 const A = buildFrame(op('a', 1, 1, 'a')).bytes;
 const B = buildFrame(op('a', 2, 2, 'b')).bytes;

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { ShardedMap } from '../../../src/model/base/sharded-map.js';
-import { findOldGenerationLimit, type JsHeap } from '../../../src/runtime/js-heap.js';
-import { createLoadCheck, MemoryMonitor } from '../../../src/runtime/memory-monitor.js';
+import { ShardedMap } from '../../../src/model/base/sharded-map.ts';
+import { findOldGenerationLimit, type JsHeap } from '../../../src/runtime/js-heap.ts';
+import { createLoadCheck, MemoryMonitor } from '../../../src/runtime/memory-monitor.ts';
 
 const MIB = 2 ** 20;
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { isId } from '../../../src/model/base/ids.js';
-import { newId } from '../../../src/runtime/new-id.js';
+import { isId } from '../../../src/model/base/ids.ts';
+import { newId } from '../../../src/runtime/new-id.ts';
 
 test('creates valid, unique ids that never start with a dash', () => {
   const ids = Array.from({ length: 5_000 }, () => newId());

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import type { OpResult } from '../../../src/replica/core/inputs-and-effects.js';
-import { PendingRequests } from '../../../src/runtime/pending-requests.js';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import type { OpResult } from '../../../src/replica/core/inputs-and-effects.ts';
+import { PendingRequests } from '../../../src/runtime/pending-requests.ts';
 
 const result = (): OpResult[] => [{ found: false, cell: [] }];
 

@@ -1,16 +1,16 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { RumeurError } from '../../../src/model/base/errors.js';
-import { DEFAULT_BUCKET, type LinkId } from '../../../src/model/base/ids.js';
-import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { Replica } from '../../../src/replica/replica.js';
-import type { Durability } from '../../../src/config/config.js';
-import { ReplicaLoop } from '../../../src/runtime/replica-loop.js';
-import { openMemory } from '../../../src/storage/open-store.js';
-import { eventually } from '../../tools/eventually.js';
-import { StallableDisk } from '../../tools/stallable-disk.js';
-import { RawPeer } from '../../tools/raw-peer.js';
-import { REPLICA_SETTINGS } from './replica-settings.js';
+import type { RumeurError } from '../../../src/model/base/errors.ts';
+import { DEFAULT_BUCKET, type LinkId } from '../../../src/model/base/ids.ts';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
+import { Replica } from '../../../src/replica/replica.ts';
+import type { Durability } from '../../../src/config/config.ts';
+import { ReplicaLoop } from '../../../src/runtime/replica-loop.ts';
+import { openMemory } from '../../../src/storage/open-store.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { StallableDisk } from '../../tools/stallable-disk.ts';
+import { RawPeer } from '../../tools/raw-peer.ts';
+import { REPLICA_SETTINGS } from './replica-settings.ts';
 
 const rethrow = (error: RumeurError): void => {
   throw error;

@@ -1,4 +1,4 @@
-import { parseConfig } from '../../../src/config/config.js';
+import { parseConfig } from '../../../src/config/config.ts';
 
 const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
 

@@ -1,18 +1,18 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import { tmpdir } from 'node:os';
-import { type ErrorCode, RumeurError } from '../../../src/model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
-import { parseConfig } from '../../../src/config/config.js';
-import type { LogEvent } from '../../../src/replica/core/inputs-and-effects.js';
-import { openInitialStore, type StoreOpener } from '../../../src/runtime/store-opener.js';
-import { ReplicaSupervisor } from '../../../src/runtime/replica-supervisor.js';
-import { LogStore } from '../../../src/storage/log-store.js';
-import { openMemory } from '../../../src/storage/open-store.js';
-import type { ReadableStore, Store } from '../../../src/storage/store-types.js';
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
-import { eventually } from '../../tools/eventually.js';
-import { StallableDisk } from '../../tools/stallable-disk.js';
+import { type ErrorCode, RumeurError } from '../../../src/model/base/errors.ts';
+import { DEFAULT_BUCKET } from '../../../src/model/base/ids.ts';
+import { parseConfig } from '../../../src/config/config.ts';
+import type { LogEvent } from '../../../src/replica/core/inputs-and-effects.ts';
+import { openInitialStore, type StoreOpener } from '../../../src/runtime/store-opener.ts';
+import { ReplicaSupervisor } from '../../../src/runtime/replica-supervisor.ts';
+import { LogStore } from '../../../src/storage/log-store.ts';
+import { openMemory } from '../../../src/storage/open-store.ts';
+import type { ReadableStore, Store } from '../../../src/storage/store-types.ts';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { StallableDisk } from '../../tools/stallable-disk.ts';
 
 /** A writable store and its files. */
 interface Handle {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { IpRateLimiter } from '../../../src/security/ip-rate-limiter.js';
+import { IpRateLimiter } from '../../../src/security/ip-rate-limiter.ts';
 
 const LIMITS = { connectionsPerAddress: 100, connectsPerSecond: 1, failuresPerSecond: 1 };
 

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import { dial, listen } from '../../../src/protocol/peer-authentication.js';
-import { Invitations } from '../../../src/security/invitations.js';
+import { dial, listen } from '../../../src/protocol/peer-authentication.ts';
+import { Invitations } from '../../../src/security/invitations.ts';
 import {
   buildHandshakeContext,
   createTrustStore,
   runHandshake,
-} from '../../simulation/security/handshake.js';
+} from '../../simulation/security/handshake.ts';
 
 test('a revocation during the handshake keeps the dialer out', () => {
   const inviter = createTrustStore('inviter');

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { FairShare } from '../../../src/model/base/fair-share.js';
-import { ConnectionFlow, type ServerLoad } from '../../../src/server/socketio/connection-flow.js';
-import { DEFAULT_EVENT_LIMITS, overloaded } from '../../../src/server/socketio/limits.js';
-import type { Outbox, Outboxes } from '../../../src/server/socketio/outbox.js';
-import { findOperation } from '../../../src/services/dispatcher.js';
+import { FairShare } from '../../../src/model/base/fair-share.ts';
+import { ConnectionFlow, type ServerLoad } from '../../../src/server/socketio/connection-flow.ts';
+import { DEFAULT_EVENT_LIMITS, overloaded } from '../../../src/server/socketio/limits.ts';
+import type { Outbox, Outboxes } from '../../../src/server/socketio/outbox.ts';
+import { findOperation } from '../../../src/services/dispatcher.ts';
 
 /** @param size the unread bytes of the peer's only client */
 function createFlow(size: number, isLibrary = true): ConnectionFlow {

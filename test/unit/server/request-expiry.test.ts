@@ -1,5 +1,5 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { RequestExpiry } from '../../../src/server/socketio/library-clients.js';
+import { RequestExpiry } from '../../../src/server/socketio/library-clients.ts';
 
 afterEach(() => {
   jest.restoreAllMocks();

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { Decoder, Encoder, type Packet, PacketType } from 'socket.io-parser';
-import { Attachments, ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec.js';
-import { stringifyExactly } from '../../../src/contract/long-integer.js';
-import { JsonText, renderJson } from '../../../src/contract/value-codec.js';
+import { Attachments, ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec.ts';
+import { stringifyExactly } from '../../../src/contract/long-integer.ts';
+import { JsonText, renderJson } from '../../../src/contract/value-codec.ts';
 
 const packet = (data: unknown, more: Partial<Packet> = {}): Packet => ({
   type: PacketType.EVENT,

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { startEvents } from '../../tools/events-server.js';
-import { connect } from '../../tools/socket-client.js';
+import { startEvents } from '../../tools/events-server.ts';
+import { connect } from '../../tools/socket-client.ts';
 
 test('a stopping peer refuses a WebSocket with 503, so that a load balancer tries another peer', async () => {
   const server = await startEvents();

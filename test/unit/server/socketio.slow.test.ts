@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io-client';
 import { WebSocket } from 'ws';
-import { type EventsFixture, startEvents } from '../../tools/events-server.js';
+import { type EventsFixture, startEvents } from '../../tools/events-server.ts';
 import {
   call,
   collect,
@@ -13,9 +13,9 @@ import {
   nextEvent,
   setReading,
   callForValue,
-} from '../../tools/socket-client.js';
-import { eventually } from '../../tools/eventually.js';
-import { longTest } from '../../tools/long.js';
+} from '../../tools/socket-client.ts';
+import { eventually } from '../../tools/eventually.ts';
+import { longTest } from '../../tools/long.ts';
 
 const MEBIBYTE = 2 ** 20;
 const WEBSOCKET = { transports: ['websocket'] };

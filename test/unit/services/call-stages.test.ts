@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import { buildOperation, type Caller } from '../../../src/services/define-operation.js';
-import { STARTING } from '../../../src/services/status/catch-up-state.js';
-import { WaitingCalls } from '../../../src/services/waiting-calls.js';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { buildOperation, type Caller } from '../../../src/services/define-operation.ts';
+import { STARTING } from '../../../src/services/status/catch-up-state.ts';
+import { WaitingCalls } from '../../../src/services/waiting-calls.ts';
 
 test('a call does not overtake an earlier one that has waited for its bucket', async () => {
   const catchUp = { isPending: true };

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { ConditionVariable } from '../../../src/contract/condition-variable.js';
-import { FairShare } from '../../../src/model/base/fair-share.js';
-import { HeldCalls } from '../../../src/services/held-calls.js';
+import { ConditionVariable } from '../../../src/contract/condition-variable.ts';
+import { FairShare } from '../../../src/model/base/fair-share.ts';
+import { HeldCalls } from '../../../src/services/held-calls.ts';
 
 beforeEach(() => {
   jest.useFakeTimers();

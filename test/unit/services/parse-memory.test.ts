@@ -1,6 +1,6 @@
 import { expect, jest, test } from '@jest/globals';
-import { type JsHeap, MIB } from '../../../src/runtime/js-heap.js';
-import { estimateParsedBytes, findMemoryError } from '../../../src/services/parse-memory.js';
+import { type JsHeap, MIB } from '../../../src/runtime/js-heap.ts';
+import { estimateParsedBytes, findMemoryError } from '../../../src/services/parse-memory.ts';
 
 const createHeap = (usedMib: number) =>
   ({

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { ConditionVariable } from '../../../src/contract/condition-variable.js';
-import { SubscriberStalls } from '../../../src/services/pubsub/subscriber-stalls.js';
+import { ConditionVariable } from '../../../src/contract/condition-variable.ts';
+import { SubscriberStalls } from '../../../src/services/pubsub/subscriber-stalls.ts';
 
 const MIB = 2 ** 20;
 const drained = new ConditionVariable();

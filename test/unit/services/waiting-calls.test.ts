@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { findTraits } from '../../../src/contract/operations/operation-table.js';
-import { type Wait, type WaitingCall, WaitingCalls } from '../../../src/services/waiting-calls.js';
+import { findTraits } from '../../../src/contract/operations/operation-table.ts';
+import { type Wait, type WaitingCall, WaitingCalls } from '../../../src/services/waiting-calls.ts';
 
 let calls: WaitingCalls;
 let started: string[];

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { compareBroadcasts } from '../../../simulator/flood-vs-tree/compare.js';
-import { type PeerGraph, buildRandomGraph } from '../../../simulator/flood-vs-tree/random-graph.js';
-import { parseScenario, DEFAULT_SCENARIO } from '../../../simulator/flood-vs-tree/scenario.js';
+import { compareBroadcasts } from '../../../simulator/flood-vs-tree/compare.ts';
+import { type PeerGraph, buildRandomGraph } from '../../../simulator/flood-vs-tree/random-graph.ts';
+import { parseScenario, DEFAULT_SCENARIO } from '../../../simulator/flood-vs-tree/scenario.ts';
 
 const SMALL = { ...DEFAULT_SCENARIO, peers: 8, links: 3 };
 

@@ -3,10 +3,10 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import process from 'node:process';
 import { describe, expect, test } from '@jest/globals';
-import { lockDirectory } from '../../../src/storage/lock/directory-lock.js';
-import { sampleRows } from '../../tools/long.js';
-import { folder, hold, inUseBy, start } from './lock-holders.js';
-import { createRandom } from '../../tools/seeds.js';
+import { lockDirectory } from '../../../src/storage/lock/directory-lock.ts';
+import { sampleRows } from '../../tools/long.ts';
+import { folder, hold, inUseBy, start } from './lock-holders.ts';
+import { createRandom } from '../../tools/seeds.ts';
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip;
 

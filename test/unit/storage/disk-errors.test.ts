@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { toDiskError } from '../../../src/storage/disk-errors.js';
+import { toDiskError } from '../../../src/storage/disk-errors.ts';
 
 test.each(['EMFILE', 'ENFILE'])('%s blames the limit on open files, and not the disk', (code) => {
   const { hint } = toDiskError(Object.assign(new Error('too many open files'), { code }), 'data');

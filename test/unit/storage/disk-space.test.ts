@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 const VIRTIOFS = { bsize: 2 ** 20, frsize: 4096, blocks: 1000, bavail: 5 };
 const statfs = jest.fn<() => Promise<object>>();
 jest.unstable_mockModule('node:fs/promises', () => ({ ...fs, statfs }));
-const { measureDisk } = await import('../../../src/services/diagnostics/measure-disk.js');
-const { measureDiskSpace } = await import('../../../src/runtime/replica-supervisor.js');
-const { parseConfig } = await import('../../../src/config/config.js');
+const { measureDisk } = await import('../../../src/services/diagnostics/measure-disk.ts');
+const { measureDiskSpace } = await import('../../../src/runtime/replica-supervisor.ts');
+const { parseConfig } = await import('../../../src/config/config.ts');
 
 test.each([
   ['in fragments', VIRTIOFS],

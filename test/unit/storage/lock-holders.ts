@@ -1,6 +1,6 @@
 import { afterEach, expect } from '@jest/globals';
-import { temporaryFolder } from './folder.js';
-import { LockChild } from './lock-child.js';
+import { temporaryFolder } from './folder.ts';
+import { LockChild } from './lock-child.ts';
 
 // Helpers for the tests of the data directory lock. Importing this module registers the cleanup hooks.
 export const folder = temporaryFolder();

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import { openMemory } from '../../../src/storage/open-store.js';
-import { StallableDisk } from '../../tools/stallable-disk.js';
+import { openMemory } from '../../../src/storage/open-store.ts';
+import { StallableDisk } from '../../tools/stallable-disk.ts';
 
 test.each([
   ['EIO', 'DISK_FAILED'],

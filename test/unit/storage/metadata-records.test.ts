@@ -1,16 +1,16 @@
 import { describe, expect, test } from '@jest/globals';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { createStamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
+import type { WriterId } from '../../../src/model/base/ids.ts';
+import { createStamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.ts';
 import {
   type ChangeMetadata,
   type Checkpoint,
   decodeMember,
   encodeMember,
-} from '../../../src/storage/metadata/metadata-records.js';
-import { type MemberRecord, NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
-import { BUCKET, peerId } from '../replica/builders.js';
+} from '../../../src/storage/metadata/metadata-records.ts';
+import { type MemberRecord, NO_STATUS_STAMPS } from '../../../src/protocol/member-records.ts';
+import { BUCKET, peerId } from '../replica/builders.ts';
 
 function writers(from: number, to: number): VersionVector {
   const vector = new VersionVector();

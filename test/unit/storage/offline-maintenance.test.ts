@@ -3,8 +3,8 @@ import { nanoid } from 'nanoid';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { verifyStore } from '../../../src/storage/offline-maintenance.js';
-import { openStore } from '../../../src/storage/open-store.js';
+import { verifyStore } from '../../../src/storage/offline-maintenance.ts';
+import { openStore } from '../../../src/storage/open-store.ts';
 
 let directory: string;
 beforeEach(() => {

@@ -12,8 +12,8 @@ import { appendFileSync } from 'node:fs';
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers';
 import { setImmediate } from 'node:timers/promises';
-import { lockDirectory } from '../../../dist/src/storage/lock/directory-lock.js';
-import { createLockSocket } from '../../../dist/src/storage/lock/lock-socket.js';
+import { lockDirectory } from '../../../src/storage/lock/directory-lock.ts';
+import { createLockSocket } from '../../../src/storage/lock/lock-socket.ts';
 
 const [, , mode, directory, journal, ms] = process.argv;
 const print = (document) => process.stdout.write(`${JSON.stringify(document)}\n`);

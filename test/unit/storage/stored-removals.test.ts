@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import { DEFAULT_BUCKET as bucket, type WriterId } from '../../../src/model/base/ids.js';
-import type { Removal } from '../../../src/model/removal.js';
-import { createStamp } from '../../../src/model/timestamp.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { RemovalHistory } from '../../../src/replica/state/removal-history.js';
-import { StoredRemovals } from '../../../src/storage/metadata/stored-removals.js';
+import { DEFAULT_BUCKET as bucket, type WriterId } from '../../../src/model/base/ids.ts';
+import type { Removal } from '../../../src/model/removal.ts';
+import { createStamp } from '../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../src/model/vector/version-vector.ts';
+import { RemovalHistory } from '../../../src/replica/state/removal-history.ts';
+import { StoredRemovals } from '../../../src/storage/metadata/stored-removals.ts';
 
 const forgotten = { dots: new VersionVector(), expiredUpTo: 0 };
 const remove = (seq: number): Removal => ({

@@ -1,4 +1,4 @@
-import { subtract } from '../intervals.js';
+import { subtract } from '../intervals.ts';
 import {
   findNewestTime,
   includesRow,
@@ -7,7 +7,7 @@ import {
   type Session,
   type SessionRow,
   toRowKey,
-} from '../session-token.js';
+} from '../session-token.ts';
 
 /** A session looks for ended rows whenever its rows show that this much time has passed, in milliseconds. */
 const SWEEP_INTERVAL_MS = 60_000;

@@ -1,25 +1,25 @@
-import { compareUtf8 } from '../../../model/base/compare-utf8.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import type { Cell } from '../../../model/cell.js';
-import { checkPrecondition, type IncrementOp, resolveIncrement } from '../../../model/write-op.js';
-import type { OpResultRow, LeaderOp, SetMembersOp } from '../../../model/consensus/leader-command-types.js';
-import { dotToText } from '../../../model/vector/dot.js';
-import type { Entry } from '../../../model/entry.js';
-import { toRecordId } from '../../../model/idempotency-record-keys.js';
-import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.js';
-import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.js';
-import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.js';
-import { stampToText } from '../../../model/timestamp.js';
+import { compareUtf8 } from '../../../model/base/compare-utf8.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { Cell } from '../../../model/cell.ts';
+import { checkPrecondition, type IncrementOp, resolveIncrement } from '../../../model/write-op.ts';
+import type { OpResultRow, LeaderOp, SetMembersOp } from '../../../model/consensus/leader-command-types.ts';
+import { dotToText } from '../../../model/vector/dot.ts';
+import type { Entry } from '../../../model/entry.ts';
+import { toRecordId } from '../../../model/idempotency-record-keys.ts';
+import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.ts';
+import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.ts';
+import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.ts';
+import { stampToText } from '../../../model/timestamp.ts';
 import {
   fingerprintRequest,
   isFinalRejection,
   type RecordedOutcome,
-} from '../../state/idempotency-record.js';
-import type { IdempotencyTable } from '../../state/idempotency-table.js';
-import type { Turn } from '../../core/turn.js';
-import { checkRecordable, findRecord, withRecord } from './leader-idempotency.js';
-import type { PendingState } from './pending-state.js';
-import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.js';
+} from '../../state/idempotency-record.ts';
+import type { IdempotencyTable } from '../../state/idempotency-table.ts';
+import type { Turn } from '../../core/turn.ts';
+import { checkRecordable, findRecord, withRecord } from './leader-idempotency.ts';
+import type { PendingState } from './pending-state.ts';
+import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.ts';
 
 /** The change that an op makes to a key. Without a `value`, nothing is written. */
 interface KeyChange extends Partial<Pick<Entry, 'value' | 'meta'>> {

@@ -3,16 +3,16 @@
  * `findRecord` first. If there is no record, call `checkRecordable`, evaluate the request, and append the
  * result of `withRecord` as one transaction.
  */
-import type { Entry } from '../../../model/entry.js';
-import type { Turn } from '../../core/turn.js';
+import type { Entry } from '../../../model/entry.ts';
+import type { Turn } from '../../core/turn.ts';
 import {
   createKeyReusedError,
   decodeRecord,
   encodeRecord,
   type IdempotencyRecord,
-} from '../../state/idempotency-record.js';
-import type { IdempotencyTable } from '../../state/idempotency-table.js';
-import type { PendingState } from './pending-state.js';
+} from '../../state/idempotency-record.ts';
+import type { IdempotencyTable } from '../../state/idempotency-table.ts';
+import type { PendingState } from './pending-state.ts';
 
 /**
  * Returns the record of an earlier attempt, whether or not it is committed yet.

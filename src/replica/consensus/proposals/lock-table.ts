@@ -1,20 +1,20 @@
-import { FairShare } from '../../../model/base/fair-share.js';
-import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
-import { getOrCreate } from '../../../model/base/collections.js';
+import { FairShare } from '../../../model/base/fair-share.ts';
+import { invalidArgument, RumeurError } from '../../../model/base/errors.ts';
+import { getOrCreate } from '../../../model/base/collections.ts';
 import { Buffer } from 'node:buffer';
 import {
   type LockCommand,
   MAX_LOCK_NAME_BYTES,
   type CommandResult,
-} from '../../../model/consensus/leader-command-types.js';
-import type { LockInfo } from '../../../model/consensus/lock-info.js';
-import type { Turn } from '../../core/turn.js';
-import { MAX_LOCKS, MAX_LOCK_HOLDERS, MAX_LOCK_WAITERS, roundDeadline } from '../limits.js';
-import type { GroupContext } from '../group-context.js';
-import type { Leader } from '../leader.js';
-import type { PendingProposal } from './proposal-queue.js';
-import { type LockHolder, parseLockHolders, LOCK_PREFIX } from '../system-keys.js';
-import { MAX_LOCK_ROWS } from '../../../protocol/limits.js';
+} from '../../../model/consensus/leader-command-types.ts';
+import type { LockInfo } from '../../../model/consensus/lock-info.ts';
+import type { Turn } from '../../core/turn.ts';
+import { MAX_LOCKS, MAX_LOCK_HOLDERS, MAX_LOCK_WAITERS, roundDeadline } from '../limits.ts';
+import type { GroupContext } from '../group-context.ts';
+import type { Leader } from '../leader.ts';
+import type { PendingProposal } from './proposal-queue.ts';
+import { type LockHolder, parseLockHolders, LOCK_PREFIX } from '../system-keys.ts';
+import { MAX_LOCK_ROWS } from '../../../protocol/limits.ts';
 
 interface Waiter {
   readonly request: LockCommand;

@@ -1,23 +1,23 @@
 import { Buffer } from 'node:buffer';
-import { RumeurError } from '../../../model/base/errors.js';
-import type { Cell } from '../../../model/cell.js';
-import { type Entry, sealEntry } from '../../../model/entry.js';
-import { toIndexStamp } from '../../../model/policies/leader.js';
-import type { WriteContent } from '../../../model/policies/policy.js';
-import type { Frame } from '../../../protocol/frame/frame.js';
-import { buildFrames } from '../../../protocol/frame/frame-builder.js';
-import { MAX_KEY_BYTES } from '../../../model/base/ids.js';
-import type { ReplicaCore } from '../../core/replica-core.js';
-import { checkMemory } from '../../core/memory-pressure.js';
-import type { Turn } from '../../core/turn.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { Cell } from '../../../model/cell.ts';
+import { type Entry, sealEntry } from '../../../model/entry.ts';
+import { toIndexStamp } from '../../../model/policies/leader.ts';
+import type { WriteContent } from '../../../model/policies/policy.ts';
+import type { Frame } from '../../../protocol/frame/frame.ts';
+import { buildFrames } from '../../../protocol/frame/frame-builder.ts';
+import { MAX_KEY_BYTES } from '../../../model/base/ids.ts';
+import type { ReplicaCore } from '../../core/replica-core.ts';
+import { checkMemory } from '../../core/memory-pressure.ts';
+import type { Turn } from '../../core/turn.ts';
 import {
   MAX_TRANSACTION_BYTES,
   MAX_CONSENSUS_VALUE_BYTES,
   createTooLargeError,
   weighWrite,
-} from '../limits.js';
-import type { RaftLog } from '../raft-log.js';
-import { KeyLocks } from '../transactions/key-locks.js';
+} from '../limits.ts';
+import type { RaftLog } from '../raft-log.ts';
+import { KeyLocks } from '../transactions/key-locks.ts';
 
 /** The leader's view of a bucket, with its uncommitted writes applied. */
 export class PendingState {

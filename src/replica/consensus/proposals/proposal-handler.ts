@@ -1,17 +1,17 @@
-import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
-import type { PeerId } from '../../../model/base/ids.js';
-import type { CommandResult } from '../../../model/consensus/leader-command-types.js';
-import type { Voter } from '../../../protocol/bootstrap-config.js';
-import { readClusterTime } from '../../core/clock-offset.js';
-import type { Turn } from '../../core/turn.js';
-import type { GroupContext } from '../group-context.js';
-import type { Leader } from '../leader.js';
-import { LockTable, type LockUsage } from './lock-table.js';
-import { isMajority } from '../raft-log.js';
-import { Participant } from '../transactions/participant.js';
-import { isUpToDate, maintainVoters } from '../voter-maintenance.js';
-import type { PendingProposal } from './proposal-queue.js';
-import { executeTransaction } from './execute-transaction.js';
+import { invalidArgument, RumeurError } from '../../../model/base/errors.ts';
+import type { PeerId } from '../../../model/base/ids.ts';
+import type { CommandResult } from '../../../model/consensus/leader-command-types.ts';
+import type { Voter } from '../../../protocol/bootstrap-config.ts';
+import { readClusterTime } from '../../core/clock-offset.ts';
+import type { Turn } from '../../core/turn.ts';
+import type { GroupContext } from '../group-context.ts';
+import type { Leader } from '../leader.ts';
+import { LockTable, type LockUsage } from './lock-table.ts';
+import { isMajority } from '../raft-log.ts';
+import { Participant } from '../transactions/participant.ts';
+import { isUpToDate, maintainVoters } from '../voter-maintenance.ts';
+import type { PendingProposal } from './proposal-queue.ts';
+import { executeTransaction } from './execute-transaction.ts';
 
 /**
  * Executes commands on the leader, once the leader has committed a write in its own term. Each command is

@@ -1,8 +1,8 @@
-import { RumeurError } from '../../../model/base/errors.js';
-import type { LeaderCommand, CommandResult } from '../../../model/consensus/leader-command-types.js';
-import type { Turn } from '../../core/turn.js';
-import { CALL_PROTECTION_MS, canPush, isClosedAsUnused, type Link } from '../../../protocol/link-state.js';
-import type { Forward, ForwardResult } from '../../../protocol/messages.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { LeaderCommand, CommandResult } from '../../../model/consensus/leader-command-types.ts';
+import type { Turn } from '../../core/turn.ts';
+import { CALL_PROTECTION_MS, canPush, isClosedAsUnused, type Link } from '../../../protocol/link-state.ts';
+import type { Forward, ForwardResult } from '../../../protocol/messages.ts';
 import {
   MAX_PENDING_REQUESTS,
   MAX_PENDING_BYTES,
@@ -10,9 +10,9 @@ import {
   roundDeadline,
   createTooLargeError,
   weighWrite,
-} from '../limits.js';
-import type { GroupContext } from '../group-context.js';
-import type { ReadBarrier } from '../read-barrier.js';
+} from '../limits.ts';
+import type { GroupContext } from '../group-context.ts';
+import type { ReadBarrier } from '../read-barrier.ts';
 
 /** The code with which a peer that is no longer a voter declines a forwarded command. No client sees it. */
 const DECLINED = 'BUCKET_UNAVAILABLE';

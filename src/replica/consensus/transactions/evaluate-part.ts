@@ -1,12 +1,12 @@
-import { RumeurError } from '../../../model/base/errors.js';
-import type { Entry } from '../../../model/entry.js';
-import { FIRST_USER_KEY } from '../../../model/policies/leader.js';
-import type { TransactionPart, TransactionVerdict } from '../../../model/transactions/transaction-types.js';
-import { filterVisible, getExpiry, type WallClock } from '../../../model/ttl.js';
-import { dotToText } from '../../../model/vector/dot.js';
-import type { Turn } from '../../core/turn.js';
-import { createReservedKeyError, dryRun } from '../proposals/execute-transaction.js';
-import type { PendingState } from '../proposals/pending-state.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { Entry } from '../../../model/entry.ts';
+import { FIRST_USER_KEY } from '../../../model/policies/leader.ts';
+import type { TransactionPart, TransactionVerdict } from '../../../model/transactions/transaction-types.ts';
+import { filterVisible, getExpiry, type WallClock } from '../../../model/ttl.ts';
+import { dotToText } from '../../../model/vector/dot.ts';
+import type { Turn } from '../../core/turn.ts';
+import { createReservedKeyError, dryRun } from '../proposals/execute-transaction.ts';
+import type { PendingState } from '../proposals/pending-state.ts';
 
 export interface EvaluatedPart {
   readonly verdict: TransactionVerdict;

@@ -1,6 +1,6 @@
-import { incrementCount } from '../../../model/base/collections.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import { isInternalRecordKey } from '../../../model/idempotency-record-keys.js';
+import { incrementCount } from '../../../model/base/collections.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { isInternalRecordKey } from '../../../model/idempotency-record-keys.ts';
 
 /** The keys that one transaction locks in a bucket. No key occurs twice. */
 export interface LockedKeys {

@@ -1,25 +1,25 @@
-import { RumeurError } from '../../../model/base/errors.js';
-import type { Entry } from '../../../model/entry.js';
-import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.js';
-import { toRecordId } from '../../../model/idempotency-record-keys.js';
-import { toUserName } from '../../../model/placement/stored-names.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { Entry } from '../../../model/entry.ts';
+import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.ts';
+import { toRecordId } from '../../../model/idempotency-record-keys.ts';
+import { toUserName } from '../../../model/placement/stored-names.ts';
 import type {
   StepResult,
   TransactionCommand,
   TransactionHeader,
   TransactionIdempotency,
   TransactionPart,
-} from '../../../model/transactions/transaction-types.js';
-import { readClusterTime } from '../../core/clock-offset.js';
-import type { Turn } from '../../core/turn.js';
-import { createKeyReusedError } from '../../state/idempotency-record.js';
-import type { GroupContext } from '../group-context.js';
-import { checkRecordable, findRecord, withRecord } from '../proposals/leader-idempotency.js';
-import type { PendingProposal } from '../proposals/proposal-queue.js';
-import { checkAndWeigh, type PendingState } from '../proposals/pending-state.js';
-import { evaluatePart } from './evaluate-part.js';
-import { PrepareGate } from './prepare-gate.js';
-import { RecordTable } from './record-table.js';
+} from '../../../model/transactions/transaction-types.ts';
+import { readClusterTime } from '../../core/clock-offset.ts';
+import type { Turn } from '../../core/turn.ts';
+import { createKeyReusedError } from '../../state/idempotency-record.ts';
+import type { GroupContext } from '../group-context.ts';
+import { checkRecordable, findRecord, withRecord } from '../proposals/leader-idempotency.ts';
+import type { PendingProposal } from '../proposals/proposal-queue.ts';
+import { checkAndWeigh, type PendingState } from '../proposals/pending-state.ts';
+import { evaluatePart } from './evaluate-part.ts';
+import { PrepareGate } from './prepare-gate.ts';
+import { RecordTable } from './record-table.ts';
 import {
   extendFence,
   FENCE_KEY,
@@ -28,8 +28,8 @@ import {
   SEAL_KEY,
   type TransactionFence,
   type TransactionRecord,
-} from './records.js';
-import { WaitingWriters } from './waiting-writers.js';
+} from './records.ts';
+import { WaitingWriters } from './waiting-writers.ts';
 
 type CommandOf<K> = Extract<TransactionCommand, { do: K }>;
 

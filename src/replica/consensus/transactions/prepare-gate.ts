@@ -1,10 +1,10 @@
-import type { BucketName } from '../../../model/base/ids.js';
-import { parseStoredName } from '../../../model/placement/stored-names.js';
-import { parsePartners, PARTNERS_KEY } from '../../../model/transactions/partners.js';
-import { MAX_BUCKETS } from '../../../protocol/limits.js';
-import type { Turn } from '../../core/turn.js';
-import type { GroupContext } from '../group-context.js';
-import type { PendingState } from '../proposals/pending-state.js';
+import type { BucketName } from '../../../model/base/ids.ts';
+import { parseStoredName } from '../../../model/placement/stored-names.ts';
+import { parsePartners, PARTNERS_KEY } from '../../../model/transactions/partners.ts';
+import { MAX_BUCKETS } from '../../../protocol/limits.ts';
+import type { Turn } from '../../core/turn.ts';
+import type { GroupContext } from '../group-context.ts';
+import type { PendingState } from '../proposals/pending-state.ts';
 
 /** The limit on concurrent pauses. At the limit, a new pause replaces the oldest one. */
 const MAX_PAUSES = 64;

@@ -1,24 +1,24 @@
 import { Buffer } from 'node:buffer';
-import { RumeurError } from '../../../model/base/errors.js';
-import type { Entry } from '../../../model/entry.js';
-import type { Turn } from '../../core/turn.js';
-import { getCoordinatorTimeoutMs, type GroupContext } from '../group-context.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { Entry } from '../../../model/entry.ts';
+import type { Turn } from '../../core/turn.ts';
+import { getCoordinatorTimeoutMs, type GroupContext } from '../group-context.ts';
 import {
   createTooLargeError,
   MAX_CONSENSUS_VALUE_BYTES,
   MAX_PENDING_TRANSACTIONS,
   MAX_PREPARED_BYTES,
   roundDeadline,
-} from '../limits.js';
-import type { PendingProposal } from '../proposals/proposal-queue.js';
-import type { PendingState } from '../proposals/pending-state.js';
+} from '../limits.ts';
+import type { PendingProposal } from '../proposals/proposal-queue.ts';
+import type { PendingState } from '../proposals/pending-state.ts';
 import {
   describeRecord,
   readRecords,
   SLOT_PREFIX,
   type StoredTransaction,
   type TransactionRecord,
-} from './records.js';
+} from './records.ts';
 
 /** The age at which a record is overdue, and the interval between reports, in coordinator timeouts. */
 const OVERDUE_TIMEOUTS = 2;

@@ -1,16 +1,16 @@
 /* The records that transactions keep in a leader bucket. See docs/internals/transactions.md. */
 import * as z from 'zod';
-import { isInternalRecordKey } from '../../../model/idempotency-record-keys.js';
-import { RESERVED_PREFIX } from '../../../model/policies/leader.js';
+import { isInternalRecordKey } from '../../../model/idempotency-record-keys.ts';
+import { RESERVED_PREFIX } from '../../../model/policies/leader.ts';
 import {
   MAX_TRANSACTION_ITEMS,
   type PendingTransaction,
   type TransactionHeader,
-} from '../../../model/transactions/transaction-types.js';
-import { boundedList, createHeaderSchema } from '../../../protocol/forwarded-command-codec.js';
-import type { GroupContext } from '../group-context.js';
-import { createParser } from '../system-keys.js';
-import type { LockedKeys } from './key-locks.js';
+} from '../../../model/transactions/transaction-types.ts';
+import { boundedList, createHeaderSchema } from '../../../protocol/forwarded-command-codec.ts';
+import type { GroupContext } from '../group-context.ts';
+import { createParser } from '../system-keys.ts';
+import type { LockedKeys } from './key-locks.ts';
 
 /** A slot number follows the prefix. Slots are reused, so transactions leave a bounded number of tombstones. */
 export const SLOT_PREFIX = `${RESERVED_PREFIX}txn:`;

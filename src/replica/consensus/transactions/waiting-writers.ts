@@ -1,8 +1,8 @@
 import QuickLRU from 'quick-lru';
-import { RumeurError } from '../../../model/base/errors.js';
-import { MAX_TRANSACTION_ITEMS } from '../../../model/transactions/transaction-types.js';
-import type { Turn } from '../../core/turn.js';
-import type { PendingState } from '../proposals/pending-state.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { MAX_TRANSACTION_ITEMS } from '../../../model/transactions/transaction-types.ts';
+import type { Turn } from '../../core/turn.ts';
+import type { PendingState } from '../proposals/pending-state.ts';
 
 /** How long a key stays reserved after a refused write. It exceeds the backoff of the clients. */
 const RESERVATION_MS = 1_000;

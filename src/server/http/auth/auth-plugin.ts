@@ -1,16 +1,16 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
-import { HTTP_STATUS } from '../../../model/base/http-status.js';
-import { sendJson } from '../response.js';
-import { normalizeMethod } from '../route-matching.js';
-import type { Services } from '../../../services/dispatcher.js';
-import { MAX_PAUSE_MS } from '../../../services/auth/caller-quota.js';
-import { type Authorizer, toAuditEvent, unauthenticatedError } from '../../../services/auth/authorizer.js';
-import { SPEC_ROUTES, ROUTE_PERMISSIONS } from './route-permissions.js';
-import { runAfter, getBodyBytes, charge, throttle } from './bandwidth-throttle.js';
-import type { Authenticator, AuthResult } from '../../../services/auth/authenticator.js';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
+import { HTTP_STATUS } from '../../../model/base/http-status.ts';
+import { sendJson } from '../response.ts';
+import { normalizeMethod } from '../route-matching.ts';
+import type { Services } from '../../../services/dispatcher.ts';
+import { MAX_PAUSE_MS } from '../../../services/auth/caller-quota.ts';
+import { type Authorizer, toAuditEvent, unauthenticatedError } from '../../../services/auth/authorizer.ts';
+import { SPEC_ROUTES, ROUTE_PERMISSIONS } from './route-permissions.ts';
+import { runAfter, getBodyBytes, charge, throttle } from './bandwidth-throttle.ts';
+import type { Authenticator, AuthResult } from '../../../services/auth/authenticator.ts';
 
 /** The number of `close` listeners that this plugin may add to a response. */
 const PLUGIN_LISTENERS = 4;

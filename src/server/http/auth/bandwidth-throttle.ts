@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline, type Readable, Transform } from 'node:stream';
 import type { Socket } from 'node:net';
-import { toRumeurError } from '../../../model/base/errors.js';
-import type { CallerQuota } from '../../../services/auth/caller-quota.js';
+import { toRumeurError } from '../../../model/base/errors.ts';
+import type { CallerQuota } from '../../../services/auth/caller-quota.ts';
 
 /**
  * After responding, the peer reads and discards any unread request body in order to keep the connection

@@ -1,9 +1,9 @@
 import type { FastifyRequest } from 'fastify';
-import type { OperationSpec } from '../../../contract/operation.js';
-import { type RequestParts, parseQuery, parsePathArgument } from '../request.js';
-import { findRoute, getPath, PATHS, STREAMS } from '../route-matching.js';
-import { getTopicPattern } from '../streaming.js';
-import type { AccessRequest } from '../../../services/auth/required-permissions.js';
+import type { OperationSpec } from '../../../contract/operation.ts';
+import { type RequestParts, parseQuery, parsePathArgument } from '../request.ts';
+import { findRoute, getPath, PATHS, STREAMS } from '../route-matching.ts';
+import { getTopicPattern } from '../streaming.ts';
+import type { AccessRequest } from '../../../services/auth/required-permissions.ts';
 
 /** Derives the access request from the URL, without the body. Returns `undefined` if no grant is needed. */
 type RouteRule = (request: FastifyRequest, method: string) => AccessRequest | undefined;

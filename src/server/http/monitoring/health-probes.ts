@@ -1,10 +1,10 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { formatWriteError } from '../../../contract/types/health.js';
-import { HTTP_STATUS } from '../../../model/base/http-status.js';
-import { listWriteErrors } from '../../../reporting/snapshot/list-write-errors.js';
-import type { StatusSnapshot } from '../../../reporting/snapshot/status-snapshot.js';
-import { canReadCluster } from '../../../services/auth/allow-all.js';
-import type { Services } from '../../../services/dispatcher.js';
+import { formatWriteError } from '../../../contract/types/health.ts';
+import { HTTP_STATUS } from '../../../model/base/http-status.ts';
+import { listWriteErrors } from '../../../reporting/snapshot/list-write-errors.ts';
+import type { StatusSnapshot } from '../../../reporting/snapshot/status-snapshot.ts';
+import { canReadCluster } from '../../../services/auth/allow-all.ts';
+import type { Services } from '../../../services/dispatcher.ts';
 
 type Check = 'replica' | 'store' | 'sync' | 'writes';
 

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FastifyInstance } from 'fastify';
 import { collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
-import { buildStatus } from '../../../reporting/snapshot/build-status.js';
-import { COUNTERS, GAUGES, type Scrape } from '../../../reporting/snapshot/metric-definitions.js';
-import type { Dispatcher, Services } from '../../../services/dispatcher.js';
+import { buildStatus } from '../../../reporting/snapshot/build-status.ts';
+import { COUNTERS, GAUGES, type Scrape } from '../../../reporting/snapshot/metric-definitions.ts';
+import type { Dispatcher, Services } from '../../../services/dispatcher.ts';
 
 const PREFIX = 'rumeur_';
 /** Histogram buckets in seconds. They range from an in-memory read to a slow disk. */

@@ -1,9 +1,9 @@
 /** Counts HTTP requests for `clients`. */
 import type { Socket } from 'node:net';
 import type { FastifyReply } from 'fastify';
-import { getOrCreate } from '../../../model/base/collections.js';
-import type { ClientSource, ClientUsage, Services } from '../../../services/dispatcher.js';
-import { identifyClient } from '../../identify-client.js';
+import { getOrCreate } from '../../../model/base/collections.ts';
+import type { ClientSource, ClientUsage, Services } from '../../../services/dispatcher.ts';
+import { identifyClient } from '../../identify-client.ts';
 
 /** The bytes of each socket that are already counted. A proxy sends the requests of many callers on one socket. */
 const COUNTED = new WeakMap<Socket, { read: number; written: number }>();

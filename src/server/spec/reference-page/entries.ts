@@ -1,11 +1,11 @@
-import { buildAsyncApi } from '../asyncapi.js';
-import { OPERATIONS } from '../../../services/dispatcher.js';
-import { type ExampleBucket, exampleCall } from '../examples.js';
-import { formatUsage, type Signature } from '../../../contract/operation.js';
-import { type DescribedRequest, buildOpenApi } from '../openapi.js';
-import type { Components } from '../components.js';
-import type { JsonSchema } from '../../../contract/parameter-builders.js';
-import { HTTP_STATUS } from '../../../model/base/http-status.js';
+import { buildAsyncApi } from '../asyncapi.ts';
+import { OPERATIONS } from '../../../services/dispatcher.ts';
+import { type ExampleBucket, exampleCall } from '../examples.ts';
+import { formatUsage, type Signature } from '../../../contract/operation.ts';
+import { type DescribedRequest, buildOpenApi } from '../openapi.ts';
+import type { Components } from '../components.ts';
+import type { JsonSchema } from '../../../contract/parameter-builders.ts';
+import { HTTP_STATUS } from '../../../model/base/http-status.ts';
 
 /** One way to call an operation. */
 export interface CallForm {

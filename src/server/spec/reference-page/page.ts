@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
-import { VERSION } from '../../../model/base/package-version.js';
-import { type ExampleBucket, formatConnectCall } from '../examples.js';
-import { type Detail, type CallForm, buildEntries, type DocsEntry } from './entries.js';
-import { COPY_SCRIPT, STYLE } from './style.js';
+import { VERSION } from '../../../model/base/package-version.ts';
+import { type ExampleBucket, formatConnectCall } from '../examples.ts';
+import { type Detail, type CallForm, buildEntries, type DocsEntry } from './entries.ts';
+import { COPY_SCRIPT, STYLE } from './style.ts';
 
 /** The content security policy: the page runs one inline script, and loads nothing. */
 export const CONTENT_SECURITY_POLICY = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${hash('sha256', COPY_SCRIPT, 'base64')}'`;

@@ -1,19 +1,19 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { waitAtMost } from '../../../contract/abort.js';
-import { type BackupHeader, listOmitted } from '../../../backup/format/header.js';
-import { readHeader } from '../../../backup/format/read-backup.js';
-import { BackupSeries } from '../../../backup/targets/backup-series.js';
-import { openTarget } from '../../../backup/targets/locations.js';
-import type { Config } from '../../../config/config.js';
-import type { BackupStatus } from '../../../contract/schemas/shared-reply-fields.js';
-import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
-import { WRITERS_BUCKET } from '../../../model/base/ids.js';
-import { listStoredNames } from '../../../model/placement/stored-names.js';
-import type { PutOp } from '../../../model/write-op.js';
-import type { LogEvent } from '../../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../../runtime/engine.js';
-import type { StatusService } from '../../status/status-service.js';
+import { waitAtMost } from '../../../contract/abort.ts';
+import { type BackupHeader, listOmitted } from '../../../backup/format/header.ts';
+import { readHeader } from '../../../backup/format/read-backup.ts';
+import { BackupSeries } from '../../../backup/targets/backup-series.ts';
+import { openTarget } from '../../../backup/targets/locations.ts';
+import type { Config } from '../../../config/config.ts';
+import type { BackupStatus } from '../../../contract/schemas/shared-reply-fields.ts';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
+import { WRITERS_BUCKET } from '../../../model/base/ids.ts';
+import { listStoredNames } from '../../../model/placement/stored-names.ts';
+import type { PutOp } from '../../../model/write-op.ts';
+import type { LogEvent } from '../../../replica/core/inputs-and-effects.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import type { StatusService } from '../../status/status-service.ts';
 import {
   type Candidate,
   findOpenFailure,
@@ -25,7 +25,7 @@ import {
   type ScheduleRecords,
   toOps,
   toSeriesOp,
-} from './schedule-state.js';
+} from './schedule-state.ts';
 
 /** How often the peer checks the schedule, and how long it waits for a competing lease to arrive. */
 const TICK_MS = 1000;

@@ -5,10 +5,10 @@
  * The lease is advisory: peers that cannot reach each other may each take a backup, which loses nothing.
  */
 import * as z from 'zod';
-import { WRITERS_BUCKET } from '../../../model/base/ids.js';
-import { getCellKey } from '../../../model/cell.js';
-import type { PutOp } from '../../../model/write-op.js';
-import type { StoreView } from '../../../replica/state/store-interface.js';
+import { WRITERS_BUCKET } from '../../../model/base/ids.ts';
+import { getCellKey } from '../../../model/cell.ts';
+import type { PutOp } from '../../../model/write-op.ts';
+import type { StoreView } from '../../../replica/state/store-interface.ts';
 
 /** The keys contain no slash, so they cannot collide with those of writer tables. */
 const PREFIX = 'backup:';

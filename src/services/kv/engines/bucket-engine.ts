@@ -1,22 +1,22 @@
-import type { Config } from '../../../config/config.js';
-import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
-import type { WriteResult } from '../../../contract/types/rows.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import type { TableRegistry } from '../../../model/base/table-registry.js';
-import type { SetMembersOp } from '../../../model/consensus/leader-command-types.js';
-import type { PolicyFeature, PolicyName } from '../../../model/policies/policy.js';
-import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
-import type { LogEvent } from '../../../replica/core/inputs-and-effects.js';
-import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { Engine } from '../../../runtime/engine.js';
-import type { ConsensusService } from '../../consensus/consensus-service.js';
-import type { EphemeralService } from '../../ephemeral/ephemeral-service.js';
-import type { LagGuard } from '../../lag/lag-guard.js';
-import type { LatencyTracker } from '../../status/latency-tracker.js';
-import type { TtlTracker } from '../ttl-tracker.js';
-import type { ReaderProvider } from '../reads/reader-provider.js';
-import { explainNewBucket } from '../../../model/placement/bucket-hints.js';
-import { toUserName } from '../../../model/placement/stored-names.js';
+import type { Config } from '../../../config/config.ts';
+import type { CommitOptions, IncrementResult } from '../../../contract/types/options.ts';
+import type { WriteResult } from '../../../contract/types/rows.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { TableRegistry } from '../../../model/base/table-registry.ts';
+import type { SetMembersOp } from '../../../model/consensus/leader-command-types.ts';
+import type { PolicyFeature, PolicyName } from '../../../model/policies/policy.ts';
+import type { IncrementOp, WriteOp } from '../../../model/write-op.ts';
+import type { LogEvent } from '../../../replica/core/inputs-and-effects.ts';
+import type { BucketState } from '../../../replica/core/bucket-state.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import type { ConsensusService } from '../../consensus/consensus-service.ts';
+import type { EphemeralService } from '../../ephemeral/ephemeral-service.ts';
+import type { LagGuard } from '../../lag/lag-guard.ts';
+import type { LatencyTracker } from '../../status/latency-tracker.ts';
+import type { TtlTracker } from '../ttl-tracker.ts';
+import type { ReaderProvider } from '../reads/reader-provider.ts';
+import { explainNewBucket } from '../../../model/placement/bucket-hints.ts';
+import { toUserName } from '../../../model/placement/stored-names.ts';
 
 /**
  * The strategy that a bucket uses for writes: gossip or consensus. `KvService` chooses the engine

@@ -1,18 +1,18 @@
-import { withIdempotencyKey } from '../../../contract/shared-arguments.js';
-import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
-import type { WriteResult } from '../../../contract/types/rows.js';
+import { withIdempotencyKey } from '../../../contract/shared-arguments.ts';
+import type { CommitOptions, IncrementResult } from '../../../contract/types/options.ts';
+import type { WriteResult } from '../../../contract/types/rows.ts';
 import type {
   OpResultRow,
   LeaderCommand,
   LeaderOp,
   SetMembersOp,
   CommandResult,
-} from '../../../model/consensus/leader-command-types.js';
-import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
-import type { Engine } from '../../../runtime/engine.js';
-import type { ConsensusBucket } from '../../consensus/consensus-bucket.js';
-import type { LatencyTracker } from '../../status/latency-tracker.js';
-import { type BucketEngine, requireFeature } from './bucket-engine.js';
+} from '../../../model/consensus/leader-command-types.ts';
+import type { IncrementOp, WriteOp } from '../../../model/write-op.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import type { ConsensusBucket } from '../../consensus/consensus-bucket.ts';
+import type { LatencyTracker } from '../../status/latency-tracker.ts';
+import { type BucketEngine, requireFeature } from './bucket-engine.ts';
 
 /** The engine of a leader bucket. Every write is a proposal. */
 export class ConsensusEngine implements BucketEngine {

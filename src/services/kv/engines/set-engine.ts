@@ -1,18 +1,18 @@
-import { withIdempotencyKey } from '../../../contract/shared-arguments.js';
-import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
-import type { WriteResult, SetMemberRange, Page } from '../../../contract/types/rows.js';
-import { checkKeyPart } from '../../../contract/key-value-validation.js';
-import type { SetMembersOp } from '../../../model/consensus/leader-command-types.js';
-import { toSetMemberKey, PRESENT } from '../../../model/policies/set.js';
-import type { LocalOp, WriteOp } from '../../../model/write-op.js';
-import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { OpResult } from '../../../replica/core/inputs-and-effects.js';
-import type { BucketEngine, KvDependencies } from './bucket-engine.js';
+import { withIdempotencyKey } from '../../../contract/shared-arguments.ts';
+import { andThen, type MaybePromise } from '../../../contract/maybe-promise.ts';
+import type { WriteResult, SetMemberRange, Page } from '../../../contract/types/rows.ts';
+import { checkKeyPart } from '../../../contract/key-value-validation.ts';
+import type { SetMembersOp } from '../../../model/consensus/leader-command-types.ts';
+import { toSetMemberKey, PRESENT } from '../../../model/policies/set.ts';
+import type { LocalOp, WriteOp } from '../../../model/write-op.ts';
+import type { BucketState } from '../../../replica/core/bucket-state.ts';
+import type { OpResult } from '../../../replica/core/inputs-and-effects.ts';
+import type { BucketEngine, KvDependencies } from './bucket-engine.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
-import { formatWriteId } from '../reads/rows.js';
-import { writeInParts } from '../writes/write-in-parts.js';
-import { ConditionVariable } from '../../../contract/condition-variable.js';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
+import { formatWriteId } from '../reads/rows.ts';
+import { writeInParts } from '../writes/write-in-parts.ts';
+import { ConditionVariable } from '../../../contract/condition-variable.ts';
 
 /**
  * The engine of a gossip bucket that stores each member of a set under its own key.

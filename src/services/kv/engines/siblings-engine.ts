@@ -1,13 +1,13 @@
-import { incrementCount } from '../../../model/base/collections.js';
-import type { WriteResult } from '../../../contract/types/rows.js';
-import type { Cell } from '../../../model/cell.js';
-import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.js';
-import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { Engine } from '../../../runtime/engine.js';
-import type { BucketEngine, KvDependencies } from './bucket-engine.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import { selectEntries, hasReceived } from '../../../model/policies/client-causal-context.js';
-import { pollUntil } from '../../../contract/poll-until.js';
+import { incrementCount } from '../../../model/base/collections.ts';
+import type { WriteResult } from '../../../contract/types/rows.ts';
+import type { Cell } from '../../../model/cell.ts';
+import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.ts';
+import type { BucketState } from '../../../replica/core/bucket-state.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import type { BucketEngine, KvDependencies } from './bucket-engine.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { selectEntries, hasReceived } from '../../../model/policies/client-causal-context.ts';
+import { pollUntil } from '../../../contract/poll-until.ts';
 
 /** How long a write waits for the writes in its causal context to arrive, in milliseconds. */
 const MAX_CONTEXT_WAIT_MS = 2000;

@@ -1,6 +1,6 @@
-import { measureDepth } from '../../../contract/key-value-validation.js';
-import { JsonText } from '../../../contract/value-codec.js';
-import { RumeurError } from '../../../model/base/errors.js';
+import { measureDepth } from '../../../contract/key-value-validation.ts';
+import { JsonText } from '../../../contract/value-codec.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
 
 /** Socket.IO clients accept at most this many binary attachments in one message. */
 const MAX_ATTACHMENTS = 10;

@@ -1,7 +1,7 @@
-import type { RumeurError } from '../../../model/base/errors.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import { createNotServingError } from '../../../model/placement/not-serving-error.js';
-import type { Engine } from '../../../runtime/engine.js';
+import type { RumeurError } from '../../../model/base/errors.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import { createNotServingError } from '../../../model/placement/not-serving-error.ts';
+import type { Engine } from '../../../runtime/engine.ts';
 
 /**
  * Returns an error unless this peer's copy of a stored bucket serves clients. A read must check this again

@@ -1,4 +1,4 @@
-import type { Page } from '../../../contract/types/rows.js';
+import type { Page } from '../../../contract/types/rows.ts';
 
 /**
  * The maximum number of keys without a visible value, such as deleted keys, that one page may skip. The limit

@@ -1,4 +1,4 @@
-import { LongInteger } from '../../../contract/long-integer.js';
+import { LongInteger } from '../../../contract/long-integer.ts';
 
 /** A value that an embedded peer has read more than once. */
 export interface ParsedValue {

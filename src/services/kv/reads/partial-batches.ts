@@ -4,16 +4,16 @@
  * copy of one of its values. A read of several keys must not show either without the batch.
  */
 import QuickLRU from 'quick-lru';
-import { RumeurError } from '../../../model/base/errors.js';
-import type { Cell } from '../../../model/cell.js';
-import { toUserName } from '../../../model/placement/stored-names.js';
-import { getVersion } from '../../../model/renewals-and-invalidations.js';
-import { stampMillis } from '../../../model/timestamp.js';
-import { dotToText } from '../../../model/vector/dot.js';
-import { VersionVector } from '../../../model/vector/version-vector.js';
-import { type BucketState, isBehindOwnWatermark } from '../../../replica/core/bucket-state.js';
-import type { Engine } from '../../../runtime/engine.js';
-import { getOrCreate } from '../../../model/base/collections.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { Cell } from '../../../model/cell.ts';
+import { toUserName } from '../../../model/placement/stored-names.ts';
+import { getVersion } from '../../../model/renewals-and-invalidations.ts';
+import { stampMillis } from '../../../model/timestamp.ts';
+import { dotToText } from '../../../model/vector/dot.ts';
+import { VersionVector } from '../../../model/vector/version-vector.ts';
+import { type BucketState, isBehindOwnWatermark } from '../../../replica/core/bucket-state.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import { getOrCreate } from '../../../model/base/collections.ts';
 
 /** The time in which a neighbour reports a write that it has. Until then, a missing batch is not lost. */
 export const REPORT_DELAY_MS = 1_000;

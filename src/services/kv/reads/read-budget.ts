@@ -1,4 +1,4 @@
-import { type Cell, getCellKey } from '../../../model/cell.js';
+import { type Cell, getCellKey } from '../../../model/cell.ts';
 
 /**
  * Limits the stored bytes that one caller reads. Counting replies is not enough: a read may fail or return little

@@ -1,14 +1,14 @@
-import { RumeurError } from '../../../model/base/errors.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import type { TableRegistry } from '../../../model/base/table-registry.js';
-import type { ReadClock } from '../../../model/ttl.js';
-import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
-import type { Engine, ReadableState } from '../../../runtime/engine.js';
-import { runCooperatively } from '../../../storage/run-cooperatively.js';
-import { Reader } from './reader.js';
-import { findCopyError } from './find-copy-error.js';
-import { createRenewalCheck } from './partial-batches.js';
-import { ValueCache } from './value-cache.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import type { TableRegistry } from '../../../model/base/table-registry.ts';
+import type { ReadClock } from '../../../model/ttl.ts';
+import type { ChangeList } from '../../../replica/core/inputs-and-effects.ts';
+import type { Engine, ReadableState } from '../../../runtime/engine.ts';
+import { runCooperatively } from '../../../storage/run-cooperatively.ts';
+import { Reader } from './reader.ts';
+import { findCopyError } from './find-copy-error.ts';
+import { createRenewalCheck } from './partial-batches.ts';
+import { ValueCache } from './value-cache.ts';
 
 /** Provides the `Reader` for the open store, and creates a new `Reader` whenever the store is reopened. */
 export class ReaderProvider {

@@ -1,23 +1,23 @@
 import { Buffer } from 'node:buffer';
-import { compareUtf8 } from '../../../model/base/compare-utf8.js';
-import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
-import { MIN_ATTACHED_LENGTH } from '../../../contract/pipelining.js';
-import type { StoredValue } from '../../../model/base/stored-value.js';
-import { FrameEntry } from '../../../protocol/frame/frame.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import { type Cell, getCellKey } from '../../../model/cell.js';
-import { type Entry, isSameWrite } from '../../../model/entry.js';
-import type { IndexRange } from '../../../model/base/key-range.js';
-import { EPHEMERAL_EXPIRY, getOwner, isRelease } from '../../../model/ephemeral-keys.js';
-import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.js';
-import { type ReadClock, findLastExpiry, filterVisible, getExpiry } from '../../../model/ttl.js';
-import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.js';
-import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.js';
-import { parseSetMembers } from '../../../model/policies/leader.js';
-import type { BucketState } from '../../../replica/core/bucket-state.js';
-import { FrameUpdate } from '../../../replica/core/frame-update.js';
-import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
-import type { StoreView } from '../../../replica/state/store-interface.js';
+import { compareUtf8 } from '../../../model/base/compare-utf8.ts';
+import { MAX_PAGE_BYTES } from '../../../contract/limits.ts';
+import { MIN_ATTACHED_LENGTH } from '../../../contract/pipelining.ts';
+import type { StoredValue } from '../../../model/base/stored-value.ts';
+import { FrameEntry } from '../../../protocol/frame/frame.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { type Cell, getCellKey } from '../../../model/cell.ts';
+import { type Entry, isSameWrite } from '../../../model/entry.ts';
+import type { IndexRange } from '../../../model/base/key-range.ts';
+import { EPHEMERAL_EXPIRY, getOwner, isRelease } from '../../../model/ephemeral-keys.ts';
+import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.ts';
+import { type ReadClock, findLastExpiry, filterVisible, getExpiry } from '../../../model/ttl.ts';
+import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.ts';
+import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.ts';
+import { parseSetMembers } from '../../../model/policies/leader.ts';
+import type { BucketState } from '../../../replica/core/bucket-state.ts';
+import { FrameUpdate } from '../../../replica/core/frame-update.ts';
+import type { ChangeList } from '../../../replica/core/inputs-and-effects.ts';
+import type { StoreView } from '../../../replica/state/store-interface.ts';
 import {
   addMetadata,
   setWrittenAt,
@@ -30,19 +30,19 @@ import {
   readVisibleValue,
   toRow,
   type VisibleValue,
-} from './rows.js';
-import { PageBuilder } from './page-builder.js';
-import { chargeCells, type ReadBudget, SET_VALUE_COST } from './read-budget.js';
-import type { SetMemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.js';
-import type { KeySize } from '../../../contract/schemas/kv-replies.js';
-import { type MaybePromise, andThen } from '../../../contract/maybe-promise.js';
-import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
-import { SnapshotView } from '../snapshots/snapshot-view.js';
-import type { Policy } from '../../../model/policies/policy.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import type { RenewalCheck } from './partial-batches.js';
-import { ValueCache } from './value-cache.js';
-import type { Mutable } from '../../../contract/shared-arguments.js';
+} from './rows.ts';
+import { PageBuilder } from './page-builder.ts';
+import { chargeCells, type ReadBudget, SET_VALUE_COST } from './read-budget.ts';
+import type { SetMemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.ts';
+import type { KeySize } from '../../../contract/schemas/kv-replies.ts';
+import { type MaybePromise, andThen } from '../../../contract/maybe-promise.ts';
+import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.ts';
+import { SnapshotView } from '../snapshots/snapshot-view.ts';
+import type { Policy } from '../../../model/policies/policy.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import type { RenewalCheck } from './partial-batches.ts';
+import { ValueCache } from './value-cache.ts';
+import type { Mutable } from '../../../contract/shared-arguments.ts';
 
 /** When `readMany` reads sets, it yields to the event loop each time it has read this many bytes. */
 const MAX_SET_BYTES_PER_TURN = 16 * 1024;

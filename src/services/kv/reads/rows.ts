@@ -1,17 +1,17 @@
 import { Buffer } from 'node:buffer';
-import type { Cell } from '../../../model/cell.js';
-import type { Entry } from '../../../model/entry.js';
-import { type ReadClock, getExpiry, findLastExpiry, filterVisible } from '../../../model/ttl.js';
-import { FrameEntry } from '../../../protocol/frame/frame.js';
-import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.js';
-import type { Policy } from '../../../model/policies/policy.js';
-import { dotToText } from '../../../model/vector/dot.js';
-import { measureValueBytes } from '../../../model/base/stored-value.js';
-import type { RawPutOp } from '../../../model/write-op.js';
-import { getVersion } from '../../../model/renewals-and-invalidations.js';
-import { stampMillis, stampToText } from '../../../model/timestamp.js';
-import type { OpResult } from '../../../replica/core/inputs-and-effects.js';
-import type { Row, WriteResult } from '../../../contract/types/rows.js';
+import type { Cell } from '../../../model/cell.ts';
+import type { Entry } from '../../../model/entry.ts';
+import { type ReadClock, getExpiry, findLastExpiry, filterVisible } from '../../../model/ttl.ts';
+import { FrameEntry } from '../../../protocol/frame/frame.ts';
+import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.ts';
+import type { Policy } from '../../../model/policies/policy.ts';
+import { dotToText } from '../../../model/vector/dot.ts';
+import { measureValueBytes } from '../../../model/base/stored-value.ts';
+import type { RawPutOp } from '../../../model/write-op.ts';
+import { getVersion } from '../../../model/renewals-and-invalidations.ts';
+import { stampMillis, stampToText } from '../../../model/timestamp.ts';
+import type { OpResult } from '../../../replica/core/inputs-and-effects.ts';
+import type { Row, WriteResult } from '../../../contract/types/rows.ts';
 
 /** The value that a read of a key returns, together with the newest write that contributes to the value. */
 export interface VisibleValue {

@@ -1,17 +1,17 @@
-import { RumeurError } from '../../../model/base/errors.js';
-import { FairShare } from '../../../model/base/fair-share.js';
-import { type Cell, isPermanent, getCellKey } from '../../../model/cell.js';
-import { compareEntries, type Entry } from '../../../model/entry.js';
-import { toSetMemberKey, splitSetMemberKey } from '../../../model/policies/set.js';
-import { stampMillis } from '../../../model/timestamp.js';
-import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { IndexRange } from '../../../model/base/key-range.js';
-import { PageBuilder } from './page-builder.js';
-import { measureCell, measureRow, toRow } from './rows.js';
-import type { KeySize } from '../../../contract/schemas/kv-replies.js';
-import type { SetMemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { FairShare } from '../../../model/base/fair-share.ts';
+import { type Cell, isPermanent, getCellKey } from '../../../model/cell.ts';
+import { compareEntries, type Entry } from '../../../model/entry.ts';
+import { toSetMemberKey, splitSetMemberKey } from '../../../model/policies/set.ts';
+import { stampMillis } from '../../../model/timestamp.ts';
+import type { BucketState } from '../../../replica/core/bucket-state.ts';
+import type { IndexRange } from '../../../model/base/key-range.ts';
+import { PageBuilder } from './page-builder.ts';
+import { measureCell, measureRow, toRow } from './rows.ts';
+import type { KeySize } from '../../../contract/schemas/kv-replies.ts';
+import type { SetMemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { MaybePromise } from '../../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.ts';
 
 /**
  * The maximum total size of a set's members, in bytes of JSON text. The limit applies when a whole set is

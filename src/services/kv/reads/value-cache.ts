@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
 import { getHeapStatistics } from 'node:v8';
-import { isBinaryText } from '../../../model/base/stored-value.js';
-import { decodeValue } from '../../../contract/key-value-validation.js';
-import type { WallClock } from '../../../model/ttl.js';
-import { copyParsed, type ParsedValue, ParsedValues } from './parsed-values.js';
+import { isBinaryText } from '../../../model/base/stored-value.ts';
+import { decodeValue } from '../../../contract/key-value-validation.ts';
+import type { WallClock } from '../../../model/ttl.ts';
+import { copyParsed, type ParsedValue, ParsedValues } from './parsed-values.ts';
 
 /** The fields of a row of the index. `START` counts all bytes since the allocation, so it never wraps. */
 const POSITION = 0;

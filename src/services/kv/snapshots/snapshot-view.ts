@@ -1,15 +1,15 @@
-import { formatMeta } from '../../../model/entry-metadata.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import { copyString } from '../../../model/base/bytes.js';
-import { compareUtf8 } from '../../../model/base/compare-utf8.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import { type Cell, getCellKey } from '../../../model/cell.js';
-import { type Entry, sealEntry } from '../../../model/entry.js';
-import type { IndexRange } from '../../../model/base/key-range.js';
-import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
-import type { StoreView } from '../../../replica/state/store-interface.js';
-import { SortedKeys } from '../../../model/base/sorted-keys.js';
-import { getOrCreate } from '../../../model/base/collections.js';
+import { formatMeta } from '../../../model/entry-metadata.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { copyString } from '../../../model/base/bytes.ts';
+import { compareUtf8 } from '../../../model/base/compare-utf8.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import { type Cell, getCellKey } from '../../../model/cell.ts';
+import { type Entry, sealEntry } from '../../../model/entry.ts';
+import type { IndexRange } from '../../../model/base/key-range.ts';
+import type { CellUpdate } from '../../../replica/core/inputs-and-effects.ts';
+import type { StoreView } from '../../../replica/state/store-interface.ts';
+import { SortedKeys } from '../../../model/base/sorted-keys.ts';
+import { getOrCreate } from '../../../model/base/collections.ts';
 
 /** The size limit for the saved entries of changed keys, in MiB. */
 const MAX_SNAPSHOT_MIB = 64;

@@ -1,17 +1,17 @@
-import type { MaybePromise } from '../../../contract/maybe-promise.js';
-import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import type { ReadClock } from '../../../model/ttl.js';
-import type { VersionVector } from '../../../model/vector/version-vector.js';
-import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
-import type { StoreView } from '../../../replica/state/store-interface.js';
-import { Reader } from '../reads/reader.js';
-import type { SnapshotHandle } from '../../../contract/types/rows.js';
-import { SnapshotView } from './snapshot-view.js';
-import type { TableRegistry } from '../../../model/base/table-registry.js';
-import { toUserName } from '../../../model/placement/stored-names.js';
-import type { RenewalCheck } from '../reads/partial-batches.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.ts';
+import { invalidArgument, RumeurError } from '../../../model/base/errors.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import type { ReadClock } from '../../../model/ttl.ts';
+import type { VersionVector } from '../../../model/vector/version-vector.ts';
+import type { BucketState } from '../../../replica/core/bucket-state.ts';
+import type { ChangeList } from '../../../replica/core/inputs-and-effects.ts';
+import type { StoreView } from '../../../replica/state/store-interface.ts';
+import { Reader } from '../reads/reader.ts';
+import type { SnapshotHandle } from '../../../contract/types/rows.ts';
+import { SnapshotView } from './snapshot-view.ts';
+import type { TableRegistry } from '../../../model/base/table-registry.ts';
+import { toUserName } from '../../../model/placement/stored-names.ts';
+import type { RenewalCheck } from '../reads/partial-batches.ts';
 
 /**
  * The maximum number of open snapshots. Each open snapshot slows down every commit, and keeps up to 64 MiB of

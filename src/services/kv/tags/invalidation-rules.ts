@@ -1,16 +1,16 @@
 import { nanoid } from 'nanoid';
-import { RumeurError } from '../../../model/base/errors.js';
-import { FairShare } from '../../../model/base/fair-share.js';
-import { getOrCreate } from '../../../model/base/collections.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import { createStamp, maxStamp, type Stamp } from '../../../model/timestamp.js';
-import { processHeap } from '../../../runtime/js-heap.js';
-import { PrefixIndex } from '../../../model/base/prefix-index.js';
-import { type InvalidateFilter, createMatcher, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
-import { compareUtf8 } from '../../../model/base/compare-utf8.js';
-import type { IndexRange } from '../../../model/base/key-range.js';
-import { toUserName } from '../../../model/placement/stored-names.js';
-import { RuleHistory } from './rule-history.js';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { FairShare } from '../../../model/base/fair-share.ts';
+import { getOrCreate } from '../../../model/base/collections.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import { createStamp, maxStamp, type Stamp } from '../../../model/timestamp.ts';
+import { processHeap } from '../../../runtime/js-heap.ts';
+import { PrefixIndex } from '../../../model/base/prefix-index.ts';
+import { type InvalidateFilter, createMatcher, getCommonPrefix } from '../../../contract/wildcard-pattern.ts';
+import { compareUtf8 } from '../../../model/base/compare-utf8.ts';
+import type { IndexRange } from '../../../model/base/key-range.ts';
+import { toUserName } from '../../../model/placement/stored-names.ts';
+import { RuleHistory } from './rule-history.ts';
 
 /** How long an invalidation rule keeps applying to writes that arrive from other peers, in milliseconds. */
 export const RULE_LIFETIME_MS = 60_000;

@@ -1,16 +1,16 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { getVersionToInvalidate, isDeletable } from '../../../model/ephemeral-keys.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import { findLargest, type TableRegistry } from '../../../model/base/table-registry.js';
-import type { Entry } from '../../../model/entry.js';
-import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
-import { createStamp, maxStamp, type Stamp, stampMillis } from '../../../model/timestamp.js';
-import type { ChangeList, CellUpdate, LogEvent } from '../../../replica/core/inputs-and-effects.js';
-import type { StoreView } from '../../../replica/state/store-interface.js';
-import { type InvalidateFilter, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
-import type { WriteOp } from '../../../model/write-op.js';
-import type { Reads, WriteResult } from '../../../contract/types/rows.js';
-import { writeInParts } from '../writes/write-in-parts.js';
+import { getVersionToInvalidate, isDeletable } from '../../../model/ephemeral-keys.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import { findLargest, type TableRegistry } from '../../../model/base/table-registry.ts';
+import type { Entry } from '../../../model/entry.ts';
+import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.ts';
+import { createStamp, maxStamp, type Stamp, stampMillis } from '../../../model/timestamp.ts';
+import type { ChangeList, CellUpdate, LogEvent } from '../../../replica/core/inputs-and-effects.ts';
+import type { StoreView } from '../../../replica/state/store-interface.ts';
+import { type InvalidateFilter, getCommonPrefix } from '../../../contract/wildcard-pattern.ts';
+import type { WriteOp } from '../../../model/write-op.ts';
+import type { Reads, WriteResult } from '../../../contract/types/rows.ts';
+import { writeInParts } from '../writes/write-in-parts.ts';
 import {
   buildSelector,
   type InvalidationRule,
@@ -19,13 +19,13 @@ import {
   MAX_RULE_HISTORY_BYTES,
   RULE_LIFETIME_MS,
   type RuleFilter,
-} from './invalidation-rules.js';
-import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
-import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
-import { toUserName } from '../../../model/placement/stored-names.js';
-import { getVersion } from '../../../model/renewals-and-invalidations.js';
-import type { Engine, ReadableState } from '../../../runtime/engine.js';
-import { parseRule, toRuleOp } from './stored-rules.js';
+} from './invalidation-rules.ts';
+import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.ts';
+import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.ts';
+import { toUserName } from '../../../model/placement/stored-names.ts';
+import { getVersion } from '../../../model/renewals-and-invalidations.ts';
+import type { Engine, ReadableState } from '../../../runtime/engine.ts';
+import { parseRule, toRuleOp } from './stored-rules.ts';
 
 /** The maximum number of keys invalidated in one commit. */
 const KEYS_PER_COMMIT = 1_000;

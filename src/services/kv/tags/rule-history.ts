@@ -1,6 +1,6 @@
-import { getOrCreate } from '../../../model/base/collections.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import { type Stamp, STAMP_ZERO } from '../../../model/timestamp.js';
+import { getOrCreate } from '../../../model/base/collections.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import { type Stamp, STAMP_ZERO } from '../../../model/timestamp.ts';
 
 export interface PastRule {
   /** A repeated invalidation has the same id. */

@@ -1,12 +1,12 @@
 /** Converts between an invalidation rule and its entry in the bucket. The entry expires with the rule. */
 import * as z from 'zod';
-import { type BucketName, MAX_KEY_BYTES } from '../../../model/base/ids.js';
-import type { Entry } from '../../../model/entry.js';
-import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
-import { createStamp, stampMillis } from '../../../model/timestamp.js';
-import { getExpiry } from '../../../model/ttl.js';
-import type { PutOp } from '../../../model/write-op.js';
-import { type InvalidationRule, RULE_LIFETIME_MS, toRuleId } from './invalidation-rules.js';
+import { type BucketName, MAX_KEY_BYTES } from '../../../model/base/ids.ts';
+import type { Entry } from '../../../model/entry.ts';
+import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.ts';
+import { createStamp, stampMillis } from '../../../model/timestamp.ts';
+import { getExpiry } from '../../../model/ttl.ts';
+import type { PutOp } from '../../../model/write-op.ts';
+import { type InvalidationRule, RULE_LIFETIME_MS, toRuleId } from './invalidation-rules.ts';
 
 const text = z.string().max(MAX_KEY_BYTES);
 const storedFilter = z.object({

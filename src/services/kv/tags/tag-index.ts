@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { withoutShadowed } from '../../../model/renewals-and-invalidations.js';
-import { copyString } from '../../../model/base/bytes.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import { type Cell, getCellKey } from '../../../model/cell.js';
-import type { IndexRange } from '../../../model/base/key-range.js';
-import { processHeap } from '../../../runtime/js-heap.js';
-import type { StoreView } from '../../../replica/state/store-interface.js';
+import { withoutShadowed } from '../../../model/renewals-and-invalidations.ts';
+import { copyString } from '../../../model/base/bytes.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import { type Cell, getCellKey } from '../../../model/cell.ts';
+import type { IndexRange } from '../../../model/base/key-range.ts';
+import { processHeap } from '../../../runtime/js-heap.ts';
+import type { StoreView } from '../../../replica/state/store-interface.ts';
 
 /** The number of keys to index before yielding to the event loop. */
 const KEYS_PER_TURN = 1_000;

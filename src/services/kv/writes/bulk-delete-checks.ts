@@ -4,12 +4,12 @@
  * An unset shell variable expands to an empty string, and an empty prefix selects every key. These operations
  * therefore reject an empty selector unless the caller also passes `all`.
  */
-import type { BulkDeleteOptions } from '../../../contract/types/options.js';
-import { invalidArgument } from '../../../model/base/errors.js';
-import type { OptionalFields } from '../../../contract/shared-arguments.js';
-import type { InvalidateFilter } from '../../../contract/wildcard-pattern.js';
-import type { Services } from '../../services.js';
-import { checkKeyPart } from '../../../contract/key-value-validation.js';
+import type { BulkDeleteOptions } from '../../../contract/types/options.ts';
+import { invalidArgument } from '../../../model/base/errors.ts';
+import type { OptionalFields } from '../../../contract/shared-arguments.ts';
+import type { InvalidateFilter } from '../../../contract/wildcard-pattern.ts';
+import type { Services } from '../../services.ts';
+import { checkKeyPart } from '../../../contract/key-value-validation.ts';
 
 /**
  * @throws RumeurError `ARGUMENT_INVALID` if no selector is given or a selector is empty, unless `all` is set

@@ -1,15 +1,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import * as z from 'zod';
-import { defineOption } from '../../../contract/parameter-builders.js';
-import type { IndexRange } from '../../../model/base/key-range.js';
-import type { AbortOption, ClearOptions } from '../../../contract/types/options.js';
-import { checkSelectors } from './bulk-delete-checks.js';
-import type { WriteOp } from '../../../model/write-op.js';
-import type { WriteResult } from '../../../contract/types/rows.js';
-import { addDeletedKeys } from './clear-reports.js';
-import { writeInParts } from './write-in-parts.js';
-import type { KvService } from '../kv-service.js';
-import { awaitBatchQuorum } from './write-quorum.js';
+import { defineOption } from '../../../contract/parameter-builders.ts';
+import type { IndexRange } from '../../../model/base/key-range.ts';
+import type { AbortOption, ClearOptions } from '../../../contract/types/options.ts';
+import { checkSelectors } from './bulk-delete-checks.ts';
+import type { WriteOp } from '../../../model/write-op.ts';
+import type { WriteResult } from '../../../contract/types/rows.ts';
+import { addDeletedKeys } from './clear-reports.ts';
+import { writeInParts } from './write-in-parts.ts';
+import type { KvService } from '../kv-service.ts';
+import { awaitBatchQuorum } from './write-quorum.ts';
 
 /** The maximum number of keys deleted in one commit. */
 const KEYS_PER_COMMIT = 1000;

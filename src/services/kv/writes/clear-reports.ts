@@ -1,13 +1,13 @@
 /** Counts the keys that one `clear` deletes, across shards and failed attempts, and reports the call once. */
-import type { MaybePromise } from '../../../contract/maybe-promise.js';
-import type { ReplyOf } from '../../../contract/operations/operation-map.js';
-import { getBucket, type Options } from '../../../contract/shared-options.js';
-import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
-import type { BucketName } from '../../../model/base/ids.js';
-import { getHolderWaitMs } from '../../call-waits.js';
-import type { CallRouter, FullCaller, Operation } from '../../caller.js';
-import { createUnsafeReplayError, type RoutingOptions } from '../../placement/replay-condition.js';
-import { fanOut } from '../../placement/route-call.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.ts';
+import type { ReplyOf } from '../../../contract/operations/operation-map.ts';
+import { getBucket, type Options } from '../../../contract/shared-options.ts';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
+import type { BucketName } from '../../../model/base/ids.ts';
+import { getHolderWaitMs } from '../../call-waits.ts';
+import type { CallRouter, FullCaller, Operation } from '../../caller.ts';
+import { createUnsafeReplayError, type RoutingOptions } from '../../placement/replay-condition.ts';
+import { fanOut } from '../../placement/route-call.ts';
 
 type ClearReply = ReplyOf<'clear'>;
 

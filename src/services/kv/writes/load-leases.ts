@@ -6,16 +6,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { nanoid } from 'nanoid';
-import type { WriteResult } from '../../../contract/types/rows.js';
-import { invalidArgument, RumeurError } from '../../../model/base/errors.js';
-import { PLACEHOLDER_TAG } from '../../../model/consensus/load-placeholder.js';
-import { parseStoredName } from '../../../model/placement/stored-names.js';
-import { stampFromText, stampToText } from '../../../model/timestamp.js';
-import { createLeaseError, type PutOp } from '../../../model/write-op.js';
-import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { Engine } from '../../../runtime/engine.js';
-import type { ReaderProvider } from '../reads/reader-provider.js';
-import type { Invalidations } from '../tags/invalidations.js';
+import type { WriteResult } from '../../../contract/types/rows.ts';
+import { invalidArgument, RumeurError } from '../../../model/base/errors.ts';
+import { PLACEHOLDER_TAG } from '../../../model/consensus/load-placeholder.ts';
+import { parseStoredName } from '../../../model/placement/stored-names.ts';
+import { stampFromText, stampToText } from '../../../model/timestamp.ts';
+import { createLeaseError, type PutOp } from '../../../model/write-op.ts';
+import type { BucketState } from '../../../replica/core/bucket-state.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import type { ReaderProvider } from '../reads/reader-provider.ts';
+import type { Invalidations } from '../tags/invalidations.ts';
 
 /**
  * The time, the timestamp, the number of forgotten removals and the bucket's id at the start of a load. The

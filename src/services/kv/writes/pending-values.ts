@@ -1,4 +1,4 @@
-import type { RawLocalOp } from '../../../model/write-op.js';
+import type { RawLocalOp } from '../../../model/write-op.ts';
 
 /** A smaller write is not tracked. Writing it again costs little more than any other call. */
 const MIN_TRACKED_BYTES = 1024;

@@ -1,4 +1,4 @@
-import { toRumeurError } from '../../../model/base/errors.js';
+import { toRumeurError } from '../../../model/base/errors.ts';
 
 /**
  * Writes ops that do not need to be atomic. If a batch is rejected as too large, it is split in half and

@@ -1,17 +1,17 @@
-import { waitAtMost } from '../../../contract/abort.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import type { Quorum } from '../../../model/quorum.js';
-import type { CommitOptions, MutationResult } from '../../../contract/types/options.js';
-import type { PeerRef } from '../../../contract/schemas/shared-reply-fields.js';
-import type { PolicyCapabilities } from '../../../model/policies/policy.js';
+import { waitAtMost } from '../../../contract/abort.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import type { Quorum } from '../../../model/quorum.ts';
+import type { CommitOptions, MutationResult } from '../../../contract/types/options.ts';
+import type { PeerRef } from '../../../contract/schemas/shared-reply-fields.ts';
+import type { PolicyCapabilities } from '../../../model/policies/policy.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { WriterId } from '../../../model/base/ids.js';
-import { type Dot, dotFromText } from '../../../model/vector/dot.js';
-import { VersionVector } from '../../../model/vector/version-vector.js';
-import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { Reader } from '../reads/reader.js';
-import { DEFAULT_CALL_TIMEOUT_MS } from '../../call-waits.js';
-import { describeAbsentPeer } from '../../../model/base/absent-peer-hints.js';
+import type { WriterId } from '../../../model/base/ids.ts';
+import { type Dot, dotFromText } from '../../../model/vector/dot.ts';
+import { VersionVector } from '../../../model/vector/version-vector.ts';
+import type { BucketState } from '../../../replica/core/bucket-state.ts';
+import type { Reader } from '../reads/reader.ts';
+import { DEFAULT_CALL_TIMEOUT_MS } from '../../call-waits.ts';
+import { describeAbsentPeer } from '../../../model/base/absent-peer-hints.ts';
 
 /** The maximum number of cluster members that an error message lists as not having confirmed the write. */
 const MAX_NAMED_MEMBERS = 8;

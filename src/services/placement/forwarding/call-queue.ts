@@ -1,7 +1,7 @@
-import type { Reply } from '../../../contract/operation.js';
-import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
-import type { Channel, RoutedCall } from '../../define-operation.js';
-import { MAX_HOLDER_WAIT_MS } from '../../call-waits.js';
+import type { Reply } from '../../../contract/operation.ts';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
+import type { Channel, RoutedCall } from '../../define-operation.ts';
+import { MAX_HOLDER_WAIT_MS } from '../../call-waits.ts';
 
 const RETRY_MS = 20;
 /** A call fails only after this many attempts, so that a pause of this process does not use up its time. */

@@ -1,17 +1,17 @@
-import { waitAtMost, whenAborted } from '../../../contract/abort.js';
-import { findTraits } from '../../../contract/operations/operation-table.js';
-import { getOrCreate } from '../../../model/base/collections.js';
-import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
-import { FairShare } from '../../../model/base/fair-share.js';
-import type { LinkId } from '../../../model/base/ids.js';
-import type { RelayedBytes } from '../../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../../runtime/engine.js';
-import { processHeap } from '../../../runtime/js-heap.js';
-import type { Caller } from '../../define-operation.js';
-import { HeldCalls } from '../../held-calls.js';
-import { getMaxBacklog, HolderChannel } from './holder-channel.js';
-import { createStoppingError, OriginChannel } from './origin-channel.js';
-import { type Packet, type PacketOf, RelayStream } from './relay-stream.js';
+import { waitAtMost, whenAborted } from '../../../contract/abort.ts';
+import { findTraits } from '../../../contract/operations/operation-table.ts';
+import { getOrCreate } from '../../../model/base/collections.ts';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
+import { FairShare } from '../../../model/base/fair-share.ts';
+import type { LinkId } from '../../../model/base/ids.ts';
+import type { RelayedBytes } from '../../../replica/core/inputs-and-effects.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import { processHeap } from '../../../runtime/js-heap.ts';
+import type { Caller } from '../../define-operation.ts';
+import { HeldCalls } from '../../held-calls.ts';
+import { getMaxBacklog, HolderChannel } from './holder-channel.ts';
+import { createStoppingError, OriginChannel } from './origin-channel.ts';
+import { type Packet, type PacketOf, RelayStream } from './relay-stream.ts';
 
 /** The limits that a holder applies to each link. */
 const MAX_CHANNELS = 16_384;

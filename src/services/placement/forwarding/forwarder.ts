@@ -1,20 +1,20 @@
 /** Forwards calls to holders, and serves the calls that other peers forward. It is loaded on first use. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import QuickLRU from 'quick-lru';
-import type { Reply } from '../../../contract/operation.js';
-import { getOrCreate } from '../../../model/base/collections.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import { FairShare } from '../../../model/base/fair-share.js';
-import type { BucketName, LinkId, PeerId } from '../../../model/base/ids.js';
-import { createNotServingError } from '../../../model/placement/not-serving-error.js';
-import { parseStoredName } from '../../../model/placement/stored-names.js';
-import { MAX_BUCKETS } from '../../../protocol/limits.js';
-import type { Engine } from '../../../runtime/engine.js';
-import type { Caller, RoutedCall } from '../../define-operation.js';
-import { findCopyError } from '../../kv/reads/find-copy-error.js';
-import { createUnavailableError, listHolders } from '../describe-bucket.js';
-import { CallQueue, type ForwardTarget, type TargetSource } from './call-queue.js';
-import { ChannelTable, createDisconnectedError } from './channel-table.js';
+import type { Reply } from '../../../contract/operation.ts';
+import { getOrCreate } from '../../../model/base/collections.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { FairShare } from '../../../model/base/fair-share.ts';
+import type { BucketName, LinkId, PeerId } from '../../../model/base/ids.ts';
+import { createNotServingError } from '../../../model/placement/not-serving-error.ts';
+import { parseStoredName } from '../../../model/placement/stored-names.ts';
+import { MAX_BUCKETS } from '../../../protocol/limits.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import type { Caller, RoutedCall } from '../../define-operation.ts';
+import { findCopyError } from '../../kv/reads/find-copy-error.ts';
+import { createUnavailableError, listHolders } from '../describe-bucket.ts';
+import { CallQueue, type ForwardTarget, type TargetSource } from './call-queue.ts';
+import { ChannelTable, createDisconnectedError } from './channel-table.ts';
 
 /** The total size of the calls that wait for a holder or for its reply. One token may use half of it. */
 const MAX_PENDING_BYTES = 32 * 2 ** 20;

@@ -1,5 +1,5 @@
 /** A holder replies with marked stored text. The forwarding peer then decodes it with its caller's codec. */
-import { type RawOption, STORED_CODEC, type ValueCodec } from '../../../contract/value-codec.js';
+import { type RawOption, STORED_CODEC, type ValueCodec } from '../../../contract/value-codec.ts';
 
 /** No reply nests its values more deeply. */
 const MAX_DEPTH = 6;

@@ -1,11 +1,11 @@
-import type { Reply } from '../../../contract/operation.js';
-import type { Options } from '../../../contract/shared-options.js';
-import { RumeurError } from '../../../model/base/errors.js';
-import { CALL_PROTECTION_MS } from '../../../protocol/link-state.js';
-import type { Caller, Channel } from '../../define-operation.js';
-import { toForwardedSession } from '../../sessions/session-request.js';
-import { decodeMarked } from './marked-values.js';
-import type { PacketOf, RelayStream } from './relay-stream.js';
+import type { Reply } from '../../../contract/operation.ts';
+import type { Options } from '../../../contract/shared-options.ts';
+import { RumeurError } from '../../../model/base/errors.ts';
+import { CALL_PROTECTION_MS } from '../../../protocol/link-state.ts';
+import type { Caller, Channel } from '../../define-operation.ts';
+import { toForwardedSession } from '../../sessions/session-request.ts';
+import { decodeMarked } from './marked-values.ts';
+import type { PacketOf, RelayStream } from './relay-stream.ts';
 
 /** A call is overdue after this many milliseconds, or after its `timeoutMs` if that is shorter. */
 const OVERDUE_MS = 1_000;

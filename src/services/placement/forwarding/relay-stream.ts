@@ -4,12 +4,12 @@
  */
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
-import { ConditionVariable } from '../../../contract/condition-variable.js';
-import { ERROR_CODES, RumeurError } from '../../../model/base/errors.js';
-import type { LinkId } from '../../../model/base/ids.js';
-import { MAX_ELEMENTS } from '../../../protocol/limits.js';
-import type { Engine } from '../../../runtime/engine.js';
-import { ownerSchema } from '../../ephemeral/operations.js';
+import { ConditionVariable } from '../../../contract/condition-variable.ts';
+import { ERROR_CODES, RumeurError } from '../../../model/base/errors.ts';
+import type { LinkId } from '../../../model/base/ids.ts';
+import { MAX_ELEMENTS } from '../../../protocol/limits.ts';
+import type { Engine } from '../../../runtime/engine.ts';
+import { ownerSchema } from '../../ephemeral/operations.ts';
 
 /** Enough for the largest batch or page, even if every character of its values needs an escape. */
 const MAX_PACKET_BYTES = 24 * 2 ** 20;

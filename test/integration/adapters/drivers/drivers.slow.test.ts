@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { withTestCluster } from '../../../tools/cluster-name.js';
-import { eventually, eventuallyPasses } from '../../../tools/eventually.js';
-import { findFreePorts } from '../../../tools/ports.js';
+import { withTestCluster } from '../../../tools/cluster-name.ts';
+import { eventually, eventuallyPasses } from '../../../tools/eventually.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
 
 const resolveFile = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 

@@ -1,12 +1,12 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { connect } from '../../../../src/client/connect.js';
-import { eventually } from '../../../tools/eventually.js';
-import { NODE } from '../../../tools/test-peer.js';
-import { Proxy } from '../../../tools/proxy.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
-import { AdapterFixture, MODES, PATIENT_MS, readNames, type TestServer, waitForCount } from './fixture.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { NODE } from '../../../tools/test-peer.ts';
+import { Proxy } from '../../../tools/proxy.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { AdapterFixture, MODES, PATIENT_MS, readNames, type TestServer, waitForCount } from './fixture.ts';
 
 const SERVER = fileURLToPath(new URL('server-main.mjs', import.meta.url));
 /** Without discovery, two peers can reach each other only through the proxy. */

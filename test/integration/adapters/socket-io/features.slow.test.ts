@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { Decoder, Encoder } from 'socket.io-parser';
-import type { Database } from '../../../../src/index.js';
-import { createAdapter } from '../../../../src/integrations/socket-io/create-adapter.js';
-import { eventually } from '../../../tools/eventually.js';
+import type { Database } from '../../../../src/index.ts';
+import { createAdapter } from '../../../../src/integrations/socket-io/create-adapter.ts';
+import { eventually } from '../../../tools/eventually.ts';
 import {
   AdapterFixture,
   MODES,
@@ -12,7 +12,7 @@ import {
   type TestClient,
   type TestServer,
   waitForCount,
-} from './fixture.js';
+} from './fixture.ts';
 
 type Ack = (response: unknown) => void;
 

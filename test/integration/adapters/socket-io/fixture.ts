@@ -4,11 +4,11 @@ import type { AddressInfo } from 'node:net';
 import { deserialize, serialize } from 'node:v8';
 import { Server, type ServerOptions, type Socket } from 'socket.io';
 import { io as dial, type Socket as ClientSocket } from 'socket.io-client';
-import { connect, type ConnectOptions } from '../../../../src/client/connect.js';
-import type { ConfigInput, Database, Peer, RumeurError } from '../../../../src/index.js';
-import { type AdapterOptions, createAdapter } from '../../../../src/integrations/socket-io/create-adapter.js';
-import { eventually } from '../../../tools/eventually.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
+import { connect, type ConnectOptions } from '../../../../src/client/connect.ts';
+import type { ConfigInput, Database, Peer, RumeurError } from '../../../../src/index.ts';
+import { type AdapterOptions, createAdapter } from '../../../../src/integrations/socket-io/create-adapter.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
 
 export const MODES = ['embedded', 'remote'] as const;
 /** A timeout that a stalled machine does not reach. */

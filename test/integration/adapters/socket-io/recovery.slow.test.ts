@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import type { Database } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
+import type { Database } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
 import {
   AdapterFixture,
   MODES,
@@ -9,7 +9,7 @@ import {
   type TestClient,
   type TestServer,
   waitForCount,
-} from './fixture.js';
+} from './fixture.ts';
 
 const RECOVERY = { connectionStateRecovery: { skipMiddlewares: false } };
 

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import type { ServerOptions } from 'socket.io';
-import { eventually } from '../../../tools/eventually.js';
-import { AdapterFixture, CLONING_PARSER, PATIENT_MS, readUntilEnd, waitForCount } from './fixture.js';
-import { show } from './scenario.js';
+import { eventually } from '../../../tools/eventually.ts';
+import { AdapterFixture, CLONING_PARSER, PATIENT_MS, readUntilEnd, waitForCount } from './fixture.ts';
+import { show } from './scenario.ts';
 
 type Ack = (response: unknown) => void;
 

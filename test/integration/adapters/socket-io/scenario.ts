@@ -1,9 +1,9 @@
 /** A seeded random scenario that runs against any adapter, and returns what the application observed. */
 import { inspect } from 'node:util';
 import type { Server } from 'socket.io';
-import type { NamespaceAdapter } from '../../../../src/integrations/socket-io/create-adapter.js';
-import fc from '../../../tools/properties.js';
-import { type AdapterFixture, PATIENT_MS, type TestClient, type TestServer } from './fixture.js';
+import type { NamespaceAdapter } from '../../../../src/integrations/socket-io/create-adapter.ts';
+import fc from '../../../tools/properties.ts';
+import { type AdapterFixture, PATIENT_MS, type TestClient, type TestServer } from './fixture.ts';
 
 const CLIENTS = 6;
 const STEPS = 100;

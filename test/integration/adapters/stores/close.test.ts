@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { Database } from '../../../../src/index.js';
-import type { BucketSource } from '../../../../src/integrations/arguments.js';
-import { RateLimiter } from '../../../../src/integrations/rate-limit.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Database } from '../../../../src/index.ts';
+import type { BucketSource } from '../../../../src/integrations/arguments.ts';
+import { RateLimiter } from '../../../../src/integrations/rate-limit.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
 
 const HOUR_MS = 3_600_000;
 const buckets = { default: { policy: 'counter' } } as const;

@@ -1,6 +1,6 @@
 /** What the comparisons with the original stores share. */
 import { expect, test } from '@jest/globals';
-import { parseTableRows, readPage } from '../../../tools/markdown.js';
+import { parseTableRows, readPage } from '../../../tools/markdown.ts';
 
 export const SEED = 42;
 const LONG = 'é'.repeat(2000);

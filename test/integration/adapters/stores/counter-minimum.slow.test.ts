@@ -1,7 +1,7 @@
 /** The option `min` of `incr`, on which refunds rely. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { http } from '../../../tools/voters.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
+import { http } from '../../../tools/voters.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
 const peer = await fixture.openWith({ storage: 'memory' });

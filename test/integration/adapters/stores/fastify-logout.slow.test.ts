@@ -1,16 +1,16 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { BucketSource } from '../../../../src/integrations/arguments.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { BucketSource } from '../../../../src/integrations/arguments.ts';
 import {
   RumeurSessionStore,
   type SessionStoreOptions,
-} from '../../../../src/integrations/fastify-session.js';
-import { openVoters } from '../../../tools/voters.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { openPair } from '../peer-pair.js';
-import { createApp, LATE_REGENERATIONS, LATE_SAVES, logIn, LOGOUTS, type SessionApp } from './fastify-app.js';
-import { openSharedTwice } from './shared-peer.js';
-import { eventually } from '../../../tools/eventually.js';
+} from '../../../../src/integrations/fastify-session.ts';
+import { openVoters } from '../../../tools/voters.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { openPair } from '../peer-pair.ts';
+import { createApp, LATE_REGENERATIONS, LATE_SAVES, logIn, LOGOUTS, type SessionApp } from './fastify-app.ts';
+import { openSharedTwice } from './shared-peer.ts';
+import { eventually } from '../../../tools/eventually.ts';
 
 /** The databases of two servers. */
 interface Deployment {

@@ -1,11 +1,11 @@
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
-import type { Peer } from '../../../../src/index.js';
-import { RumeurStore } from '../../../../src/integrations/express-session.js';
-import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { openPair } from '../peer-pair.js';
-import { createApp, HOUR_MS, logIn, type RequestAction } from './fastify-app.js';
-import { useMovableClock } from './movable-clock.js';
+import type { Peer } from '../../../../src/index.ts';
+import { RumeurStore } from '../../../../src/integrations/express-session.ts';
+import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { openPair } from '../peer-pair.ts';
+import { createApp, HOUR_MS, logIn, type RequestAction } from './fastify-app.ts';
+import { useMovableClock } from './movable-clock.ts';
 
 const clock = useMovableClock();
 const buckets = {

@@ -3,19 +3,19 @@ import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { connect } from '../../../../src/client/connect.js';
-import { createRateLimitStore } from '../../../../src/integrations/fastify-rate-limit.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { createRateLimitStore } from '../../../../src/integrations/fastify-rate-limit.ts';
 import {
   RateLimiter,
   type RateLimitStoreOptions,
   RumeurRateLimitStore,
-} from '../../../../src/integrations/rate-limit.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import { eventually } from '../../../tools/eventually.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import { SEED } from './comparison.js';
-import { useMovableClock } from './movable-clock.js';
+} from '../../../../src/integrations/rate-limit.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import { SEED } from './comparison.ts';
+import { useMovableClock } from './movable-clock.ts';
 
 const HOUR_MS = 3_600_000;
 const FAILURE = new RumeurError('OVERLOADED', 'planted');

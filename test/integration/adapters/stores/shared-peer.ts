@@ -1,5 +1,5 @@
-import { openShared } from '../../../../src/index.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
+import { openShared } from '../../../../src/index.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
 
 /** Opens one shared peer twice. It has the counter bucket `limits`. */
 export async function openSharedTwice() {

@@ -3,11 +3,11 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { listBackups } from '../../../../src/backup/targets/locations.js';
-import { type ConfigInput, parseConfig } from '../../../../src/config/config.js';
-import { PeerNode } from '../../../../src/node/peer-node.js';
-import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/test-peer.js';
+import { listBackups } from '../../../../src/backup/targets/locations.ts';
+import { type ConfigInput, parseConfig } from '../../../../src/config/config.ts';
+import { PeerNode } from '../../../../src/node/peer-node.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { cli } from '../../../tools/test-peer.ts';
 
 const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 86_400_000;

@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs';
-import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
-import { listBackups, openSource } from '../../../../src/backup/targets/locations.js';
-import { eventually } from '../../../tools/eventually.js';
-import type { TestPeer } from '../../../tools/test-peer.js';
+import { verifyBackup } from '../../../../src/backup/format/read-backup.ts';
+import { listBackups, openSource } from '../../../../src/backup/targets/locations.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import type { TestPeer } from '../../../tools/test-peer.ts';
 
 /** Waits for a good backup that started after `time`, and returns its start. */
 export const waitForSuccess = (peer: TestPeer, time = 0): Promise<number> =>

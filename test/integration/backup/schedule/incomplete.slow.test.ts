@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { readHeader } from '../../../../src/backup/format/read-backup.js';
-import { listBackups } from '../../../../src/backup/targets/locations.js';
-import type { Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { cli } from '../../../tools/test-peer.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { readHeader } from '../../../../src/backup/format/read-backup.ts';
+import { listBackups } from '../../../../src/backup/targets/locations.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { cli } from '../../../tools/test-peer.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 jest.setTimeout(120_000);
 const PATIENCE = { withinMs: 30_000, everyMs: 100 };

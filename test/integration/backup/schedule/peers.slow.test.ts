@@ -5,10 +5,10 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { listBackups } from '../../../../src/backup/targets/locations.js';
-import { eventually } from '../../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../../tools/test-peer.js';
-import { listPartial, verifyAll, waitForFailure, waitForSuccess } from './helpers.js';
+import { listBackups } from '../../../../src/backup/targets/locations.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { cli, Cluster, type TestPeer } from '../../../tools/test-peer.ts';
+import { listPartial, verifyAll, waitForFailure, waitForSuccess } from './helpers.ts';
 
 jest.setTimeout(120_000);
 /** A peer that has failed waits for one lease before it retries. */

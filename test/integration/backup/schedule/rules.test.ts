@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import type { BackupHeader } from '../../../../src/backup/format/header.js';
-import { writeBackup } from '../../../../src/backup/format/write-backup.js';
-import { createBackupName } from '../../../../src/backup/targets/backup-name.js';
-import { BackupSeries } from '../../../../src/backup/targets/backup-series.js';
-import { DirectoryTarget } from '../../../../src/backup/targets/directory-target.js';
-import type { StoreView } from '../../../../src/replica/state/store-interface.js';
-import { getDelayMs, isDue, readRecords } from '../../../../src/services/backup/schedule/schedule-state.js';
-import { createHeader } from '../../../tools/backup.js';
+import type { BackupHeader } from '../../../../src/backup/format/header.ts';
+import { writeBackup } from '../../../../src/backup/format/write-backup.ts';
+import { createBackupName } from '../../../../src/backup/targets/backup-name.ts';
+import { BackupSeries } from '../../../../src/backup/targets/backup-series.ts';
+import { DirectoryTarget } from '../../../../src/backup/targets/directory-target.ts';
+import type { StoreView } from '../../../../src/replica/state/store-interface.ts';
+import { getDelayMs, isDue, readRecords } from '../../../../src/services/backup/schedule/schedule-state.ts';
+import { createHeader } from '../../../tools/backup.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { DirectoryTarget } from '../../../../src/backup/targets/directory-target.js';
-import { eventually } from '../../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
+import { DirectoryTarget } from '../../../../src/backup/targets/directory-target.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
 
 const MAX_STALL_MS = 600_000;
 const peers = new PeerFixture(SECURE);

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { type FileHandle, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { AtomicFile } from '../../../../src/backup/targets/atomic-file.js';
+import { AtomicFile } from '../../../../src/backup/targets/atomic-file.ts';
 
 let path: string;
 let file: AtomicFile;

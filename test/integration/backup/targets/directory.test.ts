@@ -12,9 +12,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { createBackupName, parseBackupName } from '../../../../src/backup/targets/backup-name.js';
-import { listBackups, openDestination, openSource } from '../../../../src/backup/targets/locations.js';
-import { streamBytes } from '../../../tools/backup.js';
+import { createBackupName, parseBackupName } from '../../../../src/backup/targets/backup-name.ts';
+import { listBackups, openDestination, openSource } from '../../../../src/backup/targets/locations.ts';
+import { streamBytes } from '../../../tools/backup.ts';
 
 const testWithFileModes = process.platform === 'win32' ? test.skip : test;
 /** Windows does not let an ordinary user create a symbolic link. */

@@ -4,7 +4,7 @@ import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { cli, Cluster } from '../../../tools/test-peer.js';
+import { cli, Cluster } from '../../../tools/test-peer.ts';
 
 let folder: string;
 let cluster: Cluster;
@@ -65,7 +65,7 @@ test('without hard links, all creators of a key file get the same content', asyn
   const link = jest.fn(() => Promise.reject(error));
   jest.resetModules();
   jest.unstable_mockModule('node:fs/promises', () => ({ ...fs, link }));
-  const { readOrCreate } = await import('../../../../src/security/key-files.js');
+  const { readOrCreate } = await import('../../../../src/security/key-files.ts');
   const creators = Array.from({ length: 20 }, (_, i) => readOrCreate(join(folder, 'key'), () => `key ${i}`));
   const contents = await Promise.all(creators);
   expect(new Set(contents).size).toBe(1);

@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { cli } from '../../../tools/test-peer.js';
-import { setAwsVariables } from './aws-variables.js';
+import { cli } from '../../../tools/test-peer.ts';
+import { setAwsVariables } from './aws-variables.ts';
 
 const EXPIRATION = '2999-01-01T00:00:00Z';
 const CONTAINER_REPLY = {

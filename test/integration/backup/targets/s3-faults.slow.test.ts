@@ -8,10 +8,10 @@ import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { createS3Client } from '../../../../src/backup/targets/s3-client.js';
-import { PART_BYTES, S3Target } from '../../../../src/backup/targets/s3-target.js';
-import { streamBytes } from '../../../tools/backup.js';
-import { setAwsVariables } from './aws-variables.js';
+import { createS3Client } from '../../../../src/backup/targets/s3-client.ts';
+import { PART_BYTES, S3Target } from '../../../../src/backup/targets/s3-target.ts';
+import { streamBytes } from '../../../tools/backup.ts';
+import { setAwsVariables } from './aws-variables.ts';
 
 // Removes the delays between attempts.
 jest.spyOn(Math, 'random').mockReturnValue(0);

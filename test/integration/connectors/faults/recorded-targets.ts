@@ -1,9 +1,9 @@
 /** Targets whose servers record every change, so that a test also sees a state that lasted only a moment. */
-import { Postgres } from '../../../tools/postgres.js';
-import { RedisServer } from '../../../tools/redis-server.js';
+import { Postgres } from '../../../tools/postgres.ts';
+import { RedisServer } from '../../../tools/redis-server.ts';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { TargetChange } from './workload.js';
+import type { TargetChange } from './workload.ts';
 
 export interface RecordedTarget {
   /** The name of the connector. */

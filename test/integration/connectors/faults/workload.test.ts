@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { findRegressions } from './workload.js';
+import { findRegressions } from './workload.ts';
 
 /** In timestamp order: a value, a delete, a value, a value with a TTL, and a value without a reply. */
 const writes = [

@@ -1,8 +1,8 @@
 /** Writes, deletes and expiries at several peers, and the check of a target's history against them. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Database } from '../../../../src/contract/database.js';
-import { getOrCreate } from '../../../../src/model/base/collections.js';
-import { Random } from '../../../../src/model/base/random.js';
+import type { Database } from '../../../../src/contract/database.ts';
+import { getOrCreate } from '../../../../src/model/base/collections.ts';
+import { Random } from '../../../../src/model/base/random.ts';
 
 /** One change of a key, as the target's server recorded it. `write` is absent for a delete. */
 export interface TargetChange {

@@ -1,9 +1,9 @@
-import { parseConnector } from '../../../../src/contract/connectors/definition.js';
-import { loadSink } from '../../../../src/connectors/load-sink.js';
-import type { Sink } from '../../../../src/contract/connectors/sink.js';
-import { TargetSession } from '../../../../src/connectors/target-session.js';
-import type { Database } from '../../../../src/index.js';
-import type { Fixture } from '../../ephemeral/fixture.js';
+import { parseConnector } from '../../../../src/contract/connectors/definition.ts';
+import { loadSink } from '../../../../src/connectors/load-sink.ts';
+import type { Sink } from '../../../../src/contract/connectors/sink.ts';
+import { TargetSession } from '../../../../src/connectors/target-session.ts';
+import type { Database } from '../../../../src/index.ts';
+import type { Fixture } from '../../ephemeral/fixture.ts';
 
 /** Opens a sink to a bucket of `source`. */
 export async function openRumeurSink(fixture: Fixture, source: Database, bucket: string): Promise<Sink> {

@@ -1,10 +1,10 @@
 /** The rumeur sink deletes its own values and no others, also if they have not reached its peer. */
 import { expect, test } from '@jest/globals';
-import { type ConnectorDefinition, runConnector } from '../../../../src/connectors/index.js';
-import type { Peer } from '../../../../src/index.js';
-import { type Fixture, waitForValue, withFixture } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { openRumeurSink } from './open-rumeur-sink.js';
+import { type ConnectorDefinition, runConnector } from '../../../../src/connectors/index.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { type Fixture, waitForValue, withFixture } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { openRumeurSink } from './open-rumeur-sink.ts';
 
 function startRunner(fixture: Fixture, source: Peer, target: Peer) {
   const definition: ConnectorDefinition = {

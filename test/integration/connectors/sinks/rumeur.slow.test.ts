@@ -4,12 +4,12 @@ import {
   getConnector,
   runConnector,
   verifyConnector,
-} from '../../../../src/connectors/index.js';
-import type { Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
-import { describeSink, WRONG_SECRET } from './sink.suite.js';
+} from '../../../../src/connectors/index.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { describeSink, WRONG_SECRET } from './sink.suite.ts';
 
 const peers = new PeerFixture(SECURE);
 afterAll(() => peers.close());

@@ -2,26 +2,26 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { type ConnectorDefinition, parseConnector } from '../../../../src/contract/connectors/definition.js';
+import { type ConnectorDefinition, parseConnector } from '../../../../src/contract/connectors/definition.ts';
 import {
   getConnector,
   resyncConnector,
   runConnector,
   verifyConnector,
-} from '../../../../src/connectors/index.js';
-import { encodeExact, toRecordContent } from '../../../../src/connectors/exact-values.js';
-import { loadSink } from '../../../../src/connectors/load-sink.js';
+} from '../../../../src/connectors/index.ts';
+import { encodeExact, toRecordContent } from '../../../../src/connectors/exact-values.ts';
+import { loadSink } from '../../../../src/connectors/load-sink.ts';
 import type {
   RecordKey,
   Sink,
   SinkBatch,
   SinkRecord,
   SinkSession,
-} from '../../../../src/contract/connectors/sink.js';
-import type { Json } from '../../../../src/contract/types/options.js';
-import { type Peer, RumeurError } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
+} from '../../../../src/contract/connectors/sink.ts';
+import type { Json } from '../../../../src/contract/types/options.ts';
+import { type Peer, RumeurError } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
 
 /** An empty place in the target, such as a table or a stream, that only one test uses. */
 export interface SinkTestTarget {

@@ -1,7 +1,7 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import { eventually } from '../../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
 
 jest.setTimeout(90_000);
 const peers = new PeerFixture(SECURE);

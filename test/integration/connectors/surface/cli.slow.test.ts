@@ -4,11 +4,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ConnectorStatus } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { ROOT } from '../../../tools/markdown.js';
-import { CLI, cli, Cluster, NODE, type TestPeer } from '../../../tools/test-peer.js';
-import { findFreePorts } from '../../../tools/ports.js';
+import type { ConnectorStatus } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { ROOT } from '../../../tools/markdown.ts';
+import { CLI, cli, Cluster, NODE, type TestPeer } from '../../../tools/test-peer.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
 
 /** A sink that stores the records in a JSON file. It rejects the key "bad" while the file "strict" exists. */
 const SINK = `import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';

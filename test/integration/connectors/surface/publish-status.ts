@@ -1,6 +1,6 @@
-import { toStatusKey } from '../../../../src/connectors/state-bucket.js';
-import type { ConnectorStatus, Database } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
+import { toStatusKey } from '../../../../src/connectors/state-bucket.ts';
+import type { ConnectorStatus, Database } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
 
 /** Creates the state bucket and writes a status as a runner does, for tests of the code that displays it. */
 export async function publishStatus(

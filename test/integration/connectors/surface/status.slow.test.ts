@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { ClusterStatus, Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/test-peer.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
-import { publishStatus } from './publish-status.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { ClusterStatus, Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { cli } from '../../../tools/test-peer.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { publishStatus } from './publish-status.ts';
 
 const lastError = { code: 'TARGET_FAILED', message: 'refused the key secret', at: 1 } as const;
 // A future time keeps the status from counting as stopped on a slow machine.

@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { isOnlyHolder, listHolders } from '../../../../src/client/cluster/holders.js';
-import { type ClusterDatabase, connect, type EndpointOptions } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
-import { findShard } from '../../../../src/model/base/find-shard.js';
-import { countRequests, waitForStates } from '../../failover/helpers.js';
-import { eventually } from '../../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitUntilLinked } from '../../../tools/wait-until-linked.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { isOnlyHolder, listHolders } from '../../../../src/client/cluster/holders.ts';
+import { type ClusterDatabase, connect, type EndpointOptions } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { findShard } from '../../../../src/model/base/find-shard.ts';
+import { countRequests, waitForStates } from '../../failover/helpers.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitUntilLinked } from '../../../tools/wait-until-linked.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 jest.setTimeout(90_000);
 let cluster: PeerFixture;

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { CATALOG_BUCKET } from '../../../../src/model/base/ids.js';
-import { toCatalogEntry } from '../../../../src/model/placement/statements.js';
-import { toStoredName } from '../../../../src/model/placement/stored-names.js';
-import { CatalogCluster, read } from './cluster.js';
+import { CATALOG_BUCKET } from '../../../../src/model/base/ids.ts';
+import { toCatalogEntry } from '../../../../src/model/placement/statements.ts';
+import { toStoredName } from '../../../../src/model/placement/stored-names.ts';
+import { CatalogCluster, read } from './cluster.ts';
 
 const CREATE = { do: 'create', name: 'orders', policy: 'lww' } as const;
 

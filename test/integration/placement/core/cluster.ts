@@ -1,11 +1,11 @@
-import type { SimPeer } from '../../../../simulator/sim-peer.js';
-import type { SimPeerOptions } from '../../../../simulator/sim-peer-options.js';
-import { World } from '../../../../simulator/world.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import { type BucketName, CATALOG_BUCKET } from '../../../../src/model/base/ids.js';
-import type { BucketChange } from '../../../../src/model/placement/placement-view.js';
-import type { BucketDefinition } from '../../../../src/model/placement/statements.js';
-import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.js';
+import type { SimPeer } from '../../../../simulator/sim-peer.ts';
+import type { SimPeerOptions } from '../../../../simulator/sim-peer-options.ts';
+import { World } from '../../../../simulator/world.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import { type BucketName, CATALOG_BUCKET } from '../../../../src/model/base/ids.ts';
+import type { BucketChange } from '../../../../src/model/placement/placement-view.ts';
+import type { BucketDefinition } from '../../../../src/model/placement/statements.ts';
+import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.ts';
 
 /** A simulated cluster with a bucket catalog. */
 export class CatalogCluster {

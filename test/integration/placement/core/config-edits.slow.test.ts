@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import type { Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 jest.setTimeout(60_000);
 const PLAIN = { buckets: { orders: {} } };

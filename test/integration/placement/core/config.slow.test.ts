@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { parseConfig } from '../../../../src/config/config.js';
-import { cli } from '../../../tools/test-peer.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { parseConfig } from '../../../../src/config/config.ts';
+import { cli } from '../../../tools/test-peer.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 let cluster: PeerFixture;
 

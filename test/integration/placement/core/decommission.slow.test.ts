@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/test-peer.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { eventually } from '../../../tools/eventually.ts';
+import { cli } from '../../../tools/test-peer.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const bucket = 'events';
 let cluster: PeerFixture;

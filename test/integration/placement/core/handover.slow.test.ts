@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../../simulator/sim-peer.js';
-import type { BucketName } from '../../../../src/model/base/ids.js';
-import type { ConfigBucket } from '../../../../src/model/placement/config-buckets.js';
-import { toStoredName } from '../../../../src/model/placement/stored-names.js';
-import { CatalogCluster, read } from './cluster.js';
+import type { SimPeer } from '../../../../simulator/sim-peer.ts';
+import type { BucketName } from '../../../../src/model/base/ids.ts';
+import type { ConfigBucket } from '../../../../src/model/placement/config-buckets.ts';
+import { toStoredName } from '../../../../src/model/placement/stored-names.ts';
+import { CatalogCluster, read } from './cluster.ts';
 
 const ORDERS = 'orders' as BucketName;
 const CREATE = { do: 'create', name: 'orders', policy: 'lww' } as const;

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import type { PeerId } from '../../../../src/model/base/ids.js';
-import { Random } from '../../../../src/model/base/random.js';
-import { computeLayout, type ShardCandidate } from '../../../../src/model/placement/layout.js';
-import { listStoredNames } from '../../../../src/model/placement/stored-names.js';
-import type { SimPeer } from '../../../../simulator/sim-peer.js';
-import { CatalogCluster, read } from './cluster.js';
+import type { PeerId } from '../../../../src/model/base/ids.ts';
+import { Random } from '../../../../src/model/base/random.ts';
+import { computeLayout, type ShardCandidate } from '../../../../src/model/placement/layout.ts';
+import { listStoredNames } from '../../../../src/model/placement/stored-names.ts';
+import type { SimPeer } from '../../../../simulator/sim-peer.ts';
+import { CatalogCluster, read } from './cluster.ts';
 
 /** The holders of each shard. */
 type Table = readonly (readonly PeerId[])[];

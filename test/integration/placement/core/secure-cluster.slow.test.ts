@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
-import type { ConfigInput, Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import type { ConfigInput, Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const gossip = {
   dialBackoffMs: [20, 200],

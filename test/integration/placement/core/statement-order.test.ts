@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import type { PeerId } from '../../../../src/model/base/ids.js';
-import { Random } from '../../../../src/model/base/random.js';
-import { Catalog } from '../../../../src/model/placement/catalog.js';
-import type { BucketDefinition, CatalogStatement } from '../../../../src/model/placement/statements.js';
+import type { PeerId } from '../../../../src/model/base/ids.ts';
+import { Random } from '../../../../src/model/base/random.ts';
+import { Catalog } from '../../../../src/model/placement/catalog.ts';
+import type { BucketDefinition, CatalogStatement } from '../../../../src/model/placement/statements.ts';
 
 const ref = { name: 'orders', id: 'abc000' };
 const first: BucketDefinition = {

@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
-import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
-import { Random } from '../../../../src/model/base/random.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { decodeMessage } from '../../../../src/protocol/codec.js';
-import { MAX_BUCKETS } from '../../../../src/protocol/limits.js';
-import { setCopyState } from '../../../../src/replica/core/bucket-lifecycle.js';
-import type { BucketState } from '../../../../src/replica/core/bucket-state.js';
-import { takeGoodbyeCodes, TestReplica } from '../../../unit/replica/builders.js';
-import { createPair, type PairedPeer, ORDERS, settle } from './pair.js';
+import type { BucketName, WriterId } from '../../../../src/model/base/ids.ts';
+import { Random } from '../../../../src/model/base/random.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { decodeMessage } from '../../../../src/protocol/codec.ts';
+import { MAX_BUCKETS } from '../../../../src/protocol/limits.ts';
+import { setCopyState } from '../../../../src/replica/core/bucket-lifecycle.ts';
+import type { BucketState } from '../../../../src/replica/core/bucket-state.ts';
+import { takeGoodbyeCodes, TestReplica } from '../../../unit/replica/builders.ts';
+import { createPair, type PairedPeer, ORDERS, settle } from './pair.ts';
 
 const listTypes = ({ outbox }: PairedPeer): string[] => outbox.map((bytes) => decodeMessage(bytes).type);
 

@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../../simulator/sim-peer.js';
-import type { BucketName, PeerId } from '../../../../src/model/base/ids.js';
-import { toStoredName } from '../../../../src/model/placement/stored-names.js';
-import type { Quorum } from '../../../../src/model/quorum.js';
-import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.js';
-import { findLink } from '../../../../src/replica/core/replica-core.js';
-import { selectRingNeighbours } from '../../../../src/replica/overlay/ring-links.js';
-import type { ReplicaSettings } from '../../../../src/replica/replica.js';
-import { CatalogCluster, read } from '../core/cluster.js';
+import type { SimPeer } from '../../../../simulator/sim-peer.ts';
+import type { BucketName, PeerId } from '../../../../src/model/base/ids.ts';
+import { toStoredName } from '../../../../src/model/placement/stored-names.ts';
+import type { Quorum } from '../../../../src/model/quorum.ts';
+import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { findLink } from '../../../../src/replica/core/replica-core.ts';
+import { selectRingNeighbours } from '../../../../src/replica/overlay/ring-links.ts';
+import type { ReplicaSettings } from '../../../../src/replica/replica.ts';
+import { CatalogCluster, read } from '../core/cluster.ts';
 
 const LYON = { labels: { shop: 'lyon' } };
 

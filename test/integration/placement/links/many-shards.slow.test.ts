@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from '@jest/globals';
-import type { BucketName } from '../../../../src/model/base/ids.js';
-import { listStoredNames, toStoredName } from '../../../../src/model/placement/stored-names.js';
-import { eventually } from '../../../tools/eventually.js';
-import { chunk, TestReplica, vector } from '../../../unit/replica/builders.js';
-import { CatalogCluster } from '../core/cluster.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import type { BucketName } from '../../../../src/model/base/ids.ts';
+import { listStoredNames, toStoredName } from '../../../../src/model/placement/stored-names.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { chunk, TestReplica, vector } from '../../../unit/replica/builders.ts';
+import { CatalogCluster } from '../core/cluster.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const peers = new PeerFixture(buildFastDefaults());
 afterAll(() => peers.close());

@@ -1,16 +1,16 @@
 import { jest } from '@jest/globals';
-import type { BucketName, LinkId } from '../../../../src/model/base/ids.js';
-import type { CopyState } from '../../../../src/model/placement/copy-state.js';
-import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import type { Link } from '../../../../src/protocol/link-state.js';
-import { addBucket, removeBucket } from '../../../../src/replica/core/bucket-lifecycle.js';
-import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.js';
-import { ComponentHost } from '../../../../src/replica/core/component-host.js';
-import type { Effects, ReplicaInput } from '../../../../src/replica/core/inputs-and-effects.js';
-import type { Turn } from '../../../../src/replica/core/turn.js';
-import { Replica, type ReplicaSettings } from '../../../../src/replica/replica.js';
-import { EPOCH, peerId, TestReplica, writerId } from '../../../unit/replica/builders.js';
-import { TestStore } from '../../../unit/replica/store.js';
+import type { BucketName, LinkId } from '../../../../src/model/base/ids.ts';
+import type { CopyState } from '../../../../src/model/placement/copy-state.ts';
+import type { PolicyName } from '../../../../src/model/policies/policy.ts';
+import type { Link } from '../../../../src/protocol/link-state.ts';
+import { addBucket, removeBucket } from '../../../../src/replica/core/bucket-lifecycle.ts';
+import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.ts';
+import { ComponentHost } from '../../../../src/replica/core/component-host.ts';
+import type { Effects, ReplicaInput } from '../../../../src/replica/core/inputs-and-effects.ts';
+import type { Turn } from '../../../../src/replica/core/turn.ts';
+import { Replica, type ReplicaSettings } from '../../../../src/replica/replica.ts';
+import { EPOCH, peerId, TestReplica, writerId } from '../../../unit/replica/builders.ts';
+import { TestStore } from '../../../unit/replica/store.ts';
 
 export const ORDERS = 'orders@k3x9ab12.7' as BucketName;
 const LINK = 1 as LinkId;

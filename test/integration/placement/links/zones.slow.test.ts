@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { SimPeer } from '../../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../../simulator/world.js';
-import { decodeMessage } from '../../../../src/protocol/codec.js';
-import { CatalogCluster, read } from '../core/cluster.js';
-import { buildDigest, chunk, op, TestReplica, vector } from '../../../unit/replica/builders.js';
+import type { SimPeer } from '../../../../simulator/sim-peer.ts';
+import { BUCKET } from '../../../../simulator/world.ts';
+import { decodeMessage } from '../../../../src/protocol/codec.ts';
+import { CatalogCluster, read } from '../core/cluster.ts';
+import { buildDigest, chunk, op, TestReplica, vector } from '../../../unit/replica/builders.ts';
 
 const FOR_EVER_MS = 1e7;
 const ZONES = ['eu', 'us', 'ap'];

@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { BucketName, LinkId } from '../../../../src/model/base/ids.js';
-import type { Replica } from '../../../../src/replica/replica.js';
-import { RelayLinks } from '../../../../src/runtime/inspection/relay-links.js';
-import type { Engine } from '../../../../src/runtime/engine.js';
-import type { Channel, RoutedCall } from '../../../../src/services/define-operation.js';
-import { CallQueue, type ForwardTarget } from '../../../../src/services/placement/forwarding/call-queue.js';
-import { RelayStream } from '../../../../src/services/placement/forwarding/relay-stream.js';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { BucketName, LinkId } from '../../../../src/model/base/ids.ts';
+import type { Replica } from '../../../../src/replica/replica.ts';
+import { RelayLinks } from '../../../../src/runtime/inspection/relay-links.ts';
+import type { Engine } from '../../../../src/runtime/engine.ts';
+import type { Channel, RoutedCall } from '../../../../src/services/define-operation.ts';
+import { CallQueue, type ForwardTarget } from '../../../../src/services/placement/forwarding/call-queue.ts';
+import { RelayStream } from '../../../../src/services/placement/forwarding/relay-stream.ts';
 
 const unavailable = new RumeurError('BUCKET_UNAVAILABLE', 'refused');
 

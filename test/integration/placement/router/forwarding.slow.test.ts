@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { Proxy } from '../../../tools/proxy.js';
-import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { Proxy } from '../../../tools/proxy.ts';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 let cluster: PeerFixture;
 beforeEach(() => {

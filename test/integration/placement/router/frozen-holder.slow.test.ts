@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { eventually } from '../../../tools/eventually.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { Cluster } from '../../../tools/test-peer.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { eventually } from '../../../tools/eventually.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { Cluster } from '../../../tools/test-peer.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const processes = new Cluster();
 const fixture = new PeerFixture();

@@ -1,7 +1,7 @@
 import { expect, jest, test } from '@jest/globals';
-import { OriginChannel } from '../../../../src/services/placement/forwarding/origin-channel.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { OriginChannel } from '../../../../src/services/placement/forwarding/origin-channel.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 test('the forwarded calls of one HTTP request share one channel to their holder', async () => {
   const cluster = new PeerFixture(buildFastDefaults());

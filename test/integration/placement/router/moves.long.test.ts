@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from '@jest/globals';
-import type { Peer } from '../../../../src/index.js';
-import { toRumeurError } from '../../../../src/model/base/errors.js';
-import { eventually } from '../../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import type { Peer } from '../../../../src/index.ts';
+import { toRumeurError } from '../../../../src/model/base/errors.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const MOVING = { bucket: 'moving' };
 const FIXED = { bucket: 'fixed' };

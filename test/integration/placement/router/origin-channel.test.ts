@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { STORED_CODEC } from '../../../../src/contract/value-codec.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { Caller } from '../../../../src/services/define-operation.js';
-import { OriginChannel } from '../../../../src/services/placement/forwarding/origin-channel.js';
-import type { PacketOf, RelayStream } from '../../../../src/services/placement/forwarding/relay-stream.js';
+import { STORED_CODEC } from '../../../../src/contract/value-codec.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { Caller } from '../../../../src/services/define-operation.ts';
+import { OriginChannel } from '../../../../src/services/placement/forwarding/origin-channel.ts';
+import type { PacketOf, RelayStream } from '../../../../src/services/placement/forwarding/relay-stream.ts';
 
 test('a late reply to a closed channel does not answer a call of the channel that replaced it', async () => {
   const sent: PacketOf<'call'>[] = [];

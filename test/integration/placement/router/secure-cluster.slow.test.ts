@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const peers = new PeerFixture(SECURE);
 let hq: Peer;

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import type { Reply } from '../../../../src/contract/operation.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { Caller } from '../../../../src/services/define-operation.js';
-import { findShard } from '../../../../src/model/base/find-shard.js';
-import { gather, mergePages } from '../../../../src/services/placement/route-call.js';
+import fc from '../../../tools/properties.ts';
+import type { Reply } from '../../../../src/contract/operation.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { Caller } from '../../../../src/services/define-operation.ts';
+import { findShard } from '../../../../src/model/base/find-shard.ts';
+import { gather, mergePages } from '../../../../src/services/placement/route-call.ts';
 
 test('the shard of a key never changes, because stored data depends on it', () => {
   const shards = { a: 179, 'order:1': 175, 'é😀': 240, '{user7}/cart': 147, 'x{}{a}': 40 };

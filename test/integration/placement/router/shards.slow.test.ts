@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
-import { RumeurStore } from '../../../../src/integrations/express-session.js';
-import { findShard } from '../../../../src/model/base/find-shard.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { RumeurStore } from '../../../../src/integrations/express-session.ts';
+import { findShard } from '../../../../src/model/base/find-shard.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const cluster = new PeerFixture(buildFastDefaults());
 const SHARDS = 8;

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
 // Otherwise the holder would stop while the first call still waits for this module.
-import '../../../../src/services/placement/forwarding/forwarder.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { Proxy } from '../../../tools/proxy.js';
-import { getOutcomeCode } from '../../../tools/voters.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
-import { waitUntilLinked } from '../../../tools/wait-until-linked.js';
+import '../../../../src/services/placement/forwarding/forwarder.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { Proxy } from '../../../tools/proxy.ts';
+import { getOutcomeCode } from '../../../tools/voters.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
+import { waitUntilLinked } from '../../../tools/wait-until-linked.ts';
 
 test.each([0, 1])(
   'a write that crosses the shutdown of its holder, after %i others, is applied once',

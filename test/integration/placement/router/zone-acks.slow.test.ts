@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { Peer } from '../../../../src/index.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import type { Peer } from '../../../../src/index.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const cluster = new PeerFixture(buildFastDefaults());
 let eu1: Peer;

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { createReadStream, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
-import type { Peer } from '../../../../src/index.js';
-import { restore, runRestore, saveBackup } from '../../restore/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { verifyBackup } from '../../../../src/backup/format/read-backup.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { restore, runRestore, saveBackup } from '../../restore/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 let cluster: PeerFixture;
 beforeEach(() => {

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import type { Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
-import { saveBackup } from '../../restore/fixture.js';
+import type { Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
+import { saveBackup } from '../../restore/fixture.ts';
 
 const LOCKS = { policy: 'leader', voters: 1 } as const;
 

@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
-import type { Peer } from '../../../../src/index.js';
-import { verifyStore } from '../../../../src/storage/offline-maintenance.js';
-import { createKeys, restore, runRestore, saveBackup } from '../../restore/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/test-peer.js';
-import { callForValue, connect } from '../../../tools/socket-client.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { verifyBackup } from '../../../../src/backup/format/read-backup.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { verifyStore } from '../../../../src/storage/offline-maintenance.ts';
+import { createKeys, restore, runRestore, saveBackup } from '../../restore/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { cli } from '../../../tools/test-peer.ts';
+import { callForValue, connect } from '../../../tools/socket-client.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 let cluster: PeerFixture;
 beforeEach(() => {

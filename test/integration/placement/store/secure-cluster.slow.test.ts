@@ -1,11 +1,11 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
-import type { Peer } from '../../../../src/index.js';
-import { saveBackup } from '../../restore/fixture.js';
-import { streamBytes, takeBackup } from '../../../tools/backup.js';
-import { eventually } from '../../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { verifyBackup } from '../../../../src/backup/format/read-backup.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { saveBackup } from '../../restore/fixture.ts';
+import { streamBytes, takeBackup } from '../../../tools/backup.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
-import type { Peer } from '../../../../src/index.js';
-import { createKeys, PATIENT, restore, runRestore, saveBackup } from '../../restore/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/test-peer.js';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { verifyBackup } from '../../../../src/backup/format/read-backup.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { createKeys, PATIENT, restore, runRestore, saveBackup } from '../../restore/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { cli } from '../../../tools/test-peer.ts';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
 
 let cluster: PeerFixture;
 beforeEach(() => {

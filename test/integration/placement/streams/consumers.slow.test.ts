@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Database, FeedOptions, Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { type PlacementFixture, waitForBucket, withPeers } from './fixture.js';
+import type { Database, FeedOptions, Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { type PlacementFixture, waitForBucket, withPeers } from './fixture.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;

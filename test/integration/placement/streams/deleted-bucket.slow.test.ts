@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { Recorder, waitForBucket, waitForHolders, withPeers } from './fixture.js';
-import { setSessionWait } from '../../../tools/set-session-wait.js';
+import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { Recorder, waitForBucket, waitForHolders, withPeers } from './fixture.ts';
+import { setSessionWait } from '../../../tools/set-session-wait.ts';
 
 setSessionWait(1_000);
 

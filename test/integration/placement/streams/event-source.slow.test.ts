@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
 
 const peers = new PeerFixture(buildFastDefaults());
 afterEach(() => peers.close());

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import type { ConfigInput, Database, Peer } from '../../../../src/index.js';
-import { Fixture } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
+import type { ConfigInput, Database, Peer } from '../../../../src/index.ts';
+import { Fixture } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
 
 /** Opens permanent peers of one cluster. The name of a peer selects its data directory. */
 export class PlacementFixture extends Fixture {

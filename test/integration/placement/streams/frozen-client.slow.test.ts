@@ -1,7 +1,7 @@
 import { test } from '@jest/globals';
-import { EPHEMERAL } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { waitForHolders, withPeers } from './fixture.js';
+import { EPHEMERAL } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { waitForHolders, withPeers } from './fixture.ts';
 
 test(
   'a non-holder detects an unresponsive client whose ephemeral keys were all forwarded',

@@ -1,10 +1,10 @@
 /** Moves buckets of several policies between four peers while clients use them through every peer. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
-import type { Database, Peer } from '../../../../src/index.js';
-import { EPHEMERAL } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { Recorder, waitForHolders, withPeers } from './fixture.js';
+import type { Database, Peer } from '../../../../src/index.ts';
+import { EPHEMERAL } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { Recorder, waitForHolders, withPeers } from './fixture.ts';
 
 const NAMES = ['a', 'b', 'c', 'd'];
 const POLICIES = { values: 'lww', hits: 'counter', sets: 'set', seats: 'leader' } as const;

@@ -1,9 +1,9 @@
 /** An invalidation reaches an older write in transit, whatever becomes of the invalidating peer. */
 import { expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import type { Database, Peer } from '../../../../src/index.js';
-import { readTableSize, waitForValue, withFixture } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
+import type { Database, Peer } from '../../../../src/index.ts';
+import { readTableSize, waitForValue, withFixture } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
 
 async function writeStaleValue(db: Database, bucket = 'default'): Promise<void> {
   await db.set('stale', 1, { bucket, tags: ['t'] });

@@ -1,10 +1,10 @@
 /** The cursor of a watch lags behind its changes, so the next peer may lack a value that the client has. */
 import { test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
-import { Mirror, readTableSize, waitForValue, withFixture } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { Proxy } from '../../../tools/proxy.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { Mirror, readTableSize, waitForValue, withFixture } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { Proxy } from '../../../tools/proxy.ts';
 
 const REMOVALS: Record<string, (peer: Peer) => Promise<unknown>> = {
   'is deleted': (peer) => peer.delete('k'),

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Database, Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { waitForBucket, waitForHolders, withPeers } from './fixture.js';
+import type { Database, Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { waitForBucket, waitForHolders, withPeers } from './fixture.ts';
 
 const LEADER = { policy: 'leader' } as const;
 const SEATS = { bucket: 'seats' };

@@ -1,10 +1,10 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import { type Peer, RumeurError } from '../../../../src/index.js';
-import { OriginChannel } from '../../../../src/services/placement/forwarding/origin-channel.js';
-import { HOLDER_WAIT } from '../../../../src/services/watch/routed-streams.js';
-import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { type PlacementFixture, Recorder, waitForHolders, withPeers } from './fixture.js';
+import { type Peer, RumeurError } from '../../../../src/index.ts';
+import { OriginChannel } from '../../../../src/services/placement/forwarding/origin-channel.ts';
+import { HOLDER_WAIT } from '../../../../src/services/watch/routed-streams.ts';
+import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { type PlacementFixture, Recorder, waitForHolders, withPeers } from './fixture.ts';
 
 /** Starts a peer for each name, with the label `name`, and creates `orders` on the given holders. */
 async function startCluster(fixture: PlacementFixture, names: string[], holders: string[]): Promise<Peer[]> {

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
-import type { Database, FeedOptions, Peer } from '../../../../src/index.js';
-import { newId } from '../../../../src/runtime/new-id.js';
-import { compactStore } from '../../../../src/storage/offline-maintenance.js';
-import { eventually } from '../../../tools/eventually.js';
-import { type PlacementFixture, Recorder, withPeers } from './fixture.js';
+import type { Database, FeedOptions, Peer } from '../../../../src/index.ts';
+import { newId } from '../../../../src/runtime/new-id.ts';
+import { compactStore } from '../../../../src/storage/offline-maintenance.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { type PlacementFixture, Recorder, withPeers } from './fixture.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -1,9 +1,9 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import type { Database, Peer } from '../../../../src/index.js';
-import { HOLDER_WAIT } from '../../../../src/services/watch/routed-streams.js';
-import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
-import { type PlacementFixture, Recorder, withPeers } from './fixture.js';
+import type { Database, Peer } from '../../../../src/index.ts';
+import { HOLDER_WAIT } from '../../../../src/services/watch/routed-streams.ts';
+import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { type PlacementFixture, Recorder, withPeers } from './fixture.ts';
 
 const listKeys = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`);

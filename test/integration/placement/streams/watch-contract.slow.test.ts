@@ -1,8 +1,8 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import type { Database } from '../../../../src/index.js';
-import { ConsensusState } from '../../../../src/runtime/inspection/consensus-state.js';
-import { eventually } from '../../../tools/eventually.js';
-import { Recorder, waitForBucket, waitForHolders, withPeers } from './fixture.js';
+import type { Database } from '../../../../src/index.ts';
+import { ConsensusState } from '../../../../src/runtime/inspection/consensus-state.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { Recorder, waitForBucket, waitForHolders, withPeers } from './fixture.ts';
 
 const VALUES = Array.from({ length: 200 }, (_, i) => i);
 

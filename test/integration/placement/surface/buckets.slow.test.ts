@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import type { BucketDetails } from '../../../../src/index.js';
-import { configurePair, runDoctor, startAll } from '../../doctor/helpers.js';
-import { eventually } from '../../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
-import { run } from './run-cli.js';
+import type { BucketDetails } from '../../../../src/index.ts';
+import { configurePair, runDoctor, startAll } from '../../doctor/helpers.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.ts';
+import { run } from './run-cli.ts';
 
 let cluster: Cluster;
 beforeEach(() => {

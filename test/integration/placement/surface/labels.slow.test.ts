@@ -1,11 +1,11 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { formatStatus } from '../../../../cli/commands/status.js';
-import { countHolders, listOwnBuckets } from '../../../../src/reporting/health/bucket-checks.js';
-import { checkHealthIgnoringLoad } from '../../../tools/health-findings.js';
-import type { ConfigInput, Peer } from '../../../../src/index.js';
-import { TEST_CLUSTER } from '../../../tools/cluster-name.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { waitFor } from './run-cli.js';
+import { formatStatus } from '../../../../cli/commands/status.ts';
+import { countHolders, listOwnBuckets } from '../../../../src/reporting/health/bucket-checks.ts';
+import { checkHealthIgnoringLoad } from '../../../tools/health-findings.ts';
+import type { ConfigInput, Peer } from '../../../../src/index.ts';
+import { TEST_CLUSTER } from '../../../tools/cluster-name.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { waitFor } from './run-cli.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,12 +1,12 @@
 /** What an operator sees after a mistake in a secure cluster, and whether the suggested remedy works. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
-import { waitForHolders } from '../../../tools/wait-for-holders.js';
-import { run, waitFor } from './run-cli.js';
+import type { Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { waitForHolders } from '../../../tools/wait-for-holders.ts';
+import { run, waitFor } from './run-cli.ts';
 
 jest.setTimeout(120_000);
 const peers = new PeerFixture(SECURE);

@@ -1,5 +1,5 @@
-import { eventually } from '../../../tools/eventually.js';
-import type { TestPeer } from '../../../tools/test-peer.js';
+import { eventually } from '../../../tools/eventually.ts';
+import type { TestPeer } from '../../../tools/test-peer.ts';
 
 /** Runs a command that must succeed, and returns its output. */
 export async function run(peer: TestPeer, ...args: string[]): Promise<string> {

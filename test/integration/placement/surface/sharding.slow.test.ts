@@ -1,12 +1,12 @@
 /** Six peer processes with 16 shards and 2 replicas, under load, while the membership changes. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ClusterDatabase, connect } from '../../../../src/client/connect.js';
-import type { BucketDetails } from '../../../../src/index.js';
-import { toRumeurError } from '../../../../src/model/base/errors.js';
-import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { run, waitFor } from './run-cli.js';
+import { type ClusterDatabase, connect } from '../../../../src/client/connect.ts';
+import type { BucketDetails } from '../../../../src/index.ts';
+import { toRumeurError } from '../../../../src/model/base/errors.ts';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { run, waitFor } from './run-cli.ts';
 
 const SHARDS = 16;
 const REPLICAS = 2;

@@ -3,12 +3,12 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ConfigInput, Status } from '../../../../src/index.js';
-import { DEPENDS_ON_LOAD } from '../../../tools/health-findings.js';
-import { runDoctor } from '../../doctor/helpers.js';
-import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { run, waitFor } from './run-cli.js';
+import type { ConfigInput, Status } from '../../../../src/index.ts';
+import { DEPENDS_ON_LOAD } from '../../../tools/health-findings.ts';
+import { runDoctor } from '../../doctor/helpers.ts';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { run, waitFor } from './run-cli.ts';
 
 const RECORDER = new URL('record-messages.mjs', import.meta.url).href;
 const TIMEOUT_MS = 120_000;

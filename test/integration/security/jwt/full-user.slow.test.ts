@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
-import { closeAfterEach } from '../../../tools/close-after-each.js';
-import { eventuallyPasses } from '../../../tools/eventually.js';
-import { JwtPeers, signer } from './jwt-peers.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { closeAfterEach } from '../../../tools/close-after-each.ts';
+import { eventuallyPasses } from '../../../tools/eventually.ts';
+import { JwtPeers, signer } from './jwt-peers.ts';
 
 const AT_CAP = { code: 'LIMIT_REACHED' };
 const track = closeAfterEach();

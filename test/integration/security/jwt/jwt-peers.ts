@@ -1,6 +1,6 @@
-import type { ConfigInput, OpenOptions, Peer } from '../../../../src/index.js';
-import { JWT_CLAIMS, JwtSigner } from '../../../tools/jwt-signer.js';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
+import type { ConfigInput, OpenOptions, Peer } from '../../../../src/index.ts';
+import { JWT_CLAIMS, JwtSigner } from '../../../tools/jwt-signer.ts';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
 
 export const signer = new JwtSigner();
 export const JWT_CONFIG = { ...JWT_CLAIMS, grants: ['read,write *:users/{sub}/*', 'read default:motd'] };

@@ -1,6 +1,6 @@
 /** The suites share one file, so that Jest loads the engine once. */
-import './access.suite.js';
-import './keys.suite.js';
-import './limits.suite.js';
-import './operations.suite.js';
-import './refresh.suite.js';
+import './access.suite.ts';
+import './keys.suite.ts';
+import './limits.suite.ts';
+import './operations.suite.ts';
+import './refresh.suite.ts';

@@ -5,12 +5,12 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { SignJWT } from 'jose/jwt/sign';
-import { connect } from '../../../../src/client/connect.js';
-import { closeAfterEach } from '../../../tools/close-after-each.js';
-import { eventually } from '../../../tools/eventually.js';
-import { JwtSigner } from '../../../tools/jwt-signer.js';
-import { runDoctor } from '../../doctor/helpers.js';
-import { JWT_CONFIG, JwtPeers, refusal, signer, tryToken } from './jwt-peers.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { closeAfterEach } from '../../../tools/close-after-each.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { JwtSigner } from '../../../tools/jwt-signer.ts';
+import { runDoctor } from '../../doctor/helpers.ts';
+import { JWT_CONFIG, JwtPeers, refusal, signer, tryToken } from './jwt-peers.ts';
 
 const SPKI = { type: 'spki', format: 'pem' } as const;
 const successor = new JwtSigner();

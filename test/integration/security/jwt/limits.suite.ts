@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import { connect } from '../../../../src/client/connect.js';
-import type { ConfigInput, Peer } from '../../../../src/index.js';
-import { closeAfterEach } from '../../../tools/close-after-each.js';
-import { eventually, eventuallyPasses } from '../../../tools/eventually.js';
-import { call, connect as connectSocket } from '../../../tools/socket-client.js';
-import { JWT_CONFIG, JwtPeers, signer } from './jwt-peers.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { ConfigInput, Peer } from '../../../../src/index.ts';
+import { closeAfterEach } from '../../../tools/close-after-each.ts';
+import { eventually, eventuallyPasses } from '../../../tools/eventually.ts';
+import { call, connect as connectSocket } from '../../../tools/socket-client.ts';
+import { JWT_CONFIG, JwtPeers, signer } from './jwt-peers.ts';
 
 const AT_CAP = { code: 'LIMIT_REACHED' };
 const SMALL_CAP = { subject: { storedKeys: 3, storedBytes: 4096 } };

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { connect, type RumeurError } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
-import { closeAfterEach } from '../../../tools/close-after-each.js';
-import { eventually } from '../../../tools/eventually.js';
-import { JwtPeers, signer } from './jwt-peers.js';
+import { connect, type RumeurError } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { closeAfterEach } from '../../../tools/close-after-each.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { JwtPeers, signer } from './jwt-peers.ts';
 
 const track = closeAfterEach();
 let peers: JwtPeers;

@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from '@jest/globals';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../../../src/client/connect.js';
-import { getKeyFilePaths } from '../../../../src/security/key-files.js';
-import { closeAfterEach } from '../../../tools/close-after-each.js';
-import { Cluster } from '../../../tools/test-peer.js';
-import { JWT_CONFIG, signer } from './jwt-peers.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { getKeyFilePaths } from '../../../../src/security/key-files.ts';
+import { closeAfterEach } from '../../../tools/close-after-each.ts';
+import { Cluster } from '../../../tools/test-peer.ts';
+import { JWT_CONFIG, signer } from './jwt-peers.ts';
 
 const MAX_ACCOUNTS = 200;
 const cluster = new Cluster();

@@ -2,10 +2,10 @@ import { afterAll, expect, test } from '@jest/globals';
 import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { Agent, get } from 'node:http';
 import { join } from 'node:path';
-import { connect } from '../../../../src/client/connect.js';
-import { measureRetainedMemory, WITH_INSPECTOR } from '../../../tools/retained-memory.js';
-import { Cluster } from '../../../tools/test-peer.js';
-import { JWT_CONFIG, signer } from './jwt-peers.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { measureRetainedMemory, WITH_INSPECTOR } from '../../../tools/retained-memory.ts';
+import { Cluster } from '../../../tools/test-peer.ts';
+import { JWT_CONFIG, signer } from './jwt-peers.ts';
 
 const SUBJECTS = 100_000;
 const WARM_UP_SUBJECTS = 10_000;

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import type { Peer } from '../../../../src/index.js';
-import { OPERATIONS } from '../../../../src/services/dispatcher.js';
-import { call, connect as connectSocket } from '../../../tools/socket-client.js';
-import { JWT_CONFIG, JwtPeers, send, signer } from './jwt-peers.js';
+import type { Peer } from '../../../../src/index.ts';
+import { OPERATIONS } from '../../../../src/services/dispatcher.ts';
+import { call, connect as connectSocket } from '../../../tools/socket-client.ts';
+import { JWT_CONFIG, JwtPeers, send, signer } from './jwt-peers.ts';
 
 /** The test has its own list, so that a change of the product's list needs a second look. */
 const ALLOWED = [

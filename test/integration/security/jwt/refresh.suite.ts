@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect, type ConnectOptions, type Database } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
-import { eventually, eventuallyPasses } from '../../../tools/eventually.js';
-import { call, callForValue, connect as connectSocket, nextEvent } from '../../../tools/socket-client.js';
-import { JwtPeers, refusal, signer } from './jwt-peers.js';
+import { connect, type ConnectOptions, type Database } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
+import { eventually, eventuallyPasses } from '../../../tools/eventually.ts';
+import { call, callForValue, connect as connectSocket, nextEvent } from '../../../tools/socket-client.ts';
+import { JwtPeers, refusal, signer } from './jwt-peers.ts';
 
 /** On a busy machine, a shorter token can expire before its client has connected. */
 const SHORT = { ttlMs: 6000 };

@@ -1,7 +1,7 @@
-import { ShortWriteError } from '../../../../src/storage/disk-errors.js';
-import type { IoCallback, FileIdentity } from '../../../../src/storage/log/file-system.js';
-import type { DiskFile } from '../disk.js';
-import { FaultyFileSystem } from '../faulty-file-system.js';
+import { ShortWriteError } from '../../../../src/storage/disk-errors.ts';
+import type { IoCallback, FileIdentity } from '../../../../src/storage/log/file-system.ts';
+import type { DiskFile } from '../disk.ts';
+import { FaultyFileSystem } from '../faulty-file-system.ts';
 
 /**
  * Makes each flush persist only the data that existed when the previous flush started. This simulates a log

@@ -1,8 +1,8 @@
-import type { ReplayResult } from '../../../../src/storage/log/replay.js';
-import { getViolationKind, getErrorMessage } from '../../violation.js';
-import { LogSimulation, type LogBug } from '../simulation.js';
-import * as patches from './patches.js';
-import * as fileSystems from './file-systems.js';
+import type { ReplayResult } from '../../../../src/storage/log/replay.ts';
+import { getViolationKind, getErrorMessage } from '../../violation.ts';
+import { LogSimulation, type LogBug } from '../simulation.ts';
+import * as patches from './patches.ts';
+import * as fileSystems from './file-systems.ts';
 
 /** A bug that breaks one rule of docs/internals/log-format.md. */
 export interface LogMutant extends LogBug {

@@ -1,11 +1,11 @@
-import { wipesBucket } from '../../../../src/replica/state/store-interface.js';
-import { Compactor } from '../../../../src/storage/log/compactor.js';
-import { type LogRecord, RecordReader, type Verification } from '../../../../src/storage/log/record-codec.js';
-import { Replay } from '../../../../src/storage/log/replay.js';
-import { Salvage } from '../../../../src/storage/log/salvage.js';
-import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/log-writer.js';
-import type { ChangeMetadata } from '../../../../src/storage/metadata/metadata-records.js';
-import { StoreMetadata } from '../../../../src/storage/metadata/store-metadata.js';
+import { wipesBucket } from '../../../../src/replica/state/store-interface.ts';
+import { Compactor } from '../../../../src/storage/log/compactor.ts';
+import { type LogRecord, RecordReader, type Verification } from '../../../../src/storage/log/record-codec.ts';
+import { Replay } from '../../../../src/storage/log/replay.ts';
+import { Salvage } from '../../../../src/storage/log/salvage.ts';
+import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/log-writer.ts';
+import type { ChangeMetadata } from '../../../../src/storage/metadata/metadata-records.ts';
+import { StoreMetadata } from '../../../../src/storage/metadata/store-metadata.ts';
 
 /** Patches the production code and returns a function that undoes the patch. */
 export type Patch = () => () => void;

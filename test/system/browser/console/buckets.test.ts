@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { expectAccessible, inBrowser } from './visit.js';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { expectAccessible, inBrowser } from './visit.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { expectAccessible, inBrowser } from './visit.js';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { expectAccessible, inBrowser } from './visit.ts';
 
 inBrowser('the clients page', (visit) => {
   test('lists the callers and their clears, and fits each screen with long names', async () => {

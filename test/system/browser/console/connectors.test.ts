@@ -1,7 +1,7 @@
 import { afterEach, test } from '@jest/globals';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { publishStatus } from '../../../integration/connectors/surface/publish-status.js';
-import { expectAccessible, inBrowser } from './visit.js';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { publishStatus } from '../../../integration/connectors/surface/publish-status.ts';
+import { expectAccessible, inBrowser } from './visit.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

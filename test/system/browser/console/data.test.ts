@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readFile } from 'node:fs/promises';
 import type { Locator, Page } from 'playwright-core';
-import type { Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { expectAccessible, inBrowser, PHONE, tabTo } from './visit.js';
+import type { Peer } from '../../../../src/index.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { expectAccessible, inBrowser, PHONE, tabTo } from './visit.ts';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
 const SLOW_MS = 90_000;

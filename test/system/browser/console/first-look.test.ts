@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
-import { DAY_MS, HOUR_MS } from '../../../../src/model/base/time-units.js';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { expectAccessible, inBrowser, PHONE } from './visit.js';
+import { DAY_MS, HOUR_MS } from '../../../../src/model/base/time-units.ts';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { expectAccessible, inBrowser, PHONE } from './visit.ts';
 
 const SLOW_MS = 90_000;
 const LONG_KEY = 'order:2027-01-04:lyon:customer-0001:basket-8f3a1c:line-17';

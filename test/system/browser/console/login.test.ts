@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
-import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { Cluster } from '../../../tools/test-peer.js';
-import { expectAccessible, inBrowser } from './visit.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { Cluster } from '../../../tools/test-peer.ts';
+import { expectAccessible, inBrowser } from './visit.ts';
 
 inBrowser('the console of a secure peer', (visit) => {
   test('requires a token, and does not share its login with another origin on the host, even an allowed one', async () => {

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Locator, Page } from 'playwright-core';
-import type { Status } from '../../../../src/index.js';
-import { startDemo } from '../../../tools/demo.js';
-import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/test-peer.js';
-import { expectAccessible, inBrowser, PHONE, tabTo } from './visit.js';
+import type { Status } from '../../../../src/index.ts';
+import { startDemo } from '../../../tools/demo.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { cli } from '../../../tools/test-peer.ts';
+import { expectAccessible, inBrowser, PHONE, tabTo } from './visit.ts';
 
 const MARKUP = '<img src=//elsewhere.test onerror=alert(1)>';
 

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { Status } from '../../../../src/index.js';
-import { type Demo, runDemo } from '../../../tools/demo.js';
-import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/test-peer.js';
-import { expectAccessible, inBrowser } from './visit.js';
+import type { Status } from '../../../../src/index.ts';
+import { type Demo, runDemo } from '../../../tools/demo.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { cli } from '../../../tools/test-peer.ts';
+import { expectAccessible, inBrowser } from './visit.ts';
 
 inBrowser('the console of the operations demo', (visit) => {
   let demo: Demo;

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { inBrowser } from './visit.js';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { inBrowser } from './visit.ts';
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
-import { compareBroadcasts } from '../../../../simulator/flood-vs-tree/compare.js';
-import { openPeerProcess } from '../../../tools/open-peer.js';
-import { expectAccessible, inBrowser, tabTo } from './visit.js';
+import { compareBroadcasts } from '../../../../simulator/flood-vs-tree/compare.ts';
+import { openPeerProcess } from '../../../tools/open-peer.ts';
+import { expectAccessible, inBrowser, tabTo } from './visit.ts';
 
 const waitForResult = (page: Page, peers: number): Promise<void> =>
   page.locator('h1', { hasText: `Broadcast trees reach all ${peers} peers` }).waitFor();

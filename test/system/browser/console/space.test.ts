@@ -1,6 +1,6 @@
 import { afterAll, test } from '@jest/globals';
-import { PeerFixture } from '../../../tools/peer-fixture.js';
-import { expectAccessible, inBrowser } from './visit.js';
+import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { expectAccessible, inBrowser } from './visit.ts';
 
 const LONG_PREFIX = `${'long'.repeat(24)}:`;
 const fixture = new PeerFixture();

@@ -2,8 +2,8 @@ import { afterAll, afterEach, beforeAll, describe, expect } from '@jest/globals'
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
-import { eventually } from '../../../tools/eventually.js';
-import { launchChromium } from '../chromium.js';
+import { eventually } from '../../../tools/eventually.ts';
+import { launchChromium } from '../chromium.ts';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 export const PHONE = { width: 375, height: 740 };

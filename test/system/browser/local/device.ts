@@ -1,9 +1,9 @@
 import type { BrowserContext, Page } from 'playwright-core';
-import { eventually } from '../../../tools/eventually.js';
-import type { Proxy } from '../../../tools/proxy.js';
-import type { App, PageConfig, PageState } from './page-main.js';
-import { PATIENT, type SecurePeer } from './secure-cluster.js';
-import type { Login } from './site.js';
+import { eventually } from '../../../tools/eventually.ts';
+import type { Proxy } from '../../../tools/proxy.ts';
+import type { App, PageConfig, PageState } from './page-main.ts';
+import { PATIENT, type SecurePeer } from './secure-cluster.ts';
+import type { Login } from './site.ts';
 
 export class Tab {
   readonly page: Page;

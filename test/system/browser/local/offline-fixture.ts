@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import type { Browser, BrowserContext } from 'playwright-core';
-import type { ConfigInput } from '../../../../src/index.js';
-import { Proxy } from '../../../tools/proxy.js';
-import { launchChromium, launchChromiumProfile } from '../chromium.js';
-import { Device } from './device.js';
-import { LEADER_BUCKET, SecureCluster, type SecurePeer } from './secure-cluster.js';
-import { type Patch, Site } from './site.js';
+import type { ConfigInput } from '../../../../src/index.ts';
+import { Proxy } from '../../../tools/proxy.ts';
+import { launchChromium, launchChromiumProfile } from '../chromium.ts';
+import { Device } from './device.ts';
+import { LEADER_BUCKET, SecureCluster, type SecurePeer } from './secure-cluster.ts';
+import { type Patch, Site } from './site.ts';
 
 interface FixtureOptions {
   readonly config?: Partial<ConfigInput>;

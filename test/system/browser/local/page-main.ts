@@ -1,9 +1,9 @@
 /** The application that each tab runs. A test calls the functions of `app` through `Tab`. Keys lack the prefix. */
 import { openDB } from 'idb';
-import type { Json } from '../../../../src/client/connect.js';
-import { connect, type RumeurError } from '../../../../src/client/connect-browser.js';
-import { CONFLICT, type LocalBucket, openLocal, type Resolve } from '../../../../src/local/index.js';
-import { checkScreen, planWrite, type WritePlan } from './workload.js';
+import type { Json } from '../../../../src/client/connect.ts';
+import { connect, type RumeurError } from '../../../../src/client/connect-browser.ts';
+import { CONFLICT, type LocalBucket, openLocal, type Resolve } from '../../../../src/local/index.ts';
+import { checkScreen, planWrite, type WritePlan } from './workload.ts';
 
 export interface PageConfig {
   readonly user: string;

@@ -4,11 +4,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { Random } from '../../../../src/model/base/random.js';
-import { eventually } from '../../../tools/eventually.js';
-import type { Device, Tab } from './device.js';
-import type { OfflineFixture } from './offline-fixture.js';
-import { PATIENT, type SecureCluster, type SecurePeer } from './secure-cluster.js';
+import { Random } from '../../../../src/model/base/random.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import type { Device, Tab } from './device.ts';
+import type { OfflineFixture } from './offline-fixture.ts';
+import { PATIENT, type SecureCluster, type SecurePeer } from './secure-cluster.ts';
 import {
   checkHistory,
   countMark,
@@ -16,7 +16,7 @@ import {
   INITIAL_VALUES,
   WRITE_KINDS,
   type WritePlan,
-} from './workload.js';
+} from './workload.ts';
 
 export const DEVICE_FAULTS = [
   'lost reply',

@@ -1,17 +1,17 @@
 /** The random check with every fault, and two controls which prove that it detects a broken design. */
 import { expect, jest, test } from '@jest/globals';
-import { closeAfterEach } from '../../../tools/close-after-each.js';
-import { OfflineFixture } from './offline-fixture.js';
+import { closeAfterEach } from '../../../tools/close-after-each.ts';
+import { OfflineFixture } from './offline-fixture.ts';
 import {
   type CheckOptions,
   type CheckResult,
   DEVICE_FAULTS,
   PEER_FAULTS,
   RandomCheck,
-} from './random-check.js';
-import { LEADER_BUCKET, LWW_BUCKET } from './secure-cluster.js';
-import type { Patch } from './site.js';
-import { listSeeds } from '../../../tools/seeds.js';
+} from './random-check.ts';
+import { LEADER_BUCKET, LWW_BUCKET } from './secure-cluster.ts';
+import type { Patch } from './site.ts';
+import { listSeeds } from '../../../tools/seeds.ts';
 
 /** The reply to an upload settles its writes, and the receipt in the feed does not. */
 const SETTLE_BY_REPLY: Patch[] = [

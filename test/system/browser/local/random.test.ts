@@ -1,10 +1,10 @@
 /** The short form of `random.long.test.ts`. */
 import { expect, test } from '@jest/globals';
-import { closeAfterEach } from '../../../tools/close-after-each.js';
-import { OfflineFixture } from './offline-fixture.js';
-import { DEVICE_FAULTS, RandomCheck } from './random-check.js';
-import { LEADER_BUCKET } from './secure-cluster.js';
-import { listSeeds } from '../../../tools/seeds.js';
+import { closeAfterEach } from '../../../tools/close-after-each.ts';
+import { OfflineFixture } from './offline-fixture.ts';
+import { DEVICE_FAULTS, RandomCheck } from './random-check.ts';
+import { LEADER_BUCKET } from './secure-cluster.ts';
+import { listSeeds } from '../../../tools/seeds.ts';
 
 const track = closeAfterEach();
 

@@ -2,11 +2,11 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import type { Json } from '../../../../src/client/connect.js';
-import { eventually } from '../../../tools/eventually.js';
-import type { Device, Tab } from './device.js';
-import { OfflineFixture } from './offline-fixture.js';
-import { LEADER_BUCKET, LWW_BUCKET } from './secure-cluster.js';
+import type { Json } from '../../../../src/client/connect.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import type { Device, Tab } from './device.ts';
+import { OfflineFixture } from './offline-fixture.ts';
+import { LEADER_BUCKET, LWW_BUCKET } from './secure-cluster.ts';
 
 type Values = Record<string, Json>;
 

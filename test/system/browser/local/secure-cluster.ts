@@ -1,15 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect, type Database, type Json, type RumeurError } from '../../../../src/client/connect.js';
-import type { ConfigInput } from '../../../../src/index.js';
-import { getKeyFilePaths } from '../../../../src/security/key-files.js';
-import { eventually } from '../../../tools/eventually.js';
-import { JWT_CLAIMS } from '../../../tools/jwt-signer.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { Proxy } from '../../../tools/proxy.js';
-import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
-import type { Site } from './site.js';
+import { connect, type Database, type Json, type RumeurError } from '../../../../src/client/connect.ts';
+import type { ConfigInput } from '../../../../src/index.ts';
+import { getKeyFilePaths } from '../../../../src/security/key-files.ts';
+import { eventually } from '../../../tools/eventually.ts';
+import { JWT_CLAIMS } from '../../../tools/jwt-signer.ts';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { Proxy } from '../../../tools/proxy.ts';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.ts';
+import type { Site } from './site.ts';
 
 export const LEADER_BUCKET = 'todos';
 export const LWW_BUCKET = 'loose';

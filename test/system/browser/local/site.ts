@@ -6,8 +6,8 @@ import { createServer, type ServerResponse } from 'node:http';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { JwtSigner } from '../../../tools/jwt-signer.js';
-import { ROOT } from '../../../tools/markdown.js';
+import { JwtSigner } from '../../../tools/jwt-signer.ts';
+import { ROOT } from '../../../tools/markdown.ts';
 
 /** Replaces a text that occurs exactly once in a file of `src/local`. */
 export interface Patch {

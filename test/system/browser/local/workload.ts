@@ -2,7 +2,7 @@
  * The writes of the random check, and the rules that they must obey. Each write leaves a trace that names it.
  * This file does no I/O, and runs both in the page and in the test.
  */
-import type { Json } from '../../../../src/client/connect.js';
+import type { Json } from '../../../../src/client/connect.ts';
 
 type Values = Readonly<Record<string, Json>>;
 

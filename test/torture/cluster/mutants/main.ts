@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { selectMutants } from '../../../simulation/long/options.js';
-import { patchSources } from '../../../simulation/source-patches.js';
-import { parsePositive } from '../../../tools/parse-positive.js';
-import { type ClusterMutant, MUTANTS } from './mutants.js';
+import { selectMutants } from '../../../simulation/long/options.ts';
+import { patchSources } from '../../../simulation/source-patches.ts';
+import { parsePositive } from '../../../tools/parse-positive.ts';
+import { type ClusterMutant, MUTANTS } from './mutants.ts';
 
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));

@@ -1,4 +1,4 @@
-import type { SourcePatch } from '../../../simulation/source-patches.js';
+import type { SourcePatch } from '../../../simulation/source-patches.ts';
 
 /** A plausible bug in a peer or in the client. The patched source must compile. */
 export interface ClusterMutant {

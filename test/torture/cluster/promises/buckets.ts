@@ -1,9 +1,9 @@
 /** Which calls each side of a fault serves and refuses, and the column "At one peer" of docs/consistency.md. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Bucket } from '../../../../src/index.js';
-import { hasHolder, hasQuorum } from '../availability.js';
-import type { PlannedBucket } from '../plan.js';
+import type { Bucket } from '../../../../src/index.ts';
+import { hasHolder, hasQuorum } from '../availability.ts';
+import type { PlannedBucket } from '../plan.ts';
 import {
   assertRefused,
   assertSoon,
@@ -13,7 +13,7 @@ import {
   type PlacedBucket,
   type Site,
   type Split,
-} from './split.js';
+} from './split.ts';
 
 /** The leader has confirmed a write to a follower or to its client, but the fault has kept it from the follower. */
 const BEHIND = ['CATCHING_UP', 'SESSION_BEHIND'] as const;

@@ -1,11 +1,11 @@
 /** The column "Across peers" of docs/consistency.md: two sides write one key, and the policy decides. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Bucket } from '../../../../src/index.js';
-import { hasHolder } from '../availability.js';
-import { MAX_RECOVERY_MS } from '../checkpoint.js';
-import type { PlannedBucket } from '../plan.js';
-import { readSiblings } from './buckets.js';
-import { assertSoon, check, type FaultCheck, type PlacedBucket, type Split } from './split.js';
+import type { Bucket } from '../../../../src/index.ts';
+import { hasHolder } from '../availability.ts';
+import { MAX_RECOVERY_MS } from '../checkpoint.ts';
+import type { PlannedBucket } from '../plan.ts';
+import { readSiblings } from './buckets.ts';
+import { assertSoon, check, type FaultCheck, type PlacedBucket, type Split } from './split.ts';
 
 /** Timestamps count milliseconds. */
 const WRITE_GAP_MS = 5;

@@ -1,8 +1,8 @@
 /** Locks with the default TTL, which are held from before a change of leader until after it. */
 import assert from 'node:assert/strict';
-import { hasQuorum } from '../availability.js';
-import { MAX_RECOVERY_MS } from '../checkpoint.js';
-import { assertSoon, check, type FaultCheck, type PlacedBucket, type Site, type Split } from './split.js';
+import { hasQuorum } from '../availability.ts';
+import { MAX_RECOVERY_MS } from '../checkpoint.ts';
+import { assertSoon, check, type FaultCheck, type PlacedBucket, type Site, type Split } from './split.ts';
 
 /** A holder keeps its lock if it reaches a quorum. Otherwise it learns of the loss before a waiter gets the lock. */
 export async function checkHeldLock(split: Split, bucket: PlacedBucket, holder: Site): Promise<FaultCheck> {

@@ -1,8 +1,8 @@
 /** What a write stores beside its value outlasts a crash and a change of leader, and reaches a peer that catches up. */
 import assert from 'node:assert/strict';
-import { hasHolder, hasQuorum } from '../availability.js';
-import { MAX_RECOVERY_MS } from '../checkpoint.js';
-import { assertSoon, check, type FaultCheck, type PlacedBucket, type Site, type Split } from './split.js';
+import { hasHolder, hasQuorum } from '../availability.ts';
+import { MAX_RECOVERY_MS } from '../checkpoint.ts';
+import { assertSoon, check, type FaultCheck, type PlacedBucket, type Site, type Split } from './split.ts';
 
 const TTL_MS = 3_600_000;
 

@@ -1,9 +1,9 @@
 /** Callers at all peers compete for the same keys in a healthy cluster. The workloads avoid such races. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Database, type ErrorCode, RumeurError } from '../../../../src/index.js';
-import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.js';
-import { check, type Split } from './split.js';
+import { type Database, type ErrorCode, RumeurError } from '../../../../src/index.ts';
+import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.ts';
+import { check, type Split } from './split.ts';
 
 const ROUNDS = 8;
 const HOLD_MS = 20;

@@ -1,11 +1,11 @@
 /** The promises of acks, probes, tokens, clients, topics and ephemeral keys. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../../src/client/connect.js';
-import type { PeerInfo } from '../../../../src/index.js';
-import { hasHolder, hasQuorum } from '../availability.js';
-import { MAX_RECOVERY_MS } from '../checkpoint.js';
-import { HttpDataClient } from '../testbed/http-data-client.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { PeerInfo } from '../../../../src/index.ts';
+import { hasHolder, hasQuorum } from '../availability.ts';
+import { MAX_RECOVERY_MS } from '../checkpoint.ts';
+import { HttpDataClient } from '../testbed/http-data-client.ts';
 import {
   assertRefused,
   assertSoon,
@@ -16,7 +16,7 @@ import {
   type PlacedBucket,
   type Site,
   type Split,
-} from './split.js';
+} from './split.ts';
 
 /** A visible write waits for one second. The rest allows for a busy machine. */
 const MAX_VISIBLE_MS = 3000;

@@ -1,6 +1,6 @@
 /** A session continues at the peers that have the writes that it has made or read, and at no others. */
 import assert from 'node:assert/strict';
-import type { Database } from '../../../../src/index.js';
+import type { Database } from '../../../../src/index.ts';
 import {
   assertRefused,
   assertSoon,
@@ -8,7 +8,7 @@ import {
   type FaultCheck,
   type Site,
   type Split,
-} from './split.js';
+} from './split.ts';
 
 type Store = Pick<Database, 'get' | 'getMany' | 'entries' | 'set' | 'delete'>;
 type Call = (store: Store, key: string) => Promise<unknown>;

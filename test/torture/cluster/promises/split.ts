@@ -1,12 +1,12 @@
 /** What the checks of a long fault know about the cluster, and how they report a broken promise. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Database, type ErrorCode, RumeurError } from '../../../../src/index.js';
-import type { BucketRoles } from '../availability.js';
-import type { PlannedBucket } from '../plan.js';
-import { describeError } from '../recorder.js';
-import type { Deployment } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
+import { type Database, type ErrorCode, RumeurError } from '../../../../src/index.ts';
+import type { BucketRoles } from '../availability.ts';
+import type { PlannedBucket } from '../plan.ts';
+import { describeError } from '../recorder.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
 
 /** Shorter than the longest interval of anti-entropy, so that a broadcast must deliver a write. */
 const MAX_DELIVERY_MS = 5000;

@@ -1,9 +1,9 @@
 /** A stalled peer is late, not wrong: it returns each visible write that was confirmed before the read. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { PooledClient } from '../testbed/client-pool.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import { UNMODELLED_PREFIX } from '../work/workload.js';
+import type { PooledClient } from '../testbed/client-pool.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import { UNMODELLED_PREFIX } from '../work/workload.ts';
 
 const WRITE_INTERVAL_MS = 300;
 /** The writes continue after the stall, because the writer may still skip the peer. */

@@ -1,10 +1,10 @@
 /** Transactions that the fault interrupts. Their two buckets have different voters, so one can fail alone. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { hasQuorum } from '../availability.js';
-import { MAX_RECOVERY_MS } from '../checkpoint.js';
-import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.js';
-import { assertSoon, checkAtEachSite, type FaultCheck, type Site, type Split } from './split.js';
+import { hasQuorum } from '../availability.ts';
+import { MAX_RECOVERY_MS } from '../checkpoint.ts';
+import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.ts';
+import { assertSoon, checkAtEachSite, type FaultCheck, type Site, type Split } from './split.ts';
 
 const BUCKETS: readonly string[] = [ONE_VOTER_BUCKET.name, LEADER_BUCKET.name];
 const CALLERS_PER_SITE = 6;

@@ -1,9 +1,9 @@
 /** The operator actions that take and use backups. */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { checkpoint, type RunContext, waitUntilConverged } from '../checkpoint.js';
-import { ACCOUNT_PREFIX, adoptBalances, listBankBuckets } from '../work/bank.js';
-import { operate, type OperatorAction, type TakenBackup } from './operator.js';
+import { checkpoint, type RunContext, waitUntilConverged } from '../checkpoint.ts';
+import { ACCOUNT_PREFIX, adoptBalances, listBankBuckets } from '../work/bank.ts';
+import { operate, type OperatorAction, type TakenBackup } from './operator.ts';
 
 /** A backup that splits a transaction is a race, so one step takes several. */
 const BACKUPS_PER_STEP = 3;

@@ -1,8 +1,8 @@
 /** The operator actions that create, change and delete buckets. */
-import { checkpoint, type RunContext } from '../checkpoint.js';
-import { listLayouts, type PlannedBucket, POLICIES } from '../plan.js';
-import { listBankBuckets } from '../work/bank.js';
-import { operate, type OperatorAction, type PreparedAction } from './operator.js';
+import { checkpoint, type RunContext } from '../checkpoint.ts';
+import { listLayouts, type PlannedBucket, POLICIES } from '../plan.ts';
+import { listBankBuckets } from '../work/bank.ts';
+import { operate, type OperatorAction, type PreparedAction } from './operator.ts';
 
 const MAX_REPLICAS = 3;
 

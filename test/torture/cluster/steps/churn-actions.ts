@@ -1,8 +1,8 @@
 /** The operator actions that create and remove so many tokens or buckets that the peers reclaim their records. */
-import { type NewToken, RumeurError } from '../../../../src/index.js';
-import { type RunContext, waitForNoViolation } from '../checkpoint.js';
-import { describeError } from '../recorder.js';
-import type { OperatorAction } from './operator.js';
+import { type NewToken, RumeurError } from '../../../../src/index.ts';
+import { type RunContext, waitForNoViolation } from '../checkpoint.ts';
+import { describeError } from '../recorder.ts';
+import type { OperatorAction } from './operator.ts';
 
 /** More than a peer collects before it purges them. */
 const REVOKED_TOKENS = 70;

@@ -1,11 +1,11 @@
 /** The operator action that runs short-lived temporary peers, as a deploy of an application does. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { checkpoint, type RunContext, waitForNoViolation } from '../checkpoint.js';
-import { toValueState } from '../model.js';
-import type { CallOutcome } from '../recorder.js';
-import type { LiveBucket } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import type { OperatorAction } from './operator.js';
+import { checkpoint, type RunContext, waitForNoViolation } from '../checkpoint.ts';
+import { toValueState } from '../model.ts';
+import type { CallOutcome } from '../recorder.ts';
+import type { LiveBucket } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import type { OperatorAction } from './operator.ts';
 
 /** The second pod can reuse the writer id of the first. The third must not reuse that of the second. */
 const POD_ENDINGS = ['SIGTERM', 'SIGKILL', 'SIGTERM'] as const;

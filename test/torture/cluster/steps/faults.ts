@@ -1,16 +1,16 @@
-import type { Proxy } from '../../../tools/proxy.js';
-import type { RunContext } from '../checkpoint.js';
-import type { FaultName } from '../plan.js';
-import { checkStalledReads } from '../promises/stalls.js';
-import type { Deployment } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import { APPLICATION_HOST } from '../testbed/routed-network.js';
-import { STALLS, type StallName } from '../testbed/stall-process.js';
-import { CONNECTOR_NAME } from '../work/connector.js';
-import { beginLateHolder } from './late-holder.js';
-import { freezeLeader, isolateAll, isolateLeader, killLeader } from './long-faults.js';
-import { operate } from './operator.js';
-import { beginDiskFault, beginOutage, beginThinLinks, type EndFault } from './slow-faults.js';
+import type { Proxy } from '../../../tools/proxy.ts';
+import type { RunContext } from '../checkpoint.ts';
+import type { FaultName } from '../plan.ts';
+import { checkStalledReads } from '../promises/stalls.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import { APPLICATION_HOST } from '../testbed/routed-network.ts';
+import { STALLS, type StallName } from '../testbed/stall-process.ts';
+import { CONNECTOR_NAME } from '../work/connector.ts';
+import { beginLateHolder } from './late-holder.ts';
+import { freezeLeader, isolateAll, isolateLeader, killLeader } from './long-faults.ts';
+import { operate } from './operator.ts';
+import { beginDiskFault, beginOutage, beginThinLinks, type EndFault } from './slow-faults.ts';
 
 /**
  * Begins a fault, and returns the function that ends it. Returns `undefined` if the fault is impossible.

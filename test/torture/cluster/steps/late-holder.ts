@@ -1,13 +1,13 @@
 /** On loopback, a write often overtakes the next read by itself. Latency shows whether a visible write waits. */
 import assert from 'node:assert/strict';
-import type { RunContext } from '../checkpoint.js';
-import { assertSoon } from '../promises/split.js';
-import { checkStalledReads } from '../promises/stalls.js';
-import { describeError } from '../recorder.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import { STALLS } from '../testbed/stall-process.js';
-import { UNMODELLED_PREFIX } from '../work/workload.js';
-import type { EndFault } from './slow-faults.js';
+import type { RunContext } from '../checkpoint.ts';
+import { assertSoon } from '../promises/split.ts';
+import { checkStalledReads } from '../promises/stalls.ts';
+import { describeError } from '../recorder.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import { STALLS } from '../testbed/stall-process.ts';
+import { UNMODELLED_PREFIX } from '../work/workload.ts';
+import type { EndFault } from './slow-faults.ts';
 
 /** With this delay in each direction, a holder still keeps up. */
 const DELAY_MS = 120;

@@ -1,11 +1,11 @@
 /** Bursts of calls and messages, and values of all sizes. */
-import { MAX_IN_FLIGHT } from '../../../../src/client/client-limits.js';
-import type { Database } from '../../../../src/index.js';
-import { type RunContext, waitForNoViolation } from '../checkpoint.js';
-import { describeError } from '../recorder.js';
-import type { PooledClient } from '../testbed/client-pool.js';
-import { UNMODELLED_PREFIX } from '../work/workload.js';
-import { operate, type OperatorAction } from './operator.js';
+import { MAX_IN_FLIGHT } from '../../../../src/client/client-limits.ts';
+import type { Database } from '../../../../src/index.ts';
+import { type RunContext, waitForNoViolation } from '../checkpoint.ts';
+import { describeError } from '../recorder.ts';
+import type { PooledClient } from '../testbed/client-pool.ts';
+import { UNMODELLED_PREFIX } from '../work/workload.ts';
+import { operate, type OperatorAction } from './operator.ts';
 
 /** The last length makes a value of the maximum size, because JSON adds two quotes. */
 const VALUE_LENGTHS = [1, 1000, 70_000, 300_000, 2 ** 20 - 2];

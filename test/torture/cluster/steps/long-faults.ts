@@ -1,23 +1,23 @@
 /** The faults that outlast every default timer. Each divides the peers into known groups, and checks each group. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readRoles } from '../availability.js';
-import { type RunContext, waitUntilStable } from '../checkpoint.js';
-import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.js';
-import { checkBucket } from '../promises/buckets.js';
-import { checkConflicts } from '../promises/conflicts.js';
-import { checkHeldLock } from '../promises/locks.js';
-import { checkMetadata } from '../promises/metadata.js';
-import { checkRaces } from '../promises/races.js';
-import * as services from '../promises/services.js';
-import { checkSessions } from '../promises/sessions.js';
-import { checkStalledReads } from '../promises/stalls.js';
-import { checkTransactions } from '../promises/transactions.js';
-import type { FaultCheck, PlacedBucket, Site, Split } from '../promises/split.js';
-import type { Deployment } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import { UNMODELLED_PREFIX } from '../work/workload.js';
-import { operate, type OperatorAction } from './operator.js';
-import type { EndFault } from './slow-faults.js';
+import { readRoles } from '../availability.ts';
+import { type RunContext, waitUntilStable } from '../checkpoint.ts';
+import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.ts';
+import { checkBucket } from '../promises/buckets.ts';
+import { checkConflicts } from '../promises/conflicts.ts';
+import { checkHeldLock } from '../promises/locks.ts';
+import { checkMetadata } from '../promises/metadata.ts';
+import { checkRaces } from '../promises/races.ts';
+import * as services from '../promises/services.ts';
+import { checkSessions } from '../promises/sessions.ts';
+import { checkStalledReads } from '../promises/stalls.ts';
+import { checkTransactions } from '../promises/transactions.ts';
+import type { FaultCheck, PlacedBucket, Site, Split } from '../promises/split.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import { UNMODELLED_PREFIX } from '../work/workload.ts';
+import { operate, type OperatorAction } from './operator.ts';
+import type { EndFault } from './slow-faults.ts';
 
 /** Longer than the timeout of a link, and than an election and the TTL of a lock together. */
 const LONG_FAULT_MS = 20_000;

@@ -1,7 +1,7 @@
-import type { CliResult } from '../../../tools/test-peer.js';
-import { type RunContext, ViolationFound, waitForNoViolation } from '../checkpoint.js';
-import type { LiveBucket } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
+import type { CliResult } from '../../../tools/test-peer.ts';
+import { type RunContext, ViolationFound, waitForNoViolation } from '../checkpoint.ts';
+import type { LiveBucket } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
 
 export interface TakenBackup {
   readonly file: string;

@@ -1,13 +1,13 @@
 /** The operator actions that add, restart and remove peers. */
 import { cpSync, renameSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BucketDetails, Leadership } from '../../../../src/index.js';
-import { replaceWithCopy } from '../../../tools/replace-with-copy.js';
-import { checkpoint } from '../checkpoint.js';
-import { MAX_PEERS, type PeerChoice, RACKS } from '../plan.js';
-import type { Deployment } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import { operate, type OperatorAction, type PreparedAction, type StepContext } from './operator.js';
+import type { BucketDetails, Leadership } from '../../../../src/index.ts';
+import { replaceWithCopy } from '../../../tools/replace-with-copy.ts';
+import { checkpoint } from '../checkpoint.ts';
+import { MAX_PEERS, type PeerChoice, RACKS } from '../plan.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import { operate, type OperatorAction, type PreparedAction, type StepContext } from './operator.ts';
 
 const MAX_JOINING_PEERS = 3;
 /** How long the application works before a restart, and with an edited config. */

@@ -1,12 +1,12 @@
 /** The faults in which nothing crashes. Each lasts until the cluster has shown that it makes progress. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Leadership } from '../../../../src/index.js';
-import { type RunContext, waitForNoViolation } from '../checkpoint.js';
-import { describeError } from '../recorder.js';
-import type { DiskFault } from '../testbed/faulty-disk.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import { APPLICATION_HOST } from '../testbed/routed-network.js';
-import { UNMODELLED_PREFIX } from '../work/workload.js';
+import type { Leadership } from '../../../../src/index.ts';
+import { type RunContext, waitForNoViolation } from '../checkpoint.ts';
+import { describeError } from '../recorder.ts';
+import type { DiskFault } from '../testbed/faulty-disk.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import { APPLICATION_HOST } from '../testbed/routed-network.ts';
+import { UNMODELLED_PREFIX } from '../work/workload.ts';
 
 const THIN_BYTES_PER_SECOND = 40_000;
 /** On a thin link, this value takes longer than `gossip.pingTimeoutMs`. */

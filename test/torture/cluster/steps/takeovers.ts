@@ -1,7 +1,7 @@
 /** Ends the owner of the shared peer, beside the action and the fault of a step. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { checkpoint, type RunContext } from '../checkpoint.js';
-import type { TakeoverName } from '../plan.js';
+import { checkpoint, type RunContext } from '../checkpoint.ts';
+import type { TakeoverName } from '../plan.ts';
 
 const SIGNALS: Record<TakeoverName, NodeJS.Signals> = { 'kill-owner': 'SIGKILL', 'stop-owner': 'SIGTERM' };
 /** The owner ends at any time up to this long after the action has begun. */

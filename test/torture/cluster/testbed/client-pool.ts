@@ -1,11 +1,11 @@
-import { type ClusterDatabase, connect } from '../../../../src/client/connect.js';
-import type { Database } from '../../../../src/index.js';
-import { trustFingerprint } from '../../../../src/tls.js';
-import type { Choices } from '../choices.js';
-import type { ClusterPlan, InterfaceName } from '../plan.js';
-import { describeError, type HistoryRecorder } from '../recorder.js';
-import { type DataCalls, HttpDataClient } from './http-data-client.js';
-import type { OperatedPeer } from './operated-peer.js';
+import { type ClusterDatabase, connect } from '../../../../src/client/connect.ts';
+import type { Database } from '../../../../src/index.ts';
+import { trustFingerprint } from '../../../../src/tls.ts';
+import type { Choices } from '../choices.ts';
+import type { ClusterPlan, InterfaceName } from '../plan.ts';
+import { describeError, type HistoryRecorder } from '../recorder.ts';
+import { type DataCalls, HttpDataClient } from './http-data-client.ts';
+import type { OperatedPeer } from './operated-peer.ts';
 
 const CLOSED_WITH_PEER: readonly InterfaceName[] = ['embedded', 'shared'];
 

@@ -2,16 +2,16 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ConfigInput } from '../../../../src/index.js';
-import { JWT_CLAIMS, JwtSigner } from '../../../tools/jwt-signer.js';
-import type { Proxy } from '../../../tools/proxy.js';
-import { AvailabilityModel } from '../availability.js';
-import { BucketModel } from '../model.js';
-import type { ClusterPlan, PlannedBucket, PeerChoice } from '../plan.js';
-import { type CallOutcome, HistoryRecorder } from '../recorder.js';
-import { ClientPool, type PooledClient } from './client-pool.js';
-import { OperatedPeer } from './operated-peer.js';
-import { APPLICATION_HOST, MAX_HOSTS, POD_HOST, RoutedNetwork } from './routed-network.js';
+import type { ConfigInput } from '../../../../src/index.ts';
+import { JWT_CLAIMS, JwtSigner } from '../../../tools/jwt-signer.ts';
+import type { Proxy } from '../../../tools/proxy.ts';
+import { AvailabilityModel } from '../availability.ts';
+import { BucketModel } from '../model.ts';
+import type { ClusterPlan, PlannedBucket, PeerChoice } from '../plan.ts';
+import { type CallOutcome, HistoryRecorder } from '../recorder.ts';
+import { ClientPool, type PooledClient } from './client-pool.ts';
+import { OperatedPeer } from './operated-peer.ts';
+import { APPLICATION_HOST, MAX_HOSTS, POD_HOST, RoutedNetwork } from './routed-network.ts';
 
 /** The retention time of an ageing seed. It outlasts the longest fault and the restart that follows. */
 const SHORT_RETENTION_MS = 15_000;

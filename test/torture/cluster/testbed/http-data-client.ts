@@ -1,7 +1,7 @@
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
-import { type ErrorCode, RumeurError } from '../../../../src/index.js';
-import { formatValue } from '../format-value.js';
+import { type ErrorCode, RumeurError } from '../../../../src/index.ts';
+import { formatValue } from '../format-value.ts';
 
 const TIMEOUT_MS = 20_000;
 const agent = new Agent({ keepAlive: true, timeout: TIMEOUT_MS });

@@ -1,16 +1,16 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ConfigInput, Peer } from '../../../../src/index.js';
-import { CLI, cli, type CliResult } from '../../../tools/test-peer.js';
-import type { ClusterPlan } from '../plan.js';
-import type { HistoryRecorder } from '../recorder.js';
-import type { DiskFault } from './faulty-disk.js';
-import { HttpDataClient } from './http-data-client.js';
-import { APPLICATION_HOST, type RoutedNetwork } from './routed-network.js';
-import { RoutedProcess, type RoutedProcessOptions } from './routed-process.js';
-import { PEER_HOST } from './routes.js';
-import { SharingProcesses } from './sharing-processes.js';
-import { STALL_PROCESS, type StallName } from './stall-process.js';
+import { type ConfigInput, Peer } from '../../../../src/index.ts';
+import { CLI, cli, type CliResult } from '../../../tools/test-peer.ts';
+import type { ClusterPlan } from '../plan.ts';
+import type { HistoryRecorder } from '../recorder.ts';
+import type { DiskFault } from './faulty-disk.ts';
+import { HttpDataClient } from './http-data-client.ts';
+import { APPLICATION_HOST, type RoutedNetwork } from './routed-network.ts';
+import { RoutedProcess, type RoutedProcessOptions } from './routed-process.ts';
+import { PEER_HOST } from './routes.ts';
+import { SharingProcesses } from './sharing-processes.ts';
+import { STALL_PROCESS, type StallName } from './stall-process.ts';
 
 interface Surroundings {
   readonly plan: ClusterPlan;

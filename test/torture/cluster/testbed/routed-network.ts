@@ -1,6 +1,6 @@
-import { findFreePorts } from '../../../tools/ports.js';
-import { Proxy } from '../../../tools/proxy.js';
-import { PEER_HOST, PROXY_HOST, type ProxyRoutes, setRoutes } from './routes.js';
+import { findFreePorts } from '../../../tools/ports.ts';
+import { Proxy } from '../../../tools/proxy.ts';
+import { PEER_HOST, PROXY_HOST, type ProxyRoutes, setRoutes } from './routes.ts';
 
 /** The host of the test process, which runs the clients and the embedded or shared peer. */
 export const APPLICATION_HOST = 0;

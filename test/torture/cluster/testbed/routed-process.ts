@@ -1,13 +1,13 @@
 import type { ChildProcess } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
-import { PeerProcess } from '../../../../cli/demo/peer-process.js';
-import type { HistoryRecorder } from '../recorder.js';
-import { DISK_FAULT_VARIABLE } from './faulty-disk.js';
-import { type ProxyRoutes, ROUTES_VARIABLE } from './routes.js';
+import { PeerProcess } from '../../../../cli/demo/peer-process.ts';
+import type { HistoryRecorder } from '../recorder.ts';
+import { DISK_FAULT_VARIABLE } from './faulty-disk.ts';
+import { type ProxyRoutes, ROUTES_VARIABLE } from './routes.ts';
 
-const ROUTES_MODULE = new URL('./routes.js', import.meta.url).href;
-const DISK_MODULE = new URL('./faulty-disk.js', import.meta.url).href;
-const BLOCK_MODULE = new URL('./blocked-loop.js', import.meta.url).href;
+const ROUTES_MODULE = new URL('./routes.ts', import.meta.url).href;
+const DISK_MODULE = new URL('./faulty-disk.ts', import.meta.url).href;
+const BLOCK_MODULE = new URL('./blocked-loop.ts', import.meta.url).href;
 
 const children = new Set<ChildProcess>();
 process.on('exit', () => {

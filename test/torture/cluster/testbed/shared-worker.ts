@@ -1,5 +1,5 @@
 /** A further process of the application. It opens the shared peer whose config is the first argument. */
-import { type ConfigInput, openShared } from '../../../../src/index.js';
+import { type ConfigInput, openShared } from '../../../../src/index.ts';
 
 const REPORT_AFTER_MS = 30_000;
 

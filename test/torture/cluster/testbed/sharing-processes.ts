@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { type ConfigInput, type Database, openShared } from '../../../../src/index.js';
-import { describeError } from '../recorder.js';
-import { RoutedProcess, type RoutedProcessOptions } from './routed-process.js';
+import { type ConfigInput, type Database, openShared } from '../../../../src/index.ts';
+import { describeError } from '../recorder.ts';
+import { RoutedProcess, type RoutedProcessOptions } from './routed-process.ts';
 
-const WORKER_MODULE = fileURLToPath(new URL('./shared-worker.js', import.meta.url));
+const WORKER_MODULE = fileURLToPath(new URL('./shared-worker.ts', import.meta.url));
 const POLL_MS = 25;
 
 /**

@@ -1,9 +1,9 @@
 /** Transfers between leader buckets. Each caller has one account in each of two buckets, whose total is zero. */
-import type { Choices } from '../choices.js';
-import { toValueState } from '../model.js';
-import type { PooledClient } from '../testbed/client-pool.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import type { ClusterContents, ClusterWorkload } from './workload.js';
+import type { Choices } from '../choices.ts';
+import { toValueState } from '../model.ts';
+import type { PooledClient } from '../testbed/client-pool.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import type { ClusterContents, ClusterWorkload } from './workload.ts';
 
 export const ACCOUNT_PREFIX = 'account/';
 const ACCOUNTS = ['a', 'b', 'c', 'd'].map((name) => ACCOUNT_PREFIX + name);

@@ -1,15 +1,15 @@
 /** Clients with a cache. They read only with `get`, because a scan or a watch would invalidate their entries. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MAX_CACHE_AGE_MS } from '../../../../src/client/cache/prefix-cache.js';
-import { connect } from '../../../../src/client/connect.js';
-import type { Database } from '../../../../src/index.js';
-import { Choices } from '../choices.js';
-import { toValueState } from '../model.js';
-import { describeError } from '../recorder.js';
-import type { PooledClient } from '../testbed/client-pool.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import { type ClusterContents, type ClusterWorkload, UNMODELLED_PREFIX } from './workload.js';
+import { MAX_CACHE_AGE_MS } from '../../../../src/client/cache/prefix-cache.ts';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Database } from '../../../../src/index.ts';
+import { Choices } from '../choices.ts';
+import { toValueState } from '../model.ts';
+import { describeError } from '../recorder.ts';
+import type { PooledClient } from '../testbed/client-pool.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import { type ClusterContents, type ClusterWorkload, UNMODELLED_PREFIX } from './workload.ts';
 
 export const CACHED_POLICIES = ['lww', 'leader'] as const;
 export const CACHED_PREFIX = `${UNMODELLED_PREFIX}cached/`;

@@ -1,7 +1,7 @@
-import { Choices } from '../choices.js';
-import type { InterfaceName } from '../plan.js';
-import type { Deployment } from '../testbed/deployment.js';
-import { type ClusterWorkload, UNMODELLED_PREFIX } from './workload.js';
+import { Choices } from '../choices.ts';
+import type { InterfaceName } from '../plan.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import { type ClusterWorkload, UNMODELLED_PREFIX } from './workload.ts';
 
 const CALLS = ['get', 'get', 'get', 'set', 'set', 'delete'] as const;
 const CALLS_PER_SEQUENCE = 8;

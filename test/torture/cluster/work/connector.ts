@@ -1,13 +1,13 @@
 import { Readable } from 'node:stream';
-import { getConnector, runConnector, type Sink, type SinkRecord } from '../../../../src/connectors/index.js';
-import type { Database } from '../../../../src/index.js';
-import type { Choices } from '../choices.js';
-import { formatValue } from '../format-value.js';
-import { findDifferences } from '../model.js';
-import { describeError } from '../recorder.js';
-import type { PooledClient } from '../testbed/client-pool.js';
-import type { Deployment } from '../testbed/deployment.js';
-import type { ClusterContents, ClusterWorkload } from './workload.js';
+import { getConnector, runConnector, type Sink, type SinkRecord } from '../../../../src/connectors/index.ts';
+import type { Database } from '../../../../src/index.ts';
+import type { Choices } from '../choices.ts';
+import { formatValue } from '../format-value.ts';
+import { findDifferences } from '../model.ts';
+import { describeError } from '../recorder.ts';
+import type { PooledClient } from '../testbed/client-pool.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import type { ClusterContents, ClusterWorkload } from './workload.ts';
 
 export const CONNECTOR_NAME = 'copy';
 /** The sink fails one in this many batches, which the connector must then deliver again. */

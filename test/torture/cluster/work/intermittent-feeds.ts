@@ -1,8 +1,8 @@
-import type { Database } from '../../../../src/index.js';
-import { findDifferences } from '../model.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import { applyChange } from './readers.js';
-import type { ClusterWorkload } from './workload.js';
+import type { Database } from '../../../../src/index.ts';
+import { findDifferences } from '../model.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import { applyChange } from './readers.ts';
+import type { ClusterWorkload } from './workload.ts';
 
 const MAX_READ_MS = 20_000;
 

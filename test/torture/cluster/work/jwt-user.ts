@@ -1,9 +1,9 @@
-import { connect } from '../../../../src/client/connect.js';
-import type { Database } from '../../../../src/index.js';
-import type { Choices } from '../choices.js';
-import { toValueState } from '../model.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import type { ClusterWorkload } from './workload.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Database } from '../../../../src/index.ts';
+import type { Choices } from '../choices.ts';
+import { toValueState } from '../model.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import type { ClusterWorkload } from './workload.ts';
 
 /** Shorter than the longest fault, so that a token also expires while its client is disconnected. */
 const TOKEN_TTL_MS = 5000;

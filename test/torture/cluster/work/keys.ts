@@ -1,12 +1,12 @@
 /** The workloads that write single keys. Each has its own keys, and writes a new value each time. */
-import type { Database } from '../../../../src/index.js';
-import type { Choices } from '../choices.js';
-import { type CounterModel, type ValueState, toValueState } from '../model.js';
-import type { PlannedBucket, WorkloadName } from '../plan.js';
-import type { CallOutcome } from '../recorder.js';
-import type { PooledClient } from '../testbed/client-pool.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import type { ClusterWorkload } from './workload.js';
+import type { Database } from '../../../../src/index.ts';
+import type { Choices } from '../choices.ts';
+import { type CounterModel, type ValueState, toValueState } from '../model.ts';
+import type { PlannedBucket, WorkloadName } from '../plan.ts';
+import type { CallOutcome } from '../recorder.ts';
+import type { PooledClient } from '../testbed/client-pool.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import type { ClusterWorkload } from './workload.ts';
 
 /** Few enough that a key is often written on both sides of a partition. */
 const KEYS_AT_A_TIME = 3;

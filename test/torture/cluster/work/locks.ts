@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Lock } from '../../../../src/index.js';
-import type { Choices } from '../choices.js';
-import type { Deployment } from '../testbed/deployment.js';
-import type { ClusterWorkload } from './workload.js';
+import type { Lock } from '../../../../src/index.ts';
+import type { Choices } from '../choices.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import type { ClusterWorkload } from './workload.ts';
 
 const TTL_MS = 3000;
 const MAX_WAIT_MS = 1000;

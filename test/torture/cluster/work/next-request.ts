@@ -1,8 +1,8 @@
 /** What the next request relies on at another process: visible writes and one-time values. */
-import { Choices } from '../choices.js';
-import type { PooledClient } from '../testbed/client-pool.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import { type ClusterWorkload, UNMODELLED_PREFIX } from './workload.js';
+import { Choices } from '../choices.ts';
+import type { PooledClient } from '../testbed/client-pool.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import { type ClusterWorkload, UNMODELLED_PREFIX } from './workload.ts';
 
 const TAKERS = 3;
 

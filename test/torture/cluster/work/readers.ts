@@ -1,12 +1,12 @@
 /** Watches, feeds and durable consumers. Each keeps a copy of a bucket, which must end equal to the database. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Database, type FeedItem, RumeurError } from '../../../../src/index.js';
-import { Choices } from '../choices.js';
-import { formatValue } from '../format-value.js';
-import { findDifferences } from '../model.js';
-import { describeError } from '../recorder.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import type { ClusterContents, ClusterWorkload } from './workload.js';
+import { type Database, type FeedItem, RumeurError } from '../../../../src/index.ts';
+import { Choices } from '../choices.ts';
+import { formatValue } from '../format-value.ts';
+import { findDifferences } from '../model.ts';
+import { describeError } from '../recorder.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import type { ClusterContents, ClusterWorkload } from './workload.ts';
 
 const REOPEN_DELAY_MS = 200;
 /** Most readers follow the whole bucket. No workload writes the last prefix. */

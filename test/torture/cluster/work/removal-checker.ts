@@ -1,9 +1,9 @@
-import { RumeurError } from '../../../../src/index.js';
-import type { Choices } from '../choices.js';
-import type { Deployment } from '../testbed/deployment.js';
-import { HttpDataClient } from '../testbed/http-data-client.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import type { ClusterWorkload } from './workload.js';
+import { RumeurError } from '../../../../src/index.ts';
+import type { Choices } from '../choices.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import { HttpDataClient } from '../testbed/http-data-client.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import type { ClusterWorkload } from './workload.ts';
 
 /** Returns a violation if the peer has something that was removed. @throws if the peer does not respond */
 type RemovalProbe = (peer: OperatedPeer) => Promise<string[]>;

@@ -1,6 +1,6 @@
-import { Choices } from '../choices.js';
-import type { Deployment } from '../testbed/deployment.js';
-import { type ClusterWorkload, UNMODELLED_PREFIX } from './workload.js';
+import { Choices } from '../choices.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import { type ClusterWorkload, UNMODELLED_PREFIX } from './workload.ts';
 
 const KEY = `${UNMODELLED_PREFIX}snapshot`;
 const WRITES_PER_SNAPSHOT = 3;

@@ -1,12 +1,12 @@
 /** The peers publish numbered messages through every fault, and each library client subscribes to them. */
-import type { Database } from '../../../../src/index.js';
-import { Choices } from '../choices.js';
-import { describeError } from '../recorder.js';
-import type { PooledClient } from '../testbed/client-pool.js';
-import type { Deployment } from '../testbed/deployment.js';
-import type { OperatedPeer } from '../testbed/operated-peer.js';
-import { type SubscriberEvent, TopicModel } from '../topic-model.js';
-import type { ClusterWorkload } from './workload.js';
+import type { Database } from '../../../../src/index.ts';
+import { Choices } from '../choices.ts';
+import { describeError } from '../recorder.ts';
+import type { PooledClient } from '../testbed/client-pool.ts';
+import type { Deployment } from '../testbed/deployment.ts';
+import type { OperatedPeer } from '../testbed/operated-peer.ts';
+import { type SubscriberEvent, TopicModel } from '../topic-model.ts';
+import type { ClusterWorkload } from './workload.ts';
 
 const TOPIC = 'numbers';
 

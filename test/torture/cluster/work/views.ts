@@ -1,12 +1,12 @@
 /** Live views of the keys that the cached clients write. They use other clients, so they invalidate no cache. */
-import type { LiveView } from '../../../../src/index.js';
-import { Choices } from '../choices.js';
-import { formatValue } from '../format-value.js';
-import { findDifferences } from '../model.js';
-import { describeError } from '../recorder.js';
-import type { Deployment, LiveBucket } from '../testbed/deployment.js';
-import { BATCH_KEYS, CACHED_POLICIES, CACHED_PREFIX } from './caches.js';
-import type { ClusterContents, ClusterWorkload } from './workload.js';
+import type { LiveView } from '../../../../src/index.ts';
+import { Choices } from '../choices.ts';
+import { formatValue } from '../format-value.ts';
+import { findDifferences } from '../model.ts';
+import { describeError } from '../recorder.ts';
+import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
+import { BATCH_KEYS, CACHED_POLICIES, CACHED_PREFIX } from './caches.ts';
+import type { ClusterContents, ClusterWorkload } from './workload.ts';
 
 interface NamedView {
   readonly name: string;

@@ -1,4 +1,4 @@
-import type { Choices } from '../choices.js';
+import type { Choices } from '../choices.ts';
 
 /** The model ignores the keys with this prefix. The peers and the readers must still agree on them. */
 export const UNMODELLED_PREFIX = 'load/';

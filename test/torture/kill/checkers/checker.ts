@@ -1,5 +1,5 @@
-import type { Attempt, TestbedWorkload } from '../clients.js';
-import type { PeerDump } from '../peer-dump.js';
+import type { Attempt, TestbedWorkload } from '../clients.ts';
+import type { PeerDump } from '../peer-dump.ts';
 
 /**
  * A workload that can also verify the final state of its bucket. `check` returns one message per violation.

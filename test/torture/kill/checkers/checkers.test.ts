@@ -1,15 +1,15 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import { Random } from '../../../../src/model/base/random.js';
-import type { Ack } from '../../../tools/socket-client.js';
-import type { Attempt, TestbedCaller } from '../clients.js';
-import type { TestbedBucket } from '../testbed.js';
-import type { DumpRow, PeerDump } from '../peer-dump.js';
-import type { PolicyChecker } from './checker.js';
-import { CounterChecker } from './counter.js';
-import { FwwChecker } from './fww.js';
-import { LwwChecker } from './lww.js';
-import { SetChecker } from './sets.js';
-import { SiblingsChecker } from './siblings.js';
+import { Random } from '../../../../src/model/base/random.ts';
+import type { Ack } from '../../../tools/socket-client.ts';
+import type { Attempt, TestbedCaller } from '../clients.ts';
+import type { TestbedBucket } from '../testbed.ts';
+import type { DumpRow, PeerDump } from '../peer-dump.ts';
+import type { PolicyChecker } from './checker.ts';
+import { CounterChecker } from './counter.ts';
+import { FwwChecker } from './fww.ts';
+import { LwwChecker } from './lww.ts';
+import { SetChecker } from './sets.ts';
+import { SiblingsChecker } from './siblings.ts';
 
 interface Options {
   readonly bucket?: TestbedBucket;

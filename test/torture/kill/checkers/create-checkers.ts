@@ -1,9 +1,9 @@
-import type { PolicyChecker } from './checker.js';
-import { CounterChecker } from './counter.js';
-import { FwwChecker } from './fww.js';
-import { LwwChecker } from './lww.js';
-import { SetChecker } from './sets.js';
-import { SiblingsChecker } from './siblings.js';
+import type { PolicyChecker } from './checker.ts';
+import { CounterChecker } from './counter.ts';
+import { FwwChecker } from './fww.ts';
+import { LwwChecker } from './lww.ts';
+import { SetChecker } from './sets.ts';
+import { SiblingsChecker } from './siblings.ts';
 
 /** Creates one checker for each conflict policy of gossip buckets. */
 export const createCheckers = (): readonly PolicyChecker[] => [

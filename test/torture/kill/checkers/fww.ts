@@ -1,7 +1,7 @@
-import type { Random } from '../../../../src/model/base/random.js';
-import type { TestbedCaller } from '../clients.js';
-import type { PeerDump } from '../peer-dump.js';
-import { type PolicyChecker, isAcked, isRefused, upsert, getAckedWrite } from './checker.js';
+import type { Random } from '../../../../src/model/base/random.ts';
+import type { TestbedCaller } from '../clients.ts';
+import type { PeerDump } from '../peer-dump.ts';
+import { type PolicyChecker, isAcked, isRefused, upsert, getAckedWrite } from './checker.ts';
 
 /** The maximum number of distinct keys. Keys in an fww bucket cannot be deleted, so the bucket only grows. */
 const KEYS = 2000;

@@ -1,6 +1,6 @@
-import type { Random } from '../../../../src/model/base/random.js';
-import type { TestbedCaller } from '../clients.js';
-import type { PeerDump } from '../peer-dump.js';
+import type { Random } from '../../../../src/model/base/random.ts';
+import type { TestbedCaller } from '../clients.ts';
+import type { PeerDump } from '../peer-dump.ts';
 import {
   type PolicyChecker,
   isAcked,
@@ -10,7 +10,7 @@ import {
   upsert,
   type AckedWrite,
   getAckedWrite,
-} from './checker.js';
+} from './checker.ts';
 
 const KEYS = 120;
 const DELETES = 0.3;

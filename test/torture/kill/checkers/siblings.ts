@@ -1,7 +1,7 @@
-import type { Random } from '../../../../src/model/base/random.js';
-import type { Attempt, TestbedCaller } from '../clients.js';
-import type { PeerDump } from '../peer-dump.js';
-import { type PolicyChecker, isAcked, isRefused, upsert, getAckedWrite } from './checker.js';
+import type { Random } from '../../../../src/model/base/random.ts';
+import type { Attempt, TestbedCaller } from '../clients.ts';
+import type { PeerDump } from '../peer-dump.ts';
+import { type PolicyChecker, isAcked, isRefused, upsert, getAckedWrite } from './checker.ts';
 
 const KEYS = 20;
 const DELETES = 0.2;

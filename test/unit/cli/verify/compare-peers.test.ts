@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { formatComparisons } from '../../../../cli/verify/compare-peers.js';
-import type { BucketComparison } from '../../../../src/contract/schemas/status.js';
-import type { PeerId } from '../../../../src/model/base/ids.js';
+import { formatComparisons } from '../../../../cli/verify/compare-peers.ts';
+import type { BucketComparison } from '../../../../src/contract/schemas/status.ts';
+import type { PeerId } from '../../../../src/model/base/ids.ts';
 
 const EQUAL: BucketComparison = {
   peer: 'peer-peer-peer-peer-1' as PeerId,

@@ -1,5 +1,5 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { type CachedRow, MAX_CACHE_AGE_MS, PrefixCache } from '../../../../src/client/cache/prefix-cache.js';
+import { type CachedRow, MAX_CACHE_AGE_MS, PrefixCache } from '../../../../src/client/cache/prefix-cache.ts';
 
 afterEach(() => void jest.useRealTimers());
 

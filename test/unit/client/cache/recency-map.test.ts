@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import { RecencyMap } from '../../../../src/client/cache/recency-map.js';
+import fc from '../../../tools/properties.ts';
+import { RecencyMap } from '../../../../src/client/cache/recency-map.ts';
 
 test('knows the least recently used key after any sequence of calls', async () => {
   const call = fc.tuple(fc.constantFrom('get', 'set', 'delete'), fc.constantFrom('a', 'b', 'c', 'd'));

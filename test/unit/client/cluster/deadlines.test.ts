@@ -1,10 +1,10 @@
 /** How long the cluster client repeats a call for which its peers have waited in vain. */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { ClusterInvoker } from '../../../../src/client/cluster/cluster-invoker.js';
-import type { EndpointPool } from '../../../../src/client/cluster/endpoint-pool.js';
-import type { RemoteRequest } from '../../../../src/client/sessions/plain-session.js';
-import { sleep } from '../../../../src/contract/abort.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
+import { ClusterInvoker } from '../../../../src/client/cluster/cluster-invoker.ts';
+import type { EndpointPool } from '../../../../src/client/cluster/endpoint-pool.ts';
+import type { RemoteRequest } from '../../../../src/client/sessions/plain-session.ts';
+import { sleep } from '../../../../src/contract/abort.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
 
 const TIMEOUT_MS = 10_000;
 /** A write of this key always succeeds. Its value is its duration in milliseconds. */

@@ -1,14 +1,14 @@
 import { describe, expect, test } from '@jest/globals';
-import { describeCall } from '../../../../src/client/cluster/call-route.js';
+import { describeCall } from '../../../../src/client/cluster/call-route.ts';
 import {
   canReplay,
   classifyError,
   isPeerFailure,
   toUnknownOutcome,
-} from '../../../../src/client/cluster/retry-rules.js';
-import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
-import type { OperationName } from '../../../../src/contract/operations/operation-map.js';
-import { ERROR_TABLE } from '../../../../src/model/base/error-table.js';
+} from '../../../../src/client/cluster/retry-rules.ts';
+import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.ts';
+import type { OperationName } from '../../../../src/contract/operations/operation-map.ts';
+import { ERROR_TABLE } from '../../../../src/model/base/error-table.ts';
 
 const createError = (code: ErrorCode, details?: Record<string, unknown>) =>
   new RumeurError(code, 'text', { details });

@@ -1,13 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import { Balancer, chooseEndpoint } from '../../../../src/client/cluster/balancer.js';
-import { listDialablePeers } from '../../../../src/client/cluster/discovery.js';
+import { Balancer, chooseEndpoint } from '../../../../src/client/cluster/balancer.ts';
+import { listDialablePeers } from '../../../../src/client/cluster/discovery.ts';
 import {
   isFrozen,
   judgeState,
   mergeLeaders,
   type ObservedEndpoint,
-} from '../../../../src/client/cluster/health.js';
-import type { BalanceRule } from '../../../../src/client/cluster/options.js';
+} from '../../../../src/client/cluster/health.ts';
+import type { BalanceRule } from '../../../../src/client/cluster/options.ts';
 
 describe('balancing', () => {
   function countChoices(rule: BalanceRule, fields: object[], draws: number): number[] {

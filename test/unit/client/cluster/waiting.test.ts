@@ -1,16 +1,16 @@
 /** Which calls and streams of the cluster client wait for each other. The tests control the replies. */
 import { expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { CallGuard } from '../../../../src/client/call-guard.js';
-import { Lifetime } from '../../../../src/client/lifetime.js';
-import { ClusterInvoker } from '../../../../src/client/cluster/cluster-invoker.js';
-import type { EndpointPool } from '../../../../src/client/cluster/endpoint-pool.js';
-import { createDatabase } from '../../../../src/client/create-database.js';
-import { EphemeralKeys } from '../../../../src/client/ephemeral-keys.js';
-import type { StreamItem } from '../../../../src/contract/invoker.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { StreamReceiver } from '../../../../src/client/remote-streams.js';
-import type { RemoteRequest } from '../../../../src/client/sessions/plain-session.js';
+import { CallGuard } from '../../../../src/client/call-guard.ts';
+import { Lifetime } from '../../../../src/client/lifetime.ts';
+import { ClusterInvoker } from '../../../../src/client/cluster/cluster-invoker.ts';
+import type { EndpointPool } from '../../../../src/client/cluster/endpoint-pool.ts';
+import { createDatabase } from '../../../../src/client/create-database.ts';
+import { EphemeralKeys } from '../../../../src/client/ephemeral-keys.ts';
+import type { StreamItem } from '../../../../src/contract/invoker.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { StreamReceiver } from '../../../../src/client/remote-streams.ts';
+import type { RemoteRequest } from '../../../../src/client/sessions/plain-session.ts';
 
 const LOST = new RumeurError('PEER_UNREACHABLE', 'lost the connection');
 

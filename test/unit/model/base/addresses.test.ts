@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import { parsePeerUrl } from '../../../../src/model/base/addresses.js';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import { parsePeerUrl } from '../../../../src/model/base/addresses.ts';
 
 describe('parsePeerUrl', () => {
   test.each<[string | number, string]>([

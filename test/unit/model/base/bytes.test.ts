@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { anyCharacter } from '../../../tools/properties.js';
+import fc, { anyCharacter } from '../../../tools/properties.ts';
 import { Buffer } from 'node:buffer';
-import { digest128, equalBytes, toHex, utf8 } from '../../../../src/model/base/bytes.js';
-import { compareUtf8 } from '../../../../src/model/base/compare-utf8.js';
+import { digest128, equalBytes, toHex, utf8 } from '../../../../src/model/base/bytes.ts';
+import { compareUtf8 } from '../../../../src/model/base/compare-utf8.ts';
 
 /** Well-formed text, biased towards characters that UTF-16 and UTF-8 sort differently. */
 const text = fc.oneof(

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { ERROR_CODES, RumeurError, toRumeurError } from '../../../../src/model/base/errors.js';
+import { ERROR_CODES, RumeurError, toRumeurError } from '../../../../src/model/base/errors.ts';
 
 describe('errors', () => {
   test('an error keeps its code, hint and cause', () => {

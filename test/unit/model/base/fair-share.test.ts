@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { FairShare, toGroupedCaller } from '../../../../src/model/base/fair-share.js';
+import { FairShare, toGroupedCaller } from '../../../../src/model/base/fair-share.ts';
 
 function fill(shares: FairShare, caller: string | undefined): number {
   let count = 0;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { isBucketName, isId } from '../../../../src/model/base/ids.js';
+import { isBucketName, isId } from '../../../../src/model/base/ids.ts';
 
 describe('ids and bucket names', () => {
   test('an id is 21 characters of the URL-safe alphabet', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import * as intervals from '../../../../src/model/base/intervals.js';
-import type { Intervals } from '../../../../src/model/base/intervals.js';
+import fc from '../../../tools/properties.ts';
+import * as intervals from '../../../../src/model/base/intervals.ts';
+import type { Intervals } from '../../../../src/model/base/intervals.ts';
 
 const range = fc
   .tuple(fc.integer({ min: 1, max: 60 }), fc.integer({ min: 0, max: 8 }))

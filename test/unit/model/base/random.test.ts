@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { isId } from '../../../../src/model/base/ids.js';
-import { Random } from '../../../../src/model/base/random.js';
+import { isId } from '../../../../src/model/base/ids.ts';
+import { Random } from '../../../../src/model/base/random.ts';
 
 describe('random', () => {
   test('a seed always produces the same numbers', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import { fromAscending, has } from '../../../../src/model/base/intervals.js';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import { fromAscending, has } from '../../../../src/model/base/intervals.ts';
 import {
   addRows,
   formatSession,
@@ -9,13 +9,13 @@ import {
   parseSession,
   type Session,
   type SessionRow,
-} from '../../../../src/model/base/session-token.js';
-import { BUCKET_ID, MAX_SHARDS, toStoredName } from '../../../../src/model/placement/stored-names.js';
-import { findShard } from '../../../../src/model/base/find-shard.js';
-import { SessionState } from '../../../../src/model/base/sessions/session-state.js';
-import fc from '../../../tools/properties.js';
-import { selectRows } from '../../../../src/client/sessions/select-rows.js';
-import type { OperationName } from '../../../../src/contract/operations/operation-map.js';
+} from '../../../../src/model/base/session-token.ts';
+import { BUCKET_ID, MAX_SHARDS, toStoredName } from '../../../../src/model/placement/stored-names.ts';
+import { findShard } from '../../../../src/model/base/find-shard.ts';
+import { SessionState } from '../../../../src/model/base/sessions/session-state.ts';
+import fc from '../../../tools/properties.ts';
+import { selectRows } from '../../../../src/client/sessions/select-rows.ts';
+import type { OperationName } from '../../../../src/contract/operations/operation-map.ts';
 
 const EMPTY: Session = { cluster: hashText('rumeur'), hasDroppedWrites: false, rows: new Map() };
 const NOW = 1_700_000_000_000;

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import { compareUtf8 } from '../../../../src/model/base/compare-utf8.js';
-import { SortedKeys } from '../../../../src/model/base/sorted-keys.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import { compareUtf8 } from '../../../../src/model/base/compare-utf8.ts';
+import { SortedKeys } from '../../../../src/model/base/sorted-keys.ts';
 
 type Step = readonly [action: 'put' | 'remove' | 'read', keyIndex: number];
 

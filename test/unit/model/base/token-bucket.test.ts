@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { TokenBucket, TokenBuckets } from '../../../../src/model/base/token-bucket.js';
+import { TokenBucket, TokenBuckets } from '../../../../src/model/base/token-bucket.ts';
 
 // `spend(nowMs, tokens)` always takes the tokens, and returns whether at least one is left.
 const RATE = { burst: 10, perMs: 0.5 };

@@ -1,13 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import { dotToText } from '../../../../src/model/vector/dot.js';
-import { compareEntries, compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { getPolicy } from '../../../../src/model/policies/get-policy.js';
-import { POLICIES } from '../../../../src/model/policies/policy.js';
-import type { Stamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { listDots, fold } from './world.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import { dotToText } from '../../../../src/model/vector/dot.ts';
+import { compareEntries, compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { getPolicy } from '../../../../src/model/policies/get-policy.ts';
+import { POLICIES } from '../../../../src/model/policies/policy.ts';
+import type { Stamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { listDots, fold } from './world.ts';
 
 const numRuns = scaleRuns(120);
 

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import { toVersionRef, withoutShadowed } from '../../../../src/model/renewals-and-invalidations.js';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { lww } from '../../../../src/model/policies/lww.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import fc from '../../../tools/properties.js';
+import { toVersionRef, withoutShadowed } from '../../../../src/model/renewals-and-invalidations.ts';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { lww } from '../../../../src/model/policies/lww.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import fc from '../../../tools/properties.ts';
 
 const writerId = 'o'.repeat(21) as WriterId;
 const versionAt = (seq: number) => ({ writerId, seq, stamp: createStamp(seq) });

@@ -1,8 +1,8 @@
-import fc from '../../../tools/properties.js';
-import { toSetMemberKey } from '../../../../src/model/policies/set.js';
-import type { LocalOp } from '../../../../src/model/write-op.js';
-import type { Policy, PolicyName } from '../../../../src/model/policies/policy.js';
-import { ModelCluster } from './world.js';
+import fc from '../../../tools/properties.ts';
+import { toSetMemberKey } from '../../../../src/model/policies/set.ts';
+import type { LocalOp } from '../../../../src/model/write-op.ts';
+import type { Policy, PolicyName } from '../../../../src/model/policies/policy.ts';
+import { ModelCluster } from './world.ts';
 
 const REPLICAS = 3;
 const replicaIndex = fc.integer({ min: 0, max: REPLICAS - 1 });

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { compareEntries, type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { counter } from '../../../../src/model/policies/counter.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { buildPastVector, toPastWriterId } from '../../../tools/build-past-vector.js';
+import fc from '../../../tools/properties.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { compareEntries, type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { counter } from '../../../../src/model/policies/counter.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { buildPastVector, toPastWriterId } from '../../../tools/build-past-vector.ts';
 
 const small = fc.integer({ min: 1, max: 4 });
 const context = fc.tuple(small, small).map(([writers, writes]) => buildPastVector(writers, writes));

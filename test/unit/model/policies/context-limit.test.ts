@@ -1,13 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import type { PutOp } from '../../../../src/model/write-op.js';
-import { MAX_CAUSAL_INTERVALS } from '../../../../src/model/policies/causal-merge.js';
-import { buildReadContext } from '../../../../src/model/policies/client-causal-context.js';
-import { siblings } from '../../../../src/model/policies/siblings.js';
-import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import type { PutOp } from '../../../../src/model/write-op.ts';
+import { MAX_CAUSAL_INTERVALS } from '../../../../src/model/policies/causal-merge.ts';
+import { buildReadContext } from '../../../../src/model/policies/client-causal-context.ts';
+import { siblings } from '../../../../src/model/policies/siblings.ts';
+import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
 
 const id = (name: string): WriterId => name.padStart(21, '-') as WriterId;
 const OURS = id('ours');

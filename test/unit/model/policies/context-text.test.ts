@@ -1,13 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import type { WriterId } from '../../../../src/model/base/ids.js';
+import fc from '../../../tools/properties.ts';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
 import {
   contextFromText,
   contextToText,
   MAX_LISTED_SIBLINGS,
-} from '../../../../src/model/policies/client-causal-context.js';
-import type { Stamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+} from '../../../../src/model/policies/client-causal-context.ts';
+import type { Stamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
 
 const id = fc.stringMatching(/^[A-Za-z0-9_-]{21}$/).map((text) => text as WriterId);
 const interval = fc.tuple(fc.integer({ min: 1, max: 2 ** 50 }), fc.integer({ min: 0, max: 2 ** 40 }));

@@ -1,15 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { MAX_CAUSES } from '../../../../src/model/causal-dependencies.js';
-import { validateMetas } from '../../../../src/protocol/frame/entry-metadata-codec.js';
-import type { LocalOp } from '../../../../src/model/write-op.js';
-import { counter, counterValue, parseTotalValue } from '../../../../src/model/policies/counter.js';
-import { formatTotal, parseTotal } from '../../../../src/model/policies/counter-total.js';
-import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { fold, type ModelReplica, ModelCluster } from './world.js';
+import fc from '../../../tools/properties.ts';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { MAX_CAUSES } from '../../../../src/model/causal-dependencies.ts';
+import { validateMetas } from '../../../../src/protocol/frame/entry-metadata-codec.ts';
+import type { LocalOp } from '../../../../src/model/write-op.ts';
+import { counter, counterValue, parseTotalValue } from '../../../../src/model/policies/counter.ts';
+import { formatTotal, parseTotal } from '../../../../src/model/policies/counter-total.ts';
+import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { fold, type ModelReplica, ModelCluster } from './world.ts';
 
 const WRITER_ID = 'o'.repeat(21) as WriterId;
 const OTHER = 'p'.repeat(21) as WriterId;

@@ -1,16 +1,16 @@
 import { describe, expect, test } from '@jest/globals';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import type { Owner } from '../../../../src/model/entry-metadata.js';
-import { getVersionToInvalidate, toRecreationVersion } from '../../../../src/model/ephemeral-keys.js';
-import { lww } from '../../../../src/model/policies/lww.js';
-import type { WriteContent } from '../../../../src/model/policies/policy.js';
-import { getVersion } from '../../../../src/model/renewals-and-invalidations.js';
-import { createStamp, STAMP_ZERO } from '../../../../src/model/timestamp.js';
-import { filterVisible } from '../../../../src/model/ttl.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import type { LocalOp } from '../../../../src/model/write-op.js';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import type { Owner } from '../../../../src/model/entry-metadata.ts';
+import { getVersionToInvalidate, toRecreationVersion } from '../../../../src/model/ephemeral-keys.ts';
+import { lww } from '../../../../src/model/policies/lww.ts';
+import type { WriteContent } from '../../../../src/model/policies/policy.ts';
+import { getVersion } from '../../../../src/model/renewals-and-invalidations.ts';
+import { createStamp, STAMP_ZERO } from '../../../../src/model/timestamp.ts';
+import { filterVisible } from '../../../../src/model/ttl.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import type { LocalOp } from '../../../../src/model/write-op.ts';
 
 const key = 'k';
 const FIRST: Owner = ['first', 1];

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import { isPermanent } from '../../../../src/model/cell.js';
-import { compareEntries, compareWrites, type Entry } from '../../../../src/model/entry.js';
-import { counterValue } from '../../../../src/model/policies/counter.js';
-import { getPolicy } from '../../../../src/model/policies/get-policy.js';
-import { commands, toIncrement, buildKey, play } from './commands.js';
-import { listDots, fold, ModelCluster, type ModelReplica } from './world.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import { isPermanent } from '../../../../src/model/cell.ts';
+import { compareEntries, compareWrites, type Entry } from '../../../../src/model/entry.ts';
+import { counterValue } from '../../../../src/model/policies/counter.ts';
+import { getPolicy } from '../../../../src/model/policies/get-policy.ts';
+import { commands, toIncrement, buildKey, play } from './commands.ts';
+import { listDots, fold, ModelCluster, type ModelReplica } from './world.ts';
 
 const numRuns = scaleRuns(40);
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { fww } from '../../../../src/model/policies/fww.js';
-import { lww } from '../../../../src/model/policies/lww.js';
-import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { fww } from '../../../../src/model/policies/fww.ts';
+import { lww } from '../../../../src/model/policies/lww.ts';
+import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
 
 const writerId = 'o'.repeat(21) as WriterId;
 const state = { writerId, firstSeq: 1, vector: new VersionVector(), droppedUpTo: STAMP_ZERO };

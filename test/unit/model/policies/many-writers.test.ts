@@ -1,15 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
-import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import type { PutOp } from '../../../../src/model/write-op.js';
-import { counter } from '../../../../src/model/policies/counter.js';
-import { buildReadContext } from '../../../../src/model/policies/client-causal-context.js';
-import { siblings } from '../../../../src/model/policies/siblings.js';
-import type { Policy } from '../../../../src/model/policies/policy.js';
-import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
+import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import type { PutOp } from '../../../../src/model/write-op.ts';
+import { counter } from '../../../../src/model/policies/counter.ts';
+import { buildReadContext } from '../../../../src/model/policies/client-causal-context.ts';
+import { siblings } from '../../../../src/model/policies/siblings.ts';
+import type { Policy } from '../../../../src/model/policies/policy.ts';
+import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
 
 const WRITERS = 10_000;
 const writer = (n: number): WriterId => String(n).padStart(21, 'w') as WriterId;

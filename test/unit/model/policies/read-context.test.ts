@@ -1,17 +1,17 @@
 import { describe, expect, test } from '@jest/globals';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import type { WriteContext } from '../../../../src/model/write-op.js';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import type { WriteContext } from '../../../../src/model/write-op.ts';
 import {
   contextFromText,
   contextToText,
   buildReadContext,
   MAX_LISTED_SIBLINGS,
-} from '../../../../src/model/policies/client-causal-context.js';
-import { siblings } from '../../../../src/model/policies/siblings.js';
-import { type Stamp, STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+} from '../../../../src/model/policies/client-causal-context.ts';
+import { siblings } from '../../../../src/model/policies/siblings.ts';
+import { type Stamp, STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
 
 const id = (n: number): WriterId => String(n).padStart(21, 'w') as WriterId;
 const OWN = id(0);

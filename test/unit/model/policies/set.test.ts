@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { anyCharacter } from '../../../tools/properties.js';
-import { hasPermanent } from '../../../../src/model/cell.js';
-import { toSetMemberKey, set, splitSetMemberKey } from '../../../../src/model/policies/set.js';
-import { type ModelReplica, ModelCluster } from './world.js';
+import fc, { anyCharacter } from '../../../tools/properties.ts';
+import { hasPermanent } from '../../../../src/model/cell.ts';
+import { toSetMemberKey, set, splitSetMemberKey } from '../../../../src/model/policies/set.ts';
+import { type ModelReplica, ModelCluster } from './world.ts';
 
 const KEY = toSetMemberKey('k', 'member');
 const ADD = { key: KEY, value: 'true' };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { PutOp } from '../../../../src/model/write-op.js';
-import { siblings } from '../../../../src/model/policies/siblings.js';
-import { listDots, type ModelReplica, ModelCluster } from './world.js';
+import type { PutOp } from '../../../../src/model/write-op.ts';
+import { siblings } from '../../../../src/model/policies/siblings.ts';
+import { listDots, type ModelReplica, ModelCluster } from './world.ts';
 
 const put = (text: string, key = 'k'): PutOp => ({ key, value: text });
 const REMOVE: PutOp = { key: 'k', value: null };

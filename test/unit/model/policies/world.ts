@@ -1,13 +1,13 @@
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import { type Cell, EMPTY_CELL, isPermanent } from '../../../../src/model/cell.js';
-import { dotToText } from '../../../../src/model/vector/dot.js';
-import { compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { atLeast } from '../../../../src/model/base/intervals.js';
-import type { LocalOp, WriteContext } from '../../../../src/model/write-op.js';
-import type { WriteContent, Policy } from '../../../../src/model/policies/policy.js';
-import { buildReadContext, hasReceived } from '../../../../src/model/policies/client-causal-context.js';
-import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import { type Cell, EMPTY_CELL, isPermanent } from '../../../../src/model/cell.ts';
+import { dotToText } from '../../../../src/model/vector/dot.ts';
+import { compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { atLeast } from '../../../../src/model/base/intervals.ts';
+import type { LocalOp, WriteContext } from '../../../../src/model/write-op.ts';
+import type { WriteContent, Policy } from '../../../../src/model/policies/policy.ts';
+import { buildReadContext, hasReceived } from '../../../../src/model/policies/client-causal-context.ts';
+import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
 
 export type Writes = ReadonlySet<Entry>;
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import { isPermanent } from '../../../../src/model/cell.js';
-import { compareEntries } from '../../../../src/model/entry.js';
-import { counterValue } from '../../../../src/model/policies/counter.js';
-import { getPolicy } from '../../../../src/model/policies/get-policy.js';
-import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { toIncrement, buildKey, buildOp } from './commands.js';
-import { listDots, type ModelReplica, ModelCluster } from './world.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import { isPermanent } from '../../../../src/model/cell.ts';
+import { compareEntries } from '../../../../src/model/entry.ts';
+import { counterValue } from '../../../../src/model/policies/counter.ts';
+import { getPolicy } from '../../../../src/model/policies/get-policy.ts';
+import type { PolicyName } from '../../../../src/model/policies/policy.ts';
+import { toIncrement, buildKey, buildOp } from './commands.ts';
+import { listDots, type ModelReplica, ModelCluster } from './world.ts';
 
 const numRuns = scaleRuns(60);
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { MAX_TOKENS } from '../../../../src/model/security/trust-store.js';
-import { DAY_MS, TrustCluster } from '../../../simulation/trust/trust-cluster.js';
+import { MAX_TOKENS } from '../../../../src/model/security/trust-store.ts';
+import { DAY_MS, TrustCluster } from '../../../simulation/trust/trust-cluster.ts';
 
 test('only valid tokens count against the limit, and the limit refuses only tokens', () => {
   const cluster = new TrustCluster();

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from '@jest/globals';
-import { computeDigest } from '../../../../src/model/security/key-fingerprint.js';
-import type { TrustStore } from '../../../../src/model/security/trust-store.js';
-import { createTrustStore } from '../../../simulation/security/handshake.js';
+import { computeDigest } from '../../../../src/model/security/key-fingerprint.ts';
+import type { TrustStore } from '../../../../src/model/security/trust-store.ts';
+import { createTrustStore } from '../../../simulation/security/handshake.ts';
 
 let a: TrustStore;
 let b: TrustStore;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import { toHex } from '../../../../src/model/base/bytes.js';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import { MAX_SMALL_WRITER_IDS, VersionVector } from '../../../../src/model/vector/version-vector.js';
+import fc from '../../../tools/properties.ts';
+import { toHex } from '../../../../src/model/base/bytes.ts';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import { MAX_SMALL_WRITER_IDS, VersionVector } from '../../../../src/model/vector/version-vector.ts';
 
 /** Returns the n-th writer id. The prime factor makes neighbouring ids differ in several digits. */
 const writer = (n: number): WriterId => String(n * 7919).padStart(21, 'w') as WriterId;

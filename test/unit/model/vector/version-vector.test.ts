@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import { dotToText } from '../../../../src/model/vector/dot.js';
-import type { Dot } from '../../../../src/model/vector/dot.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import fc from '../../../tools/properties.ts';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import { dotToText } from '../../../../src/model/vector/dot.ts';
+import type { Dot } from '../../../../src/model/vector/dot.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
 
 const WRITER_IDS = ['a', 'b', 'c'].map((letter) => letter.repeat(21) as WriterId);
 const dot = fc.record({ writerId: fc.constantFrom(...WRITER_IDS), seq: fc.integer({ min: 1, max: 12 }) });

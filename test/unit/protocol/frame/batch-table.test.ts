@@ -1,14 +1,14 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import type { BatchRange } from '../../../../src/model/atomic-batch.js';
-import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
-import { BatchCutter } from '../../../../src/protocol/atomic-batch-size.js';
-import { decodeMessage } from '../../../../src/protocol/codec.js';
-import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { MAX_BATCH_BYTES, MAX_PUSH_FRAMES } from '../../../../src/protocol/limits.js';
-import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
-import { buildFrame, op } from '../../replica/builders.js';
+import type { BatchRange } from '../../../../src/model/atomic-batch.ts';
+import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.ts';
+import { BatchCutter } from '../../../../src/protocol/atomic-batch-size.ts';
+import { decodeMessage } from '../../../../src/protocol/codec.ts';
+import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { MAX_BATCH_BYTES, MAX_PUSH_FRAMES } from '../../../../src/protocol/limits.ts';
+import { MalformedMessage } from '../../../../src/protocol/codec/fields.ts';
+import { buildFrame, op } from '../../replica/builders.ts';
 
 const buildWrite = (seq: number, at: number, batch?: BatchRange): UnsealedEntry => ({
   ...op('a', seq, at, `k${seq}`),

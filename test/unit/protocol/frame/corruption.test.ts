@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import type { Stamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
+import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import type { Stamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { validateFrame } from '../../../../src/protocol/frame/validate.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { MalformedMessage } from '../../../../src/protocol/codec/fields.ts';
 
 const O = 'o'.repeat(21) as WriterId;
 const P = 'p'.repeat(21) as WriterId;

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { type EntryMeta, MAX_META_LENGTH, MAX_PINS } from '../../../../src/model/entry-metadata.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { forge } from './forge.js';
+import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { type EntryMeta, MAX_META_LENGTH, MAX_PINS } from '../../../../src/model/entry-metadata.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { validateFrame } from '../../../../src/protocol/frame/validate.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { forge } from './forge.ts';
 
 const METADATA_FLAG = 2;
 const writerId = 'o'.repeat(21) as WriterId;

@@ -1,22 +1,22 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { STAMP_ZERO } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { decodeMessage } from '../../../../src/protocol/codec.js';
-import { packList } from '../../../../src/protocol/codec/msgpack.js';
-import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
-import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
+import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { STAMP_ZERO } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { decodeMessage } from '../../../../src/protocol/codec.ts';
+import { packList } from '../../../../src/protocol/codec/msgpack.ts';
+import { MalformedMessage } from '../../../../src/protocol/codec/fields.ts';
+import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
 import {
   MAX_CONTEXT_INTERVALS,
   MAX_KEYS_BYTES,
   MAX_MESSAGE_BYTES,
   MAX_OPERATIONS,
   MAX_VALUE_BYTES,
-} from '../../../../src/protocol/limits.js';
-import { forge, type FrameParts } from './forge.js';
+} from '../../../../src/protocol/limits.ts';
+import { forge, type FrameParts } from './forge.ts';
 
 /*
  * Each frame below has exactly one defect, and the error must name that defect. The frame must be rejected

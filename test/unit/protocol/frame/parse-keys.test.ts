@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import { parseKeys } from '../../../../src/protocol/frame/parse-keys.js';
+import fc from '../../../tools/properties.ts';
+import { parseKeys } from '../../../../src/protocol/frame/parse-keys.ts';
 
 test('parses keys that resemble the syntax of their list', async () => {
   const key = fc.constantFrom('a', ',', ',,', '[', ']', '"', '","', '\\', 'é', '\n', '', 'a'.repeat(13));

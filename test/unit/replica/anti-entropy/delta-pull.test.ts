@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { encodeMessage } from '../../../../src/protocol/codec.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import type { Link } from '../../../../src/protocol/link-state.js';
-import type { DeltaRequest } from '../../../../src/protocol/messages.js';
-import { findMissingDots } from '../../../../src/replica/sync/remote-vectors.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { encodeMessage } from '../../../../src/protocol/codec.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import type { Link } from '../../../../src/protocol/link-state.ts';
+import type { DeltaRequest } from '../../../../src/protocol/messages.ts';
+import { findMissingDots } from '../../../../src/replica/sync/remote-vectors.ts';
 import {
   BUCKET,
   chunk,
@@ -18,7 +18,7 @@ import {
   formatVector,
   TestReplica,
   vector,
-} from '../builders.js';
+} from '../builders.ts';
 
 /** Creates a replica that has requested a delta from a neighbour whose vector is `covered`. */
 function startPull(covered: string): { subject: TestReplica; link: LinkId; request: number } {

@@ -1,8 +1,8 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import type { LinkId, WriterId } from '../../../../src/model/base/ids.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import type { Chunk } from '../../../../src/protocol/messages.js';
-import type { Entry } from '../../../../src/model/entry.js';
+import type { LinkId, WriterId } from '../../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import type { Chunk } from '../../../../src/protocol/messages.ts';
+import type { Entry } from '../../../../src/model/entry.ts';
 import {
   BUCKET,
   formatMessageDots,
@@ -14,8 +14,8 @@ import {
   formatVector,
   TestReplica,
   vector,
-} from '../builders.js';
-import { TestStore } from '../store.js';
+} from '../builders.ts';
+import { TestStore } from '../store.ts';
 
 /** A store that counts the rows read from its version index (the index by writer id and sequence number). */
 class CountingStore extends TestStore {

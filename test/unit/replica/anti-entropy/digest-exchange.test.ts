@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { encodeMessage } from '../../../../src/protocol/codec.js';
-import type { PeerMessage } from '../../../../src/protocol/messages.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { encodeMessage } from '../../../../src/protocol/codec.ts';
+import type { PeerMessage } from '../../../../src/protocol/messages.ts';
 import {
   BUCKET,
   chunk,
@@ -12,7 +12,7 @@ import {
   formatVector,
   TestReplica,
   vector,
-} from '../builders.js';
+} from '../builders.ts';
 
 const vectors = (text: string, { reply } = { reply: false }) =>
   ({ type: 'vectors', reply, buckets: [[BUCKET, vector(text)]] }) as const;

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import type { UnsealedEntry } from '../../../../src/model/entry.js';
-import { answer, BUCKET, chunk, op, TestReplica, vector } from '../builders.js';
-import { TestStore } from '../store.js';
-import { member, receiveMembers } from '../membership/builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import type { UnsealedEntry } from '../../../../src/model/entry.ts';
+import { answer, BUCKET, chunk, op, TestReplica, vector } from '../builders.ts';
+import { TestStore } from '../store.ts';
+import { member, receiveMembers } from '../membership/builders.ts';
 
 /** The current holders have collected the tombstone `a:3` of `DELETED`. An outdated holder has only `a:1`. */
 const DELETED = op('a', 1, 1, 'deleted');

@@ -1,13 +1,13 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
-import { compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { dotToText } from '../../../../src/model/vector/dot.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { MissingEntries } from '../../../../src/replica/anti-entropy/missing-entries.js';
-import { LogIndex } from '../../../../src/storage/index/log-index.js';
+import fc from '../../../tools/properties.ts';
+import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
+import { compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { dotToText } from '../../../../src/model/vector/dot.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { MissingEntries } from '../../../../src/replica/anti-entropy/missing-entries.ts';
+import { LogIndex } from '../../../../src/storage/index/log-index.ts';
 
 class ScannedStore {
   readonly index = new LogIndex();

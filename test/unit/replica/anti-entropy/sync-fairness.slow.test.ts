@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import type { Chunk } from '../../../../src/protocol/messages.js';
-import { openLink } from '../../../../src/protocol/link-state.js';
-import { PeerBackoff } from '../../../../src/replica/sync/sync-fairness.js';
-import { BUCKET, chunk, EPOCH, buildHello, op, TestReplica, vector, type Overrides } from '../builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import type { Chunk } from '../../../../src/protocol/messages.ts';
+import { openLink } from '../../../../src/protocol/link-state.ts';
+import { PeerBackoff } from '../../../../src/replica/sync/sync-fairness.ts';
+import { BUCKET, chunk, EPOCH, buildHello, op, TestReplica, vector, type Overrides } from '../builders.ts';
 
 const vectors = (text: string) =>
   ({ type: 'vectors', reply: false, buckets: [[BUCKET, vector(text)]] }) as const;

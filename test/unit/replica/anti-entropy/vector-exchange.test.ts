@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import type { BucketName, LinkId, WriterId } from '../../../../src/model/base/ids.js';
-import type { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.js';
-import type { PeerMessage, Vectors } from '../../../../src/protocol/messages.js';
-import { compress, expand, LinkPatches } from '../../../../src/protocol/vector-patches.js';
-import { BUCKET, op, writerId, push, formatVector, TestReplica, vector } from '../builders.js';
+import fc from '../../../tools/properties.ts';
+import type { BucketName, LinkId, WriterId } from '../../../../src/model/base/ids.ts';
+import type { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.ts';
+import type { PeerMessage, Vectors } from '../../../../src/protocol/messages.ts';
+import { compress, expand, LinkPatches } from '../../../../src/protocol/vector-patches.ts';
+import { BUCKET, op, writerId, push, formatVector, TestReplica, vector } from '../builders.ts';
 
 const onWire = (message: PeerMessage): Vectors => decodeMessage(encodeMessage(message)) as Vectors;
 const formatRows = ({ buckets }: Vectors): string =>

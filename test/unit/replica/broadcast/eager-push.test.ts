@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import { listChanges } from '../../../../src/replica/core/frame-update.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { encodeMessage } from '../../../../src/protocol/codec.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { forge } from '../../protocol/frame/forge.js';
-import { BUCKET, formatMessageDots, op, push, formatVector, TestReplica, vector } from '../builders.js';
+import { listChanges } from '../../../../src/replica/core/frame-update.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { encodeMessage } from '../../../../src/protocol/codec.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.ts';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { forge } from '../../protocol/frame/forge.ts';
+import { BUCKET, formatMessageDots, op, push, formatVector, TestReplica, vector } from '../builders.ts';
 
 /** A replica with three neighbours. */
 function createHub(): { subject: TestReplica; a: LinkId; b: LinkId; c: LinkId } {

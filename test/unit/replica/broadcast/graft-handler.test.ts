@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { encodeMessage } from '../../../../src/protocol/codec.js';
-import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
-import type { Graft } from '../../../../src/protocol/messages.js';
-import { BUCKET, formatMessageDots, op, writerId, TestReplica, vector } from '../builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { encodeMessage } from '../../../../src/protocol/codec.ts';
+import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.ts';
+import type { Graft } from '../../../../src/protocol/messages.ts';
+import { BUCKET, formatMessageDots, op, writerId, TestReplica, vector } from '../builders.ts';
 
 const graft = (rows: string, { eager } = { eager: true }): Graft => ({
   type: 'graft',

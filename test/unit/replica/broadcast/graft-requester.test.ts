@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import type { Graft, Have } from '../../../../src/protocol/messages.js';
-import { BUCKET, op, writerId, push, formatVector, TestReplica, vector } from '../builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import type { Graft, Have } from '../../../../src/protocol/messages.ts';
+import { BUCKET, op, writerId, push, formatVector, TestReplica, vector } from '../builders.ts';
 
 const have = (rows: string, { onRequest } = { onRequest: false }): Have => ({
   type: 'have',

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { EAGER_VALUE_BYTES } from '../../../../src/protocol/limits.js';
-import type { Have } from '../../../../src/protocol/messages.js';
-import { BUCKET, op, writerId, push, formatVector, TestReplica, vector } from '../builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { EAGER_VALUE_BYTES } from '../../../../src/protocol/limits.ts';
+import type { Have } from '../../../../src/protocol/messages.ts';
+import { BUCKET, op, writerId, push, formatVector, TestReplica, vector } from '../builders.ts';
 
 /**
  * Creates a replica with neighbours A, B and C. Neighbours B and C have sent a `prune` message, which asks

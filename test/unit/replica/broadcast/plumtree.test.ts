@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, WriterId } from '../../../../src/model/base/ids.js';
-import { Plumtree } from '../../../../src/replica/broadcast/plumtree.js';
+import type { LinkId, WriterId } from '../../../../src/model/base/ids.ts';
+import { Plumtree } from '../../../../src/replica/broadcast/plumtree.ts';
 
 const writerId = (letter: string): WriterId => letter.repeat(21) as WriterId;
 const a = writerId('a');

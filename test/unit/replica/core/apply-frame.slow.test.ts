@@ -3,20 +3,20 @@
  * tests run the same inputs both ways, and compare everything that can be observed.
  */
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import type { Entry, UnsealedEntry } from '../../../../src/model/entry.js';
-import { POLICIES, type PolicyName } from '../../../../src/model/policies/policy.js';
-import { toVersionRef } from '../../../../src/model/renewals-and-invalidations.js';
-import { stampMillis } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import type { LocalOp } from '../../../../src/model/write-op.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { FrameUpdate, listChanges } from '../../../../src/replica/core/frame-update.js';
-import type { Effects } from '../../../../src/replica/core/inputs-and-effects.js';
-import { Turn } from '../../../../src/replica/core/turn.js';
-import { BUCKET, EPOCH, op, push, TestReplica } from '../builders.js';
-import { TestStore } from '../store.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import type { Entry, UnsealedEntry } from '../../../../src/model/entry.ts';
+import { POLICIES, type PolicyName } from '../../../../src/model/policies/policy.ts';
+import { toVersionRef } from '../../../../src/model/renewals-and-invalidations.ts';
+import { stampMillis } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import type { LocalOp } from '../../../../src/model/write-op.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { FrameUpdate, listChanges } from '../../../../src/replica/core/frame-update.ts';
+import type { Effects } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { Turn } from '../../../../src/replica/core/turn.ts';
+import { BUCKET, EPOCH, op, push, TestReplica } from '../builders.ts';
+import { TestStore } from '../store.ts';
 
 afterEach(() => void jest.restoreAllMocks());
 

@@ -1,21 +1,21 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
-import type { PeerMessage } from '../../../../src/protocol/messages.js';
-import { DigestExchange } from '../../../../src/replica/anti-entropy/digest-exchange.js';
-import { AntiEntropy } from '../../../../src/replica/anti-entropy/anti-entropy.js';
-import { Heartbeat } from '../../../../src/replica/overlay/heartbeat.js';
-import { Overlay } from '../../../../src/replica/overlay/overlay.js';
-import { Membership } from '../../../../src/replica/membership/membership.js';
-import { MembershipSync } from '../../../../src/replica/membership/membership-sync.js';
-import { Broadcast } from '../../../../src/replica/broadcast/broadcast.js';
-import { EagerPush } from '../../../../src/replica/broadcast/eager-push.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { ComponentHost } from '../../../../src/replica/core/component-host.js';
-import { Turn } from '../../../../src/replica/core/turn.js';
-import { RepairResponder } from '../../../../src/replica/repair/responder.js';
-import { Repair } from '../../../../src/replica/repair/repair.js';
-import { RollbackDetector } from '../../../../src/replica/writes/rollback-detector.js';
-import { RecordRetention } from '../../../../src/replica/writes/idempotency.js';
-import { BUCKET, formatMessageDots, op, push, TestReplica, vector } from '../builders.js';
+import type { PeerMessage } from '../../../../src/protocol/messages.ts';
+import { DigestExchange } from '../../../../src/replica/anti-entropy/digest-exchange.ts';
+import { AntiEntropy } from '../../../../src/replica/anti-entropy/anti-entropy.ts';
+import { Heartbeat } from '../../../../src/replica/overlay/heartbeat.ts';
+import { Overlay } from '../../../../src/replica/overlay/overlay.ts';
+import { Membership } from '../../../../src/replica/membership/membership.ts';
+import { MembershipSync } from '../../../../src/replica/membership/membership-sync.ts';
+import { Broadcast } from '../../../../src/replica/broadcast/broadcast.ts';
+import { EagerPush } from '../../../../src/replica/broadcast/eager-push.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { ComponentHost } from '../../../../src/replica/core/component-host.ts';
+import { Turn } from '../../../../src/replica/core/turn.ts';
+import { RepairResponder } from '../../../../src/replica/repair/responder.ts';
+import { Repair } from '../../../../src/replica/repair/repair.ts';
+import { RollbackDetector } from '../../../../src/replica/writes/rollback-detector.ts';
+import { RecordRetention } from '../../../../src/replica/writes/idempotency.ts';
+import { BUCKET, formatMessageDots, op, push, TestReplica, vector } from '../builders.ts';
 
 afterEach(() => void jest.restoreAllMocks());
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import { STAMP_ZERO, createStamp, stampMillis } from '../../../../src/model/timestamp.js';
-import { HybridClock } from '../../../../src/replica/core/hybrid-clock.js';
-import { computeMedianOffset } from '../../../../src/replica/core/clock-offset.js';
+import fc from '../../../tools/properties.ts';
+import { STAMP_ZERO, createStamp, stampMillis } from '../../../../src/model/timestamp.ts';
+import { HybridClock } from '../../../../src/replica/core/hybrid-clock.ts';
+import { computeMedianOffset } from '../../../../src/replica/core/clock-offset.ts';
 
 const DRIFT = 60_000;
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { collectEntries } from '../../../../src/protocol/frame/frame-builder.js';
-import type { StoreBatch } from '../../../../src/replica/state/store-interface.js';
-import { Turn } from '../../../../src/replica/core/turn.js';
-import { EPOCH, buildFrame, op, writerId, TestReplica } from '../builders.js';
+import fc from '../../../tools/properties.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { collectEntries } from '../../../../src/protocol/frame/frame-builder.ts';
+import type { StoreBatch } from '../../../../src/replica/state/store-interface.ts';
+import { Turn } from '../../../../src/replica/core/turn.ts';
+import { EPOCH, buildFrame, op, writerId, TestReplica } from '../builders.ts';
 
 const formatDot = (entry: Entry): string => `${entry.writerId.charAt(0)}${entry.seq}`;
 

@@ -1,15 +1,15 @@
 import { expect, test } from '@jest/globals';
-import type { BucketName, PeerId } from '../../../../src/model/base/ids.js';
-import { MAX_SENT_INTERVALS } from '../../../../src/protocol/limits.js';
-import { formatAnnouncement, type MemberRecord } from '../../../../src/protocol/member-records.js';
-import { splitVectors, VectorParts } from '../../../../src/protocol/vector-parts.js';
-import { RowPool } from '../../../../src/replica/membership/row-pool.js';
-import { findWriterLimitError, MAX_PEER_INTERVALS } from '../../../../src/replica/state/vector-limits.js';
-import type { Checkpoint } from '../../../../src/storage/metadata/metadata-records.js';
-import { StoreMetadata } from '../../../../src/storage/metadata/store-metadata.js';
-import { buildPastVector, toPastWriterId } from '../../../tools/build-past-vector.js';
-import { TestReplica } from '../builders.js';
-import { member } from './builders.js';
+import type { BucketName, PeerId } from '../../../../src/model/base/ids.ts';
+import { MAX_SENT_INTERVALS } from '../../../../src/protocol/limits.ts';
+import { formatAnnouncement, type MemberRecord } from '../../../../src/protocol/member-records.ts';
+import { splitVectors, VectorParts } from '../../../../src/protocol/vector-parts.ts';
+import { RowPool } from '../../../../src/replica/membership/row-pool.ts';
+import { findWriterLimitError, MAX_PEER_INTERVALS } from '../../../../src/replica/state/vector-limits.ts';
+import type { Checkpoint } from '../../../../src/storage/metadata/metadata-records.ts';
+import { StoreMetadata } from '../../../../src/storage/metadata/store-metadata.ts';
+import { buildPastVector, toPastWriterId } from '../../../tools/build-past-vector.ts';
+import { TestReplica } from '../builders.ts';
+import { member } from './builders.ts';
 
 const WRITERS = 3000;
 const PAST = buildPastVector(WRITERS);

@@ -1,14 +1,14 @@
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { createStamp, stampMillis } from '../../../../src/model/timestamp.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { createStamp, stampMillis } from '../../../../src/model/timestamp.ts';
 import {
   isDown,
   isEvicted,
   type MemberRecord,
   toMemberVersion,
   NO_STATUS_STAMPS,
-} from '../../../../src/protocol/member-records.js';
-import type { RosterMessage } from '../../../../src/protocol/messages.js';
-import { BUCKET, EPOCH, writerId, peerId, type TestReplica, vector } from '../builders.js';
+} from '../../../../src/protocol/member-records.ts';
+import type { RosterMessage } from '../../../../src/protocol/messages.ts';
+import { BUCKET, EPOCH, writerId, peerId, type TestReplica, vector } from '../builders.ts';
 
 /**
  * Builds the record of member `letter`, as announced `at` ms after `EPOCH`. `covered` is the version vector

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { type Stamp, createStamp } from '../../../../src/model/timestamp.js';
-import type { MemberRecord } from '../../../../src/protocol/member-records.js';
-import type { PeerMessage } from '../../../../src/protocol/messages.js';
-import { Turn } from '../../../../src/replica/core/turn.js';
-import { BUCKET, EPOCH, peerId, formatVector, TestReplica } from '../builders.js';
-import { down, formatMembers, member, buildRoster, receiveMembers } from './builders.js';
-import { TestStore } from '../store.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { type Stamp, createStamp } from '../../../../src/model/timestamp.ts';
+import type { MemberRecord } from '../../../../src/protocol/member-records.ts';
+import type { PeerMessage } from '../../../../src/protocol/messages.ts';
+import { Turn } from '../../../../src/replica/core/turn.ts';
+import { BUCKET, EPOCH, peerId, formatVector, TestReplica } from '../builders.ts';
+import { down, formatMembers, member, buildRoster, receiveMembers } from './builders.ts';
+import { TestStore } from '../store.ts';
 
 // `formatMembers` prints `name@seconds` for an announcement, with `!` if evicted and `?` if down.
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, PeerId } from '../../../../src/model/base/ids.js';
-import type { MemberRecord } from '../../../../src/protocol/member-records.js';
-import type { Effects } from '../../../../src/replica/core/inputs-and-effects.js';
-import { BUCKET, EPOCH, op, writerId, formatVector, TestReplica } from '../builders.js';
-import { down, member, buildRoster, receiveMembers } from './builders.js';
-import { EMPTY_BATCH, TestStore } from '../store.js';
+import type { LinkId, PeerId } from '../../../../src/model/base/ids.ts';
+import type { MemberRecord } from '../../../../src/protocol/member-records.ts';
+import type { Effects } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { BUCKET, EPOCH, op, writerId, formatVector, TestReplica } from '../builders.ts';
+import { down, member, buildRoster, receiveMembers } from './builders.ts';
+import { EMPTY_BATCH, TestStore } from '../store.ts';
 
 function covered(record: MemberRecord | undefined): string {
   const vector = new Map(record?.vectors).get(BUCKET);

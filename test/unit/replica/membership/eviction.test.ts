@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { createStamp, stampMillis } from '../../../../src/model/timestamp.js';
-import type { MemberRecord } from '../../../../src/protocol/member-records.js';
-import { createTrustStore } from '../../../simulation/security/handshake.js';
-import { EPOCH, peerId, TestReplica } from '../builders.js';
-import { evicted, formatMembers, member, receiveMembers } from './builders.js';
+import { createStamp, stampMillis } from '../../../../src/model/timestamp.ts';
+import type { MemberRecord } from '../../../../src/protocol/member-records.ts';
+import { createTrustStore } from '../../../simulation/security/handshake.ts';
+import { EPOCH, peerId, TestReplica } from '../builders.ts';
+import { evicted, formatMembers, member, receiveMembers } from './builders.ts';
 
 // `formatMembers` prints `name@seconds` for an announcement, with `!` if the member is evicted.
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../../../src/model/ttl.js';
-import type { ReplicaCore } from '../../../../src/replica/core/replica-core.js';
-import { ExpiryHorizon } from '../../../../src/replica/membership/tombstone-collector.js';
+import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../../../src/model/ttl.ts';
+import type { ReplicaCore } from '../../../../src/replica/core/replica-core.ts';
+import { ExpiryHorizon } from '../../../../src/replica/membership/tombstone-collector.ts';
 
 const WALL = 1_700_000_000_000;
 const HOUR_MS = 3_600_000;

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { LinkId, PeerId } from '../../../../src/model/base/ids.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { openLink } from '../../../../src/protocol/link-state.js';
-import type { MemberRecord } from '../../../../src/protocol/member-records.js';
-import type { PeerMessage } from '../../../../src/protocol/messages.js';
-import { MAX_KEPT_MEMBERS } from '../../../../src/replica/membership/member-table.js';
-import { Turn } from '../../../../src/replica/core/turn.js';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { LinkId, PeerId } from '../../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { openLink } from '../../../../src/protocol/link-state.ts';
+import type { MemberRecord } from '../../../../src/protocol/member-records.ts';
+import type { PeerMessage } from '../../../../src/protocol/messages.ts';
+import { MAX_KEPT_MEMBERS } from '../../../../src/replica/membership/member-table.ts';
+import { Turn } from '../../../../src/replica/core/turn.ts';
 import {
   BUCKET,
   EPOCH,
@@ -17,10 +17,10 @@ import {
   formatVector,
   TestReplica,
   vector,
-} from '../builders.js';
-import { evicted, formatMembers, member, receiveMembers } from './builders.js';
-import { TestStore } from '../store.js';
-import { MAX_REMOTE_INTERVALS } from '../../../../src/protocol/limits.js';
+} from '../builders.ts';
+import { evicted, formatMembers, member, receiveMembers } from './builders.ts';
+import { TestStore } from '../store.ts';
+import { MAX_REMOTE_INTERVALS } from '../../../../src/protocol/limits.ts';
 
 // `formatMembers` prints `name@seconds` for an announcement, with `!` if the member is evicted.
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, PeerId } from '../../../../src/model/base/ids.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
-import type { Link } from '../../../../src/protocol/link-state.js';
-import type { PeerMessage } from '../../../../src/protocol/messages.js';
-import { BUCKET, writerId, TestReplica } from '../builders.js';
-import { down, evicted, formatMembers, member, buildRoster, receiveMembers } from './builders.js';
+import type { LinkId, PeerId } from '../../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.ts';
+import type { Link } from '../../../../src/protocol/link-state.ts';
+import type { PeerMessage } from '../../../../src/protocol/messages.ts';
+import { BUCKET, writerId, TestReplica } from '../builders.ts';
+import { down, evicted, formatMembers, member, buildRoster, receiveMembers } from './builders.ts';
 
 // `formatMembers` prints `name@seconds` for an announcement, with `!` if evicted and `?` if down.
 

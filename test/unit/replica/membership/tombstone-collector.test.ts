@@ -1,20 +1,20 @@
 import { describe, expect, test } from '@jest/globals';
-import { RumeurError } from '../../../../src/model/base/errors.js';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
 import {
   type BucketName,
   DEFAULT_BUCKET,
   type LinkId,
   type WriterId,
-} from '../../../../src/model/base/ids.js';
-import { type Entry, type UnsealedEntry, sealEntry } from '../../../../src/model/entry.js';
-import { type Stamp, createStamp } from '../../../../src/model/timestamp.js';
-import type { ReplicaSettings } from '../../../../src/replica/replica.js';
-import type { Effects } from '../../../../src/replica/core/inputs-and-effects.js';
-import { findGcBlockers } from '../../../../src/runtime/inspection/bucket-status.js';
-import { Turn } from '../../../../src/replica/core/turn.js';
-import { BUCKET, chunk, EPOCH, op, peerId, push, formatVector, TestReplica, vector } from '../builders.js';
-import { evicted, member, receiveMembers } from './builders.js';
-import { TestStore } from '../store.js';
+} from '../../../../src/model/base/ids.ts';
+import { type Entry, type UnsealedEntry, sealEntry } from '../../../../src/model/entry.ts';
+import { type Stamp, createStamp } from '../../../../src/model/timestamp.ts';
+import type { ReplicaSettings } from '../../../../src/replica/replica.ts';
+import type { Effects } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { findGcBlockers } from '../../../../src/runtime/inspection/bucket-status.ts';
+import { Turn } from '../../../../src/replica/core/turn.ts';
+import { BUCKET, chunk, EPOCH, op, peerId, push, formatVector, TestReplica, vector } from '../builders.ts';
+import { evicted, member, receiveMembers } from './builders.ts';
+import { TestStore } from '../store.ts';
 
 /** A store that counts its tombstone scans. */
 class CountingStore extends TestStore {

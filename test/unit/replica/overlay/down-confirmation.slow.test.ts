@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { type ProbeRound, evaluateRound } from '../../../../src/replica/overlay/failure-detector.js';
-import { peerId } from '../builders.js';
-import { down, member, buildRoster, receiveMembers } from '../membership/builders.js';
-import { Neighbourhood, X } from './neighbourhood.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { type ProbeRound, evaluateRound } from '../../../../src/replica/overlay/failure-detector.ts';
+import { peerId } from '../builders.ts';
+import { down, member, buildRoster, receiveMembers } from '../membership/builders.ts';
+import { Neighbourhood, X } from './neighbourhood.ts';
 
 /**
  * A `Neighbourhood` in which peer X is a cluster member. The fixture counts the messages that announce X as

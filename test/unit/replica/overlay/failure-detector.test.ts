@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, PeerSessionId } from '../../../../src/model/base/ids.js';
-import { id, peerId } from '../builders.js';
-import { Neighbourhood, X } from './neighbourhood.js';
+import type { LinkId, PeerSessionId } from '../../../../src/model/base/ids.ts';
+import { id, peerId } from '../builders.ts';
+import { Neighbourhood, X } from './neighbourhood.ts';
 
 // The callback of `fixture.advance` answers probes: the milliseconds since a neighbour heard from X, or null.
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import type { Link } from '../../../../src/protocol/link-state.js';
-import { EPOCH, TestReplica } from '../builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import type { Link } from '../../../../src/protocol/link-state.ts';
+import { EPOCH, TestReplica } from '../builders.ts';
 
 const getLink = (subject: TestReplica, id: LinkId): Link => subject.replica.core.links.get(id) as Link;
 

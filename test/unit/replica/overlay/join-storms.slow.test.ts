@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { activeLinks } from '../../../../src/replica/core/replica-core.js';
-import { takeGoodbyeCodes, TestReplica } from '../builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { activeLinks } from '../../../../src/replica/core/replica-core.ts';
+import { takeGoodbyeCodes, TestReplica } from '../builders.ts';
 import {
   buildAddress,
   createPartialView,
@@ -10,7 +10,7 @@ import {
   buildFakeAddresses,
   listNeighbourNames,
   RARE_PINGS,
-} from './partial-view-builders.js';
+} from './partial-view-builders.ts';
 
 const meshSettings = { links: 64, addresses: 512, fullMeshMaxPeers: 10, ...RARE_PINGS };
 

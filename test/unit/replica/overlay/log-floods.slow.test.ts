@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { ReplicaInput, LogEvent } from '../../../../src/replica/core/inputs-and-effects.js';
-import { TestReplica } from '../builders.js';
-import { buildFakeAddresses, RARE_PINGS } from './partial-view-builders.js';
+import type { ReplicaInput, LogEvent } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { TestReplica } from '../builders.ts';
+import { buildFakeAddresses, RARE_PINGS } from './partial-view-builders.ts';
 
 /** A replica that records its log events above debug level. */
 class LoggingReplica extends TestReplica {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, PeerSessionId } from '../../../../src/model/base/ids.js';
+import type { LinkId, PeerSessionId } from '../../../../src/model/base/ids.ts';
 import {
   BUCKET,
   buildDigest,
@@ -12,7 +12,7 @@ import {
   push,
   TestReplica,
   vector,
-} from '../builders.js';
+} from '../builders.ts';
 
 /** With jitter, the longest backoff of 5 s lasts at least a quarter of that time. */
 const MIN_LONG_BACKOFF_MS = 1_250;

@@ -1,5 +1,5 @@
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { EPOCH, peerId, TestReplica } from '../builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { EPOCH, peerId, TestReplica } from '../builders.ts';
 
 export const X = peerId('X');
 

@@ -1,7 +1,7 @@
-import type { PeerId } from '../../../../src/model/base/ids.js';
-import { activeLinks } from '../../../../src/replica/core/replica-core.js';
-import type { PeerAddress } from '../../../../src/protocol/messages.js';
-import { EPOCH, peerId, TestReplica } from '../builders.js';
+import type { PeerId } from '../../../../src/model/base/ids.ts';
+import { activeLinks } from '../../../../src/replica/core/replica-core.ts';
+import type { PeerAddress } from '../../../../src/protocol/messages.ts';
+import { EPOCH, peerId, TestReplica } from '../builders.ts';
 
 export const LETTERS = Array.from('ABCDEFGHIJKLNOPQRSTUVWXYZ');
 

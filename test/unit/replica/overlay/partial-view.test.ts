@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { activeLinks } from '../../../../src/replica/core/replica-core.js';
-import { encodeMessage } from '../../../../src/protocol/codec.js';
-import type { PeerMessage } from '../../../../src/protocol/messages.js';
-import { takeGoodbyeCodes, peerId, TestReplica } from '../builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { activeLinks } from '../../../../src/replica/core/replica-core.ts';
+import { encodeMessage } from '../../../../src/protocol/codec.ts';
+import type { PeerMessage } from '../../../../src/protocol/messages.ts';
+import { takeGoodbyeCodes, peerId, TestReplica } from '../builders.ts';
 import {
   buildAddress,
   createPartialView,
@@ -12,7 +12,7 @@ import {
   buildFakeAddress,
   buildFakeAddresses,
   listNeighbourNames,
-} from './partial-view-builders.js';
+} from './partial-view-builders.ts';
 
 const listLinkIds = (subject: TestReplica) =>
   activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId, LinkId, ...LinkId[]];

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.js';
-import { takeGoodbyeCodes, buildHello, listNeighbours, peerId, TestReplica } from '../builders.js';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { takeGoodbyeCodes, buildHello, listNeighbours, peerId, TestReplica } from '../builders.ts';
 
 const A = 'http://a:1';
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, WriterId } from '../../../../src/model/base/ids.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import type { PastWritersMessage } from '../../../../src/protocol/messages.js';
-import { BUCKET, writerId, request, TestReplica } from '../builders.js';
-import { EMPTY_BATCH, TestStore } from '../store.js';
+import type { LinkId, WriterId } from '../../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import type { PastWritersMessage } from '../../../../src/protocol/messages.ts';
+import { BUCKET, writerId, request, TestReplica } from '../builders.ts';
+import { EMPTY_BATCH, TestStore } from '../store.ts';
 
 const RECENT_WRITERS = 8;
 const WRITERS = Array.from({ length: 1000 }, (_, n) => String(n).padStart(21, 'w') as WriterId);

@@ -1,14 +1,14 @@
 import { describe, expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import { type Cell, EMPTY_CELL } from '../../../../src/model/cell.js';
-import { dotToText } from '../../../../src/model/vector/dot.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { getPolicy } from '../../../../src/model/policies/get-policy.js';
-import { POLICIES, type PolicyName } from '../../../../src/model/policies/policy.js';
-import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { BUCKET, EPOCH, writerId } from '../builders.js';
-import { repairBoth, RepairPeer } from './sides.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import { type Cell, EMPTY_CELL } from '../../../../src/model/cell.ts';
+import { dotToText } from '../../../../src/model/vector/dot.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { getPolicy } from '../../../../src/model/policies/get-policy.ts';
+import { POLICIES, type PolicyName } from '../../../../src/model/policies/policy.ts';
+import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { BUCKET, EPOCH, writerId } from '../builders.ts';
+import { repairBoth, RepairPeer } from './sides.ts';
 
 /**
  * One action of a writer. The writer puts a key, deletes a key, or receives all writes from writer `from`.

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { compareEntries, type Entry, sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
-import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { op, vector } from '../builders.js';
-import { repairBoth, RepairPeer, runUntilIdle } from './sides.js';
+import { compareEntries, type Entry, sealEntry, type UnsealedEntry } from '../../../../src/model/entry.ts';
+import type { PolicyName } from '../../../../src/model/policies/policy.ts';
+import { op, vector } from '../builders.ts';
+import { repairBoth, RepairPeer, runUntilIdle } from './sides.ts';
 
 type Op = UnsealedEntry;
 const withContext = (context: string, base: Op): Op => ({ ...base, context: vector(context) });

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { encodeMessage } from '../../../../src/protocol/codec.js';
-import { op } from '../builders.js';
-import { RepairPeer, runUntilIdle } from './sides.js';
+import { encodeMessage } from '../../../../src/protocol/codec.ts';
+import { op } from '../builders.ts';
+import { RepairPeer, runUntilIdle } from './sides.ts';
 
 const KEYS = 100_000;
 const SLICE = 1000;

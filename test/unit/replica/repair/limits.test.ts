@@ -1,19 +1,19 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { collectEntries } from '../../../../src/protocol/frame/frame-builder.js';
-import { MAX_LISTED_ENTRIES } from '../../../../src/protocol/limits.js';
-import { type Link, openLink } from '../../../../src/protocol/link-state.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { collectEntries } from '../../../../src/protocol/frame/frame-builder.ts';
+import { MAX_LISTED_ENTRIES } from '../../../../src/protocol/limits.ts';
+import { type Link, openLink } from '../../../../src/protocol/link-state.ts';
 import type {
   AnswerMessage,
   CompareMessage,
   ListedEntry,
   ListingMessage,
   PeerMessage,
-} from '../../../../src/protocol/messages.js';
-import { answer, BUCKET, buildHello, op, writerId, vector } from '../builders.js';
-import { HashTreeWalk } from '../../../../src/replica/repair/hash-tree-walk.js';
-import { RepairPeer, runUntilIdle } from './sides.js';
+} from '../../../../src/protocol/messages.ts';
+import { answer, BUCKET, buildHello, op, writerId, vector } from '../builders.ts';
+import { HashTreeWalk } from '../../../../src/replica/repair/hash-tree-walk.ts';
+import { RepairPeer, runUntilIdle } from './sides.ts';
 
 /** A value that is just below the maximum size of one repair response. */
 const LARGE = 'v'.repeat(2 ** 20 - 200);

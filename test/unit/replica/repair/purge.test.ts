@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import type { UnsealedEntry } from '../../../../src/model/entry.js';
-import { fromAscending } from '../../../../src/model/base/intervals.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import type { PeerMessage } from '../../../../src/protocol/messages.js';
-import { BUCKET, op, formatVector, vector } from '../builders.js';
-import { RepairPeer, runUntilIdle } from './sides.js';
+import type { UnsealedEntry } from '../../../../src/model/entry.ts';
+import { fromAscending } from '../../../../src/model/base/intervals.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import type { PeerMessage } from '../../../../src/protocol/messages.ts';
+import { BUCKET, op, formatVector, vector } from '../builders.ts';
+import { RepairPeer, runUntilIdle } from './sides.ts';
 
 const startsPass = (message: PeerMessage): boolean => message.type === 'differ' && message.start !== null;
 const bySeq = (a: UnsealedEntry, b: UnsealedEntry): number => a.seq - b.seq;

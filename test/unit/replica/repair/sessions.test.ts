@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import type { BucketName } from '../../../../src/model/base/ids.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { collectEntries } from '../../../../src/protocol/frame/frame-builder.js';
-import { MAX_BLOCKS, PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
+import type { BucketName } from '../../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { MalformedMessage } from '../../../../src/protocol/codec/fields.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { collectEntries } from '../../../../src/protocol/frame/frame-builder.ts';
+import { MAX_BLOCKS, PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.ts';
 import type {
   AnswerMessage,
   CompareMessage,
@@ -12,9 +12,9 @@ import type {
   ListedEntry,
   ListingMessage,
   PeerMessage,
-} from '../../../../src/protocol/messages.js';
-import { answer as buildAnswer, BUCKET, op, writerId, vector, type Overrides } from '../builders.js';
-import { RepairPeer, runUntilIdle } from './sides.js';
+} from '../../../../src/protocol/messages.ts';
+import { answer as buildAnswer, BUCKET, op, writerId, vector, type Overrides } from '../builders.ts';
+import { RepairPeer, runUntilIdle } from './sides.ts';
 
 const compare = (change: Partial<CompareMessage> = {}): CompareMessage => ({
   type: 'compare',

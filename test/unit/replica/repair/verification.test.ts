@@ -1,14 +1,14 @@
 import { describe, expect, test } from '@jest/globals';
-import { countEntry } from '../../../../src/replica/state/write-totals.js';
-import type { RumeurError } from '../../../../src/model/base/errors.js';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { isPermanent } from '../../../../src/model/cell.js';
-import { STALL_MS } from '../../../../src/replica/repair/limits.js';
-import type { ReplicaInput, ReplicaReply, Effects } from '../../../../src/replica/core/inputs-and-effects.js';
-import type { VerifyResult } from '../../../../src/replica/core/repair-result.js';
-import type { ReplicaSettings } from '../../../../src/replica/replica.js';
-import { BUCKET, buildDigest, buildHello, writerId, peerId, TestReplica, vector } from '../builders.js';
-import { EMPTY_BATCH, TestStore } from '../store.js';
+import { countEntry } from '../../../../src/replica/state/write-totals.ts';
+import type { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { isPermanent } from '../../../../src/model/cell.ts';
+import { STALL_MS } from '../../../../src/replica/repair/limits.ts';
+import type { ReplicaInput, ReplicaReply, Effects } from '../../../../src/replica/core/inputs-and-effects.ts';
+import type { VerifyResult } from '../../../../src/replica/core/repair-result.ts';
+import type { ReplicaSettings } from '../../../../src/replica/replica.ts';
+import { BUCKET, buildDigest, buildHello, writerId, peerId, TestReplica, vector } from '../builders.ts';
+import { EMPTY_BATCH, TestStore } from '../store.ts';
 
 const LINK = 1 as LinkId;
 /** The id of the verify requests. */

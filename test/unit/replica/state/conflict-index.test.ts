@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { op, TestReplica } from '../builders.js';
+import { op, TestReplica } from '../builders.ts';
 
 test('counts a losing remote write as one conflict, and does not count winners or duplicates', () => {
   const subject = new TestReplica();

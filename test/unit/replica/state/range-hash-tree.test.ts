@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { SetHash } from '../../../../src/model/state-hash.js';
-import { hashEntry } from '../../../tools/hash-entry.js';
-import { RANGE_SHIFTS, type RangeLevel } from '../../../../src/protocol/hash-tree-blocks.js';
-import { RangeHashTree } from '../../../../src/replica/state/range-hash-tree.js';
-import { op, writerId } from '../builders.js';
+import fc from '../../../tools/properties.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { SetHash } from '../../../../src/model/state-hash.ts';
+import { hashEntry } from '../../../tools/hash-entry.ts';
+import { RANGE_SHIFTS, type RangeLevel } from '../../../../src/protocol/hash-tree-blocks.ts';
+import { RangeHashTree } from '../../../../src/replica/state/range-hash-tree.ts';
+import { op, writerId } from '../builders.ts';
 
 const LEVELS = Object.keys(RANGE_SHIFTS).map(Number) as RangeLevel[];
 

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { SetHash } from '../../../../src/model/state-hash.js';
-import { hashEntry } from '../../../tools/hash-entry.js';
-import { getExpiry } from '../../../../src/model/ttl.js';
-import { TtlHash } from '../../../../src/replica/state/ttl-hash.js';
-import { op } from '../builders.js';
+import fc from '../../../tools/properties.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { SetHash } from '../../../../src/model/state-hash.ts';
+import { hashEntry } from '../../../tools/hash-entry.ts';
+import { getExpiry } from '../../../../src/model/ttl.ts';
+import { TtlHash } from '../../../../src/replica/state/ttl-hash.ts';
+import { op } from '../builders.ts';
 
 const step = fc.record({
   expiresAt: fc.integer({ min: 1, max: 600_000 }),

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, WriterId } from '../../../../src/model/base/ids.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { MAX_WRITER_IDS } from '../../../../src/protocol/limits.js';
-import type { BucketState } from '../../../../src/replica/core/bucket-state.js';
-import { checkVectorGrowth } from '../../../../src/replica/state/vector-limits.js';
-import { findWriteError } from '../../../../src/runtime/inspection/find-write-error.js';
-import { BUCKET, chunk, EPOCH, op, writerId, TestReplica, vector } from '../builders.js';
-import { RepairPeer, runUntilIdle } from '../repair/sides.js';
+import type { LinkId, WriterId } from '../../../../src/model/base/ids.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { MAX_WRITER_IDS } from '../../../../src/protocol/limits.ts';
+import type { BucketState } from '../../../../src/replica/core/bucket-state.ts';
+import { checkVectorGrowth } from '../../../../src/replica/state/vector-limits.ts';
+import { findWriteError } from '../../../../src/runtime/inspection/find-write-error.ts';
+import { BUCKET, chunk, EPOCH, op, writerId, TestReplica, vector } from '../builders.ts';
+import { RepairPeer, runUntilIdle } from '../repair/sides.ts';
 
 /** The number of writer ids that a replica accepts from other peers. */
 const MAX_REMOTE_WRITERS = MAX_WRITER_IDS - 1024;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { chunk, op, peerId, push, TestReplica, vector } from '../builders.js';
+import { chunk, op, peerId, push, TestReplica, vector } from '../builders.ts';
 
 test('counts delivered writes per peer and mechanism, excluding duplicates and local writes', () => {
   const subject = new TestReplica();

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { UnsealedEntry } from '../../../../src/model/entry.js';
-import { collectEntries } from '../../../../src/protocol/frame/frame-builder.js';
-import { EAGER_VALUE_BYTES, MAX_BATCH_BYTES } from '../../../../src/protocol/limits.js';
-import type { PeerMessage } from '../../../../src/protocol/messages.js';
-import { listFrames } from '../../../../src/protocol/push-message-codec.js';
+import type { UnsealedEntry } from '../../../../src/model/entry.ts';
+import { collectEntries } from '../../../../src/protocol/frame/frame-builder.ts';
+import { EAGER_VALUE_BYTES, MAX_BATCH_BYTES } from '../../../../src/protocol/limits.ts';
+import type { PeerMessage } from '../../../../src/protocol/messages.ts';
+import { listFrames } from '../../../../src/protocol/push-message-codec.ts';
 import {
   BUCKET,
   chunk,
@@ -14,7 +14,7 @@ import {
   formatVector,
   TestReplica,
   vector,
-} from '../builders.js';
+} from '../builders.ts';
 
 /** Builds the writes of one batch from `writer`, starting at sequence number `first`. */
 function buildBatch(writer: string, first: number, at: number, keys: readonly string[]): UnsealedEntry[] {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { RECORD_TTL_MS } from '../../../../src/model/idempotency-record-keys.js';
-import { BUCKET, op, TestReplica, vector } from '../builders.js';
+import { RECORD_TTL_MS } from '../../../../src/model/idempotency-record-keys.ts';
+import { BUCKET, op, TestReplica, vector } from '../builders.ts';
 
 /** Returns a peer that has the total `a:3` of the counter `n`, but no earlier write of `a`. */
 function receiveTotal(neighbourVector: string) {

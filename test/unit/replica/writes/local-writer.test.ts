@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import { type Stamp, createStamp, stampMillis } from '../../../../src/model/timestamp.js';
-import type { OpResult } from '../../../../src/replica/core/inputs-and-effects.js';
-import { BUCKET, chunk, buildDigest, EPOCH, op, writerId, push, TestReplica, vector } from '../builders.js';
-import { TestStore } from '../store.js';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import { type Stamp, createStamp, stampMillis } from '../../../../src/model/timestamp.ts';
+import type { OpResult } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { BUCKET, chunk, buildDigest, EPOCH, op, writerId, push, TestReplica, vector } from '../builders.ts';
+import { TestStore } from '../store.ts';
 
 const HOUR = 3_600_000;
 

@@ -9,8 +9,8 @@ import {
   formatVector,
   TestReplica,
   vector,
-} from '../builders.js';
-import { EMPTY_BATCH, TestStore } from '../store.js';
+} from '../builders.ts';
+import { EMPTY_BATCH, TestStore } from '../store.ts';
 
 describe('unknown writes under the local writer id', () => {
   test.each(['vectors', 'gcWatermarks'] as const)('handles those in the stored %s', (which) => {

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import type { StoreBatch } from '../../../../src/replica/state/store-interface.js';
-import type { ReplicaInput, Effects } from '../../../../src/replica/core/inputs-and-effects.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import type { StoreBatch } from '../../../../src/replica/state/store-interface.ts';
+import type { ReplicaInput, Effects } from '../../../../src/replica/core/inputs-and-effects.ts';
 import {
   BUCKET,
   chunk,
@@ -15,7 +15,7 @@ import {
   formatVector,
   TestReplica,
   vector,
-} from '../builders.js';
+} from '../builders.ts';
 
 const HOUR = 3_600_000;
 /** How long a peer without neighbours waits for a link. */

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { limitTimeout } from '../../../../src/services/auth/end-user-rules.js';
+import { limitTimeout } from '../../../../src/services/auth/end-user-rules.ts';
 
 test.each([
   [undefined, undefined],

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { parseConfig } from '../../../../src/config/config.js';
-import { FairShare, toGroupedCaller } from '../../../../src/model/base/fair-share.js';
-import { SUBJECT_GROUP } from '../../../../src/services/auth/end-user-rules.js';
-import { StoredBytesLimiter } from '../../../../src/services/auth/stored-bytes-limiter.js';
+import { parseConfig } from '../../../../src/config/config.ts';
+import { FairShare, toGroupedCaller } from '../../../../src/model/base/fair-share.ts';
+import { SUBJECT_GROUP } from '../../../../src/services/auth/end-user-rules.ts';
+import { StoredBytesLimiter } from '../../../../src/services/auth/stored-bytes-limiter.ts';
 
 test('the reads of many accounts share one limit in each turn of the event loop', async () => {
   const unused = undefined as never;

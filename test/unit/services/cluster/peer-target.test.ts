@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { resolvePeerTarget } from '../../../../src/services/cluster/peer-target.js';
-import { isSameAddress } from '../../../../src/model/base/address-checks.js';
-import type { PeerInfo } from '../../../../src/contract/schemas/status.js';
-import type { PeerId } from '../../../../src/model/base/ids.js';
+import { resolvePeerTarget } from '../../../../src/services/cluster/peer-target.ts';
+import { isSameAddress } from '../../../../src/model/base/address-checks.ts';
+import type { PeerInfo } from '../../../../src/contract/schemas/status.ts';
+import type { PeerId } from '../../../../src/model/base/ids.ts';
 
 const ID = 'self-0000000000000000' as PeerId;
 const self = { id: ID, name: 'me', url: 'http://127.0.0.1:3001' };

@@ -1,15 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
-import type { PeerId, BucketName, WriterId } from '../../../../src/model/base/ids.js';
-import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { toSetMemberKey } from '../../../../src/model/policies/set.js';
+import type { PeerId, BucketName, WriterId } from '../../../../src/model/base/ids.ts';
+import type { PolicyName } from '../../../../src/model/policies/policy.ts';
+import { toSetMemberKey } from '../../../../src/model/policies/set.ts';
 import {
   type VerifyResult,
   createRepairStats,
   type RepairReport,
-} from '../../../../src/replica/core/repair-result.js';
-import type { BucketComparison } from '../../../../src/contract/schemas/status.js';
-import { toBucketComparison } from '../../../../src/services/cluster/bucket-comparison.js';
-import { getPolicy } from '../../../../src/model/policies/get-policy.js';
+} from '../../../../src/replica/core/repair-result.ts';
+import type { BucketComparison } from '../../../../src/contract/schemas/status.ts';
+import { toBucketComparison } from '../../../../src/services/cluster/bucket-comparison.ts';
+import { getPolicy } from '../../../../src/model/policies/get-policy.ts';
 
 const PEER = 'peer-peer-peer-peer-1' as PeerId;
 const WRITER_ID = 'writer-writer-writer1' as WriterId;

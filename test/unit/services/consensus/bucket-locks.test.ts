@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { LeaderCommand } from '../../../../src/model/consensus/leader-command-types.js';
-import { BucketLocks } from '../../../../src/services/consensus/bucket-locks.js';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { LeaderCommand } from '../../../../src/model/consensus/leader-command-types.ts';
+import { BucketLocks } from '../../../../src/services/consensus/bucket-locks.ts';
 
 test('a request does not join the queue of a lock after its copy has started leaving', async () => {
   const proposed: LeaderCommand['do'][] = [];

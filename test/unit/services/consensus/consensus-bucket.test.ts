@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { ConsensusBucket } from '../../../../src/services/consensus/consensus-bucket.js';
-import { DEFAULT_BUCKET } from '../../../../src/model/base/ids.js';
-import type { Engine } from '../../../../src/runtime/engine.js';
+import { ConsensusBucket } from '../../../../src/services/consensus/consensus-bucket.ts';
+import { DEFAULT_BUCKET } from '../../../../src/model/base/ids.ts';
+import type { Engine } from '../../../../src/runtime/engine.ts';
 
 /**
  * Creates a bucket on a fake engine. After each of its first `replies` replies, the engine reports that it is

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { ClientTable } from '../../../../src/services/diagnostics/client-table.js';
+import { ClientTable } from '../../../../src/services/diagnostics/client-table.ts';
 
 const SOURCE = { token: 'shop', address: '10.0.0.1', port: 1, transport: 'socket.io' } as const;
 const SET = { name: 'set', access: 'write' } as const;

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseResponse, type PeerResponse } from '../../../../src/services/diagnostics/response-collector.js';
-import { MetricsRecorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
-import type { WriteArrival } from '../../../../src/contract/schemas/diagnostics.js';
-import { LagTable } from '../../../../src/services/diagnostics/lag-table.js';
-import { TraceSampler, TraceBuilder } from '../../../../src/services/diagnostics/write-tracing.js';
+import { parseResponse, type PeerResponse } from '../../../../src/services/diagnostics/response-collector.ts';
+import { MetricsRecorder } from '../../../../src/services/diagnostics/metrics-recorder.ts';
+import type { WriteArrival } from '../../../../src/contract/schemas/diagnostics.ts';
+import { LagTable } from '../../../../src/services/diagnostics/lag-table.ts';
+import { TraceSampler, TraceBuilder } from '../../../../src/services/diagnostics/write-tracing.ts';
 
 const toId = (name: string): string => name.repeat(21);
 const write = (seq: number) => ({ bucket: 'b', version: `${toId('o')}.${seq}`, key: `k${seq}`, at: seq });

@@ -2,7 +2,7 @@ import { afterEach, expect, jest, test } from '@jest/globals';
 import { type FileHandle, open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { measureDisk } from '../../../../src/services/diagnostics/measure-disk.js';
+import { measureDisk } from '../../../../src/services/diagnostics/measure-disk.ts';
 
 afterEach(() => {
   jest.restoreAllMocks();

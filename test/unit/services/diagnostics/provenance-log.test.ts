@@ -1,13 +1,13 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from '@jest/globals';
-import { ProvenanceLog } from '../../../../src/services/diagnostics/provenance-log.js';
-import type { BucketName, WriterId, PeerId } from '../../../../src/model/base/ids.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import type { CellUpdate, ChangeSource } from '../../../../src/replica/core/inputs-and-effects.js';
-import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
+import { ProvenanceLog } from '../../../../src/services/diagnostics/provenance-log.ts';
+import type { BucketName, WriterId, PeerId } from '../../../../src/model/base/ids.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import type { CellUpdate, ChangeSource } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { Frame } from '../../../../src/protocol/frame/frame.ts';
+import { FileRemovedError } from '../../../../src/storage/log/file-system.ts';
 
 const BUCKET = 'default' as BucketName;
 const WRITER_ID = 'writer-00000000000000' as WriterId;

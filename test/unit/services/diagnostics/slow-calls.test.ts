@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { performance as nodePerformance } from 'node:perf_hooks';
-import type { LogEvent } from '../../../../src/replica/core/inputs-and-effects.js';
-import { ThrottledCallers } from '../../../../src/services/auth/throttled-callers.js';
-import { CallRecorder } from '../../../../src/services/diagnostics/call-recorder.js';
-import { EventLoopMonitor } from '../../../../src/services/diagnostics/event-loop-monitor.js';
-import { FlushTimes, startDiskTimer } from '../../../../src/storage/flush-times.js';
+import type { LogEvent } from '../../../../src/replica/core/inputs-and-effects.ts';
+import { ThrottledCallers } from '../../../../src/services/auth/throttled-callers.ts';
+import { CallRecorder } from '../../../../src/services/diagnostics/call-recorder.ts';
+import { EventLoopMonitor } from '../../../../src/services/diagnostics/event-loop-monitor.ts';
+import { FlushTimes, startDiskTimer } from '../../../../src/storage/flush-times.ts';
 
 let activeMs: number;
 

@@ -1,16 +1,16 @@
 /** The limits on ephemeral keys and their hosts. They are too large to reach through sockets. */
 import { expect, test } from '@jest/globals';
-import { DEFAULT_BUCKET as bucket, type WriterId } from '../../../../src/model/base/ids.js';
-import { TableRegistry } from '../../../../src/model/base/table-registry.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { EPHEMERAL_EXPIRY } from '../../../../src/model/ephemeral-keys.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import type { ChangeList } from '../../../../src/replica/core/inputs-and-effects.js';
-import type { Engine } from '../../../../src/runtime/engine.js';
-import { EphemeralService } from '../../../../src/services/ephemeral/ephemeral-service.js';
-import { HostMonitor, MAX_HOSTS } from '../../../../src/services/ephemeral/host-monitor.js';
-import type { LocalOwner } from '../../../../src/services/ephemeral/local-owner.js';
-import type { TtlTracker } from '../../../../src/services/kv/ttl-tracker.js';
+import { DEFAULT_BUCKET as bucket, type WriterId } from '../../../../src/model/base/ids.ts';
+import { TableRegistry } from '../../../../src/model/base/table-registry.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { EPHEMERAL_EXPIRY } from '../../../../src/model/ephemeral-keys.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import type { ChangeList } from '../../../../src/replica/core/inputs-and-effects.ts';
+import type { Engine } from '../../../../src/runtime/engine.ts';
+import { EphemeralService } from '../../../../src/services/ephemeral/ephemeral-service.ts';
+import { HostMonitor, MAX_HOSTS } from '../../../../src/services/ephemeral/host-monitor.ts';
+import type { LocalOwner } from '../../../../src/services/ephemeral/local-owner.ts';
+import type { TtlTracker } from '../../../../src/services/kv/ttl-tracker.ts';
 
 const ignore = (): void => undefined;
 const engine = {

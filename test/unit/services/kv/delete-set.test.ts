@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import { deleteSet } from '../../../../src/services/kv/engines/set-engine.js';
-import type { SetMemberRange, Page } from '../../../../src/contract/types/rows.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import type { OpResult } from '../../../../src/replica/core/inputs-and-effects.js';
+import { deleteSet } from '../../../../src/services/kv/engines/set-engine.ts';
+import type { SetMemberRange, Page } from '../../../../src/contract/types/rows.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import type { OpResult } from '../../../../src/replica/core/inputs-and-effects.ts';
 
 /**
  * Creates a fake set that returns its members in small pages. Records how many members each commit removes.

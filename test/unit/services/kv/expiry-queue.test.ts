@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { ExpiryQueue } from '../../../../src/services/kv/ttl-tracker.js';
-import type { BucketName } from '../../../../src/model/base/ids.js';
-import type { Entry } from '../../../../src/model/entry.js';
-import { eventually } from '../../../tools/eventually.js';
+import { ExpiryQueue } from '../../../../src/services/kv/ttl-tracker.ts';
+import type { BucketName } from '../../../../src/model/base/ids.ts';
+import type { Entry } from '../../../../src/model/entry.ts';
+import { eventually } from '../../../tools/eventually.ts';
 
 test('reports simultaneous expiries in write order, and yields to the event loop between them', async () => {
   // The two lowest bits of a checksum encode the kind of the entry.

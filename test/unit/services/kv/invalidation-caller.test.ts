@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { type Caller, findOperation } from '../../../../src/services/dispatcher.js';
-import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
+import { type Caller, findOperation } from '../../../../src/services/dispatcher.ts';
+import { WaitingCalls } from '../../../../src/services/waiting-calls.ts';
 
 /** Runs an invalidation as `callerId`, and returns the caller whose quota is charged for it. */
 async function findChargedCaller(callerId: string | undefined): Promise<unknown> {

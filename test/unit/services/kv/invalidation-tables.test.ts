@@ -4,12 +4,12 @@ import {
   MAX_RULE_BYTES,
   MAX_RULE_HISTORY_BYTES,
   RULE_LIFETIME_MS,
-} from '../../../../src/services/kv/tags/invalidation-rules.js';
-import { TagIndex } from '../../../../src/services/kv/tags/tag-index.js';
-import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
+} from '../../../../src/services/kv/tags/invalidation-rules.ts';
+import { TagIndex } from '../../../../src/services/kv/tags/tag-index.ts';
+import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
 
 const NOW = createStamp(1000);
 

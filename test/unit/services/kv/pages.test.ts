@@ -1,19 +1,19 @@
 import { describe, expect, test } from '@jest/globals';
-import { MAX_SKIPPED_CELLS } from '../../../../src/services/kv/reads/page-builder.js';
-import { closedError } from '../../../../src/runtime/replica-loop.js';
-import { Reader } from '../../../../src/services/kv/reads/reader.js';
-import type { Page, Row, ScanRange } from '../../../../src/contract/types/rows.js';
-import { toGroupedCaller } from '../../../../src/model/base/fair-share.js';
-import { MAX_CELLS_PER_TURN } from '../../../../src/services/kv/reads/set-reader.js';
-import type { RumeurError } from '../../../../src/model/base/errors.js';
-import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { toSetMemberKey } from '../../../../src/model/policies/set.js';
-import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { openBucket } from '../../../../src/replica/core/bucket-state.js';
-import type { StoreView } from '../../../../src/replica/state/store-interface.js';
+import { MAX_SKIPPED_CELLS } from '../../../../src/services/kv/reads/page-builder.ts';
+import { closedError } from '../../../../src/runtime/replica-loop.ts';
+import { Reader } from '../../../../src/services/kv/reads/reader.ts';
+import type { Page, Row, ScanRange } from '../../../../src/contract/types/rows.ts';
+import { toGroupedCaller } from '../../../../src/model/base/fair-share.ts';
+import { MAX_CELLS_PER_TURN } from '../../../../src/services/kv/reads/set-reader.ts';
+import type { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { BucketName, WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { toSetMemberKey } from '../../../../src/model/policies/set.ts';
+import type { PolicyName } from '../../../../src/model/policies/policy.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { openBucket } from '../../../../src/replica/core/bucket-state.ts';
+import type { StoreView } from '../../../../src/replica/state/store-interface.ts';
 
 const WRITER_ID = 'writer-00000000000000' as WriterId;
 

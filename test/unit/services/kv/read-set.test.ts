@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type IndexRange, readsAnyOf } from '../../../../src/model/base/key-range.js';
+import { type IndexRange, readsAnyOf } from '../../../../src/model/base/key-range.ts';
 
 const PREPARED = new Set(['b/1']);
 

@@ -1,15 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
-import { Reader } from '../../../../src/services/kv/reads/reader.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
-import type { Cell } from '../../../../src/model/cell.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { toSetMemberKey } from '../../../../src/model/policies/set.js';
-import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { openBucket } from '../../../../src/replica/core/bucket-state.js';
-import type { IndexRange } from '../../../../src/model/base/key-range.js';
-import type { StoreView } from '../../../../src/replica/state/store-interface.js';
+import { Reader } from '../../../../src/services/kv/reads/reader.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import type { BucketName, WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { toSetMemberKey } from '../../../../src/model/policies/set.ts';
+import type { PolicyName } from '../../../../src/model/policies/policy.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { openBucket } from '../../../../src/replica/core/bucket-state.ts';
+import type { IndexRange } from '../../../../src/model/base/key-range.ts';
+import type { StoreView } from '../../../../src/replica/state/store-interface.ts';
 
 const WRITER_ID = 'writer-00000000000000' as WriterId;
 let seq = 0;

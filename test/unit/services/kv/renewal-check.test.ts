@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { stampMillis } from '../../../../src/model/timestamp.js';
-import type { Engine } from '../../../../src/runtime/engine.js';
-import { createRenewalCheck, REPORT_DELAY_MS } from '../../../../src/services/kv/reads/partial-batches.js';
-import { BUCKET, TestReplica } from '../../replica/builders.js';
+import { stampMillis } from '../../../../src/model/timestamp.ts';
+import type { Engine } from '../../../../src/runtime/engine.ts';
+import { createRenewalCheck, REPORT_DELAY_MS } from '../../../../src/services/kv/reads/partial-batches.ts';
+import { BUCKET, TestReplica } from '../../replica/builders.ts';
 
 test('frequent renewals of a lost batch do not block reads forever', () => {
   const renewer = new TestReplica();

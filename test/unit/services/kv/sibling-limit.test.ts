@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import { SiblingLimiter } from '../../../../src/services/kv/engines/siblings-engine.js';
-import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
-import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import type { LocalOp } from '../../../../src/model/write-op.js';
-import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { openBucket } from '../../../../src/replica/core/bucket-state.js';
+import { SiblingLimiter } from '../../../../src/services/kv/engines/siblings-engine.ts';
+import type { BucketName, WriterId } from '../../../../src/model/base/ids.ts';
+import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import type { LocalOp } from '../../../../src/model/write-op.ts';
+import type { PolicyName } from '../../../../src/model/policies/policy.ts';
+import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { openBucket } from '../../../../src/replica/core/bucket-state.ts';
 
 const WRITER_ID = 'writer-00000000000000' as WriterId;
 const createBucket = (policy: PolicyName) => openBucket('b' as BucketName, policy, undefined);

@@ -1,8 +1,8 @@
 /** `getOrSet` stores the result of a load that outlasts invalidation rules, unless one of them matched. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../../src/index.js';
-import { Fixture } from '../../../integration/ephemeral/fixture.js';
-import { eventually } from '../../../tools/eventually.js';
+import type { Peer } from '../../../../src/index.ts';
+import { Fixture } from '../../../integration/ephemeral/fixture.ts';
+import { eventually } from '../../../tools/eventually.ts';
 
 const LOAD_MS = 300_000;
 let fixture: Fixture;

@@ -1,5 +1,5 @@
 import { expect, jest, test } from '@jest/globals';
-import { ValueCache } from '../../../../src/services/kv/reads/value-cache.js';
+import { ValueCache } from '../../../../src/services/kv/reads/value-cache.ts';
 
 const now = (): number => 1000;
 const buildValue = (position: number): string => `"${position}${'é'.repeat((position * 37) % 300)}"`;

@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.js';
-import { TableRegistry } from '../../../../src/model/base/table-registry.js';
-import type { Engine } from '../../../../src/runtime/engine.js';
-import { NO_LAG } from '../../../../src/runtime/lag-detector.js';
-import { LagGuard, MAX_LAGGED_CALLS } from '../../../../src/services/lag/lag-guard.js';
-import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
+import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.ts';
+import { TableRegistry } from '../../../../src/model/base/table-registry.ts';
+import type { Engine } from '../../../../src/runtime/engine.ts';
+import { NO_LAG } from '../../../../src/runtime/lag-detector.ts';
+import { LagGuard, MAX_LAGGED_CALLS } from '../../../../src/services/lag/lag-guard.ts';
+import { WaitingCalls } from '../../../../src/services/waiting-calls.ts';
 
 afterEach(() => void jest.restoreAllMocks());
 

@@ -1,17 +1,17 @@
 import { expect, jest, test } from '@jest/globals';
-import type { Database } from '../../../../src/contract/database.js';
-import { sessionFromCookie } from '../../../../src/client/sessions/session-cookie.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
-import { formatSession, parseSession } from '../../../../src/model/base/session-token.js';
-import { TableRegistry } from '../../../../src/model/base/table-registry.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { findOperation } from '../../../../src/services/dispatcher.js';
+import type { Database } from '../../../../src/contract/database.ts';
+import { sessionFromCookie } from '../../../../src/client/sessions/session-cookie.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
+import { formatSession, parseSession } from '../../../../src/model/base/session-token.ts';
+import { TableRegistry } from '../../../../src/model/base/table-registry.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { findOperation } from '../../../../src/services/dispatcher.ts';
 import {
   type SessionDependencies,
   SessionService,
-} from '../../../../src/services/sessions/session-service.js';
-import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
+} from '../../../../src/services/sessions/session-service.ts';
+import { WaitingCalls } from '../../../../src/services/waiting-calls.ts';
 
 const LOCAL_COMMIT = { bucket: DEFAULT_BUCKET, from: undefined, changes: [] };
 

@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
-import type { WriterId } from '../../../../src/model/base/ids.js';
-import type { Cause } from '../../../../src/model/entry-metadata.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import type { BucketState } from '../../../../src/replica/core/bucket-state.js';
-import type { ChangeList } from '../../../../src/replica/core/inputs-and-effects.js';
-import type { Engine } from '../../../../src/runtime/engine.js';
-import { MissingCauses } from '../../../../src/services/sessions/missing-causes.js';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cause } from '../../../../src/model/entry-metadata.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import type { BucketState } from '../../../../src/replica/core/bucket-state.ts';
+import type { ChangeList } from '../../../../src/replica/core/inputs-and-effects.ts';
+import type { Engine } from '../../../../src/runtime/engine.ts';
+import { MissingCauses } from '../../../../src/services/sessions/missing-causes.ts';
 
 const NOW = 1_700_000_000_000;
 const CAUSE: Cause = ['a' as WriterId, 1, 3, NOW];

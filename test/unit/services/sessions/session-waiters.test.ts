@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
-import { TableRegistry } from '../../../../src/model/base/table-registry.js';
+import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.ts';
+import { RumeurError } from '../../../../src/model/base/errors.ts';
+import { TableRegistry } from '../../../../src/model/base/table-registry.ts';
 import {
   MAX_SESSION_WAITS,
   SessionWaiters,
   type WaitRequest,
-} from '../../../../src/services/sessions/session-waiters.js';
-import { WaitingCalls } from '../../../../src/services/waiting-calls.js';
+} from '../../../../src/services/sessions/session-waiters.ts';
+import { WaitingCalls } from '../../../../src/services/waiting-calls.ts';
 
 const WAIT_MS = 1_000;
 

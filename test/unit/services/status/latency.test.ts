@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { LatencyTracker, WindowedHistogram } from '../../../../src/services/status/latency-tracker.js';
-import { type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
+import { LatencyTracker, WindowedHistogram } from '../../../../src/services/status/latency-tracker.ts';
+import { type ErrorCode, RumeurError } from '../../../../src/model/base/errors.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
 
 const MINUTE = 60_000;
 const START = 1_000 * MINUTE;

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import type { PeerState } from '../../../../src/contract/schemas/status.js';
-import type { PeerReport } from '../../../../src/contract/types/peer-report.js';
-import type { StatusSnapshot } from '../../../../src/reporting/snapshot/status-snapshot.js';
-import { PeerReporter } from '../../../../src/services/status/peer-reporter.js';
+import type { PeerState } from '../../../../src/contract/schemas/status.ts';
+import type { PeerReport } from '../../../../src/contract/types/peer-report.ts';
+import type { StatusSnapshot } from '../../../../src/reporting/snapshot/status-snapshot.ts';
+import { PeerReporter } from '../../../../src/services/status/peer-reporter.ts';
 
 /** Returns the report of a peer that knows 98 live peers without a link, and then one neighbour. */
 function createReport(neighbourState: PeerState): PeerReport {

@@ -1,15 +1,15 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import type { LinkId } from '../../../../src/model/base/ids.js';
-import type { PeerState, PeerSync } from '../../../../src/contract/schemas/status.js';
-import type { Link } from '../../../../src/protocol/link-state.js';
-import { createOmittedVector } from '../../../../src/protocol/member-records.js';
-import { listPeerLags } from '../../../../src/runtime/inspection/replication-lag.js';
-import { buildBucketStatuses } from '../../../../src/runtime/inspection/bucket-status.js';
-import { listPeers, describeOverlay } from '../../../../src/runtime/inspection/peer-list.js';
-import { NEW_LINK_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
-import { activeLinks } from '../../../../src/replica/core/replica-core.js';
-import { BUCKET, buildDigest, EPOCH, op, peerId, push, TestReplica, vector } from '../../replica/builders.js';
-import { member, receiveMembers } from '../../replica/membership/builders.js';
+import type { LinkId } from '../../../../src/model/base/ids.ts';
+import type { PeerState, PeerSync } from '../../../../src/contract/schemas/status.ts';
+import type { Link } from '../../../../src/protocol/link-state.ts';
+import { createOmittedVector } from '../../../../src/protocol/member-records.ts';
+import { listPeerLags } from '../../../../src/runtime/inspection/replication-lag.ts';
+import { buildBucketStatuses } from '../../../../src/runtime/inspection/bucket-status.ts';
+import { listPeers, describeOverlay } from '../../../../src/runtime/inspection/peer-list.ts';
+import { NEW_LINK_MS } from '../../../../src/replica/overlay/link-eviction-policy.ts';
+import { activeLinks } from '../../../../src/replica/core/replica-core.ts';
+import { BUCKET, buildDigest, EPOCH, op, peerId, push, TestReplica, vector } from '../../replica/builders.ts';
+import { member, receiveMembers } from '../../replica/membership/builders.ts';
 
 /**
  * Returns whether the peer considers itself in sync, and how many writes it believes each neighbour lacks.

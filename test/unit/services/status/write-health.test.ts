@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { findWriteError } from '../../../../src/runtime/inspection/find-write-error.js';
-import type { PeerId } from '../../../../src/model/base/ids.js';
-import type { Leadership } from '../../../../src/model/consensus/leadership.js';
-import type { MemoryState } from '../../../../src/model/memory-state.js';
-import type { ReplicaCore } from '../../../../src/replica/core/replica-core.js';
+import { findWriteError } from '../../../../src/runtime/inspection/find-write-error.ts';
+import type { PeerId } from '../../../../src/model/base/ids.ts';
+import type { Leadership } from '../../../../src/model/consensus/leadership.ts';
+import type { MemoryState } from '../../../../src/model/memory-state.ts';
+import type { ReplicaCore } from '../../../../src/replica/core/replica-core.ts';
 
 const healthy: Leadership = {
   role: 'leader',

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
-import { isPartialCursor } from '../../../../src/contract/types/watch-and-topic-events.js';
-import { joinCursors, splitCursor } from '../../../../src/services/watch/sharded-feed.js';
-import { BUCKET, TestReplica } from '../../replica/builders.js';
+import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.ts';
+import { isPartialCursor } from '../../../../src/contract/types/watch-and-topic-events.ts';
+import { joinCursors, splitCursor } from '../../../../src/services/watch/sharded-feed.ts';
+import { BUCKET, TestReplica } from '../../replica/builders.ts';
 
 const buildBatch = (name: string, count: number) =>
   Array.from({ length: count }, (_, i) => [`${name}${i}`, 'v'] as const);

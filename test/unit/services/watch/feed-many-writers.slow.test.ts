@@ -1,19 +1,19 @@
 import { describe, expect, test } from '@jest/globals';
-import { cursorToText } from '../../../../src/services/watch/cursor-codec.js';
-import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
-import { type TableStore, WriterTables } from '../../../../src/services/watch/writer-tables.js';
-import { type WriterId, WRITERS_BUCKET } from '../../../../src/model/base/ids.js';
-import { Random } from '../../../../src/model/base/random.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { highest } from '../../../../src/model/base/intervals.js';
-import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.js';
-import { createCounters } from '../../../../src/replica/core/replica-core.js';
-import { Turn } from '../../../../src/replica/core/turn.js';
-import { BUCKET } from '../../replica/builders.js';
-import { TestStore } from '../../replica/store.js';
+import { cursorToText } from '../../../../src/services/watch/cursor-codec.ts';
+import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.ts';
+import { type TableStore, WriterTables } from '../../../../src/services/watch/writer-tables.ts';
+import { type WriterId, WRITERS_BUCKET } from '../../../../src/model/base/ids.ts';
+import { Random } from '../../../../src/model/base/random.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { highest } from '../../../../src/model/base/intervals.ts';
+import type { PolicyName } from '../../../../src/model/policies/policy.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.ts';
+import { createCounters } from '../../../../src/replica/core/replica-core.ts';
+import { Turn } from '../../../../src/replica/core/turn.ts';
+import { BUCKET } from '../../replica/builders.ts';
+import { TestStore } from '../../replica/store.ts';
 
 /** Builds a vector in which each of `writers` writers has made `seq` writes. */
 function buildVector(writers: number, seq: number): VersionVector {

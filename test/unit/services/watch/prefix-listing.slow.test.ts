@@ -1,6 +1,6 @@
 import { expect, jest, test } from '@jest/globals';
-import { type FeedPage, type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
-import { BUCKET, op, push, TestReplica } from '../../replica/builders.js';
+import { type FeedPage, type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.ts';
+import { BUCKET, op, push, TestReplica } from '../../replica/builders.ts';
 
 const PREFIX = 'p/';
 const KEYS = 6000;

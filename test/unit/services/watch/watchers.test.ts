@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { BucketName } from '../../../../src/model/base/ids.js';
-import { Watchers } from '../../../../src/services/watch/watchers.js';
-import { TableRegistry } from '../../../../src/model/base/table-registry.js';
+import type { BucketName } from '../../../../src/model/base/ids.ts';
+import { Watchers } from '../../../../src/services/watch/watchers.ts';
+import { TableRegistry } from '../../../../src/model/base/table-registry.ts';
 
 const bucket = 'default' as BucketName;
 

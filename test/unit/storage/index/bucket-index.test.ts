@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import { compareUtf8 } from '../../../../src/model/base/compare-utf8.js';
-import { RECORD_PREFIX } from '../../../../src/model/idempotency-record-keys.js';
-import { BucketIndex } from '../../../../src/storage/index/bucket-index.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import { compareUtf8 } from '../../../../src/model/base/compare-utf8.ts';
+import { RECORD_PREFIX } from '../../../../src/model/idempotency-record-keys.ts';
+import { BucketIndex } from '../../../../src/storage/index/bucket-index.ts';
 
 /** U+10000 sorts before U+FFEE in UTF-16, but after it in UTF-8. */
 const PREFIXES = ['', 'a', '\u{10000}', '\uffee', '\u0000', RECORD_PREFIX];

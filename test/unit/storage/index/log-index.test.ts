@@ -1,9 +1,9 @@
 import { describe, expect, jest, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
-import type { EntryMeta } from '../../../../src/model/entry-metadata.js';
-import { getExpiry } from '../../../../src/model/ttl.js';
-import { LogIndex } from '../../../../src/storage/index/log-index.js';
-import { BUCKET, buildFrame, op } from '../../replica/builders.js';
+import type { EntryMeta } from '../../../../src/model/entry-metadata.ts';
+import { getExpiry } from '../../../../src/model/ttl.ts';
+import { LogIndex } from '../../../../src/storage/index/log-index.ts';
+import { BUCKET, buildFrame, op } from '../../replica/builders.ts';
 
 /** Indexes a frame of 100 writes, and moves its bytes to a source that counts the reads. */
 function indexFrame(getMeta: (i: number) => EntryMeta | undefined) {

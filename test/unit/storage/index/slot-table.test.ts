@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import { SlotTable } from '../../../../src/storage/index/slot-table.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import { SlotTable } from '../../../../src/storage/index/slot-table.ts';
 
 test('a SlotTable returns the fields of every write that has not been forgotten', async () => {
   const step = fc.record({

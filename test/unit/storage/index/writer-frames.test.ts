@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import fc, { scaleRuns } from '../../../tools/properties.js';
-import { type FrameLocation, WriterFrames } from '../../../../src/storage/index/writer-frames.js';
-import type { Entry } from '../../../../src/model/entry.js';
+import fc, { scaleRuns } from '../../../tools/properties.ts';
+import { type FrameLocation, WriterFrames } from '../../../../src/storage/index/writer-frames.ts';
+import type { Entry } from '../../../../src/model/entry.ts';
 
 interface FrameSpec {
   readonly first: number;

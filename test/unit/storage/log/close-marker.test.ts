@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import type { WriterId, PeerId } from '../../../../src/model/base/ids.js';
-import { Log } from '../../../../src/storage/log/log.js';
-import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.js';
-import { type ReplayResult, Replay } from '../../../../src/storage/log/replay.js';
+import type { WriterId, PeerId } from '../../../../src/model/base/ids.ts';
+import { Log } from '../../../../src/storage/log/log.ts';
+import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.ts';
+import { type ReplayResult, Replay } from '../../../../src/storage/log/replay.ts';
 
 const ids = { peer: 'p'.repeat(21) as PeerId, writerId: 'o'.repeat(21) as WriterId };
 

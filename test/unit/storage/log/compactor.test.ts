@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import { DEFAULT_BUCKET as bucket, type PeerId, type WriterId } from '../../../../src/model/base/ids.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { Log } from '../../../../src/storage/log/log.js';
-import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.js';
-import { Replay } from '../../../../src/storage/log/replay.js';
+import { DEFAULT_BUCKET as bucket, type PeerId, type WriterId } from '../../../../src/model/base/ids.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+import { Log } from '../../../../src/storage/log/log.ts';
+import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.ts';
+import { Replay } from '../../../../src/storage/log/replay.ts';
 
 const ids = { peer: 'p'.repeat(21) as PeerId, writerId: 'o'.repeat(21) as WriterId };
 const LIMITS = { segmentBytes: 1000, waitingBytes: 2 ** 20, slackBytes: 0, maxSegments: 2 };

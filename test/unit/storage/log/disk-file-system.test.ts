@@ -12,8 +12,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { DiskFileSystem } from '../../../../src/storage/log/disk-file-system.js';
-import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
+import { DiskFileSystem } from '../../../../src/storage/log/disk-file-system.ts';
+import { FileRemovedError } from '../../../../src/storage/log/file-system.ts';
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip;
 /** Windows can keep the name of a deleted file until the file is closed. */

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { ShortWriteError } from '../../../../src/storage/disk-errors.js';
-import type { IoCallback } from '../../../../src/storage/log/file-system.js';
-import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.js';
-import { Replay } from '../../../../src/storage/log/replay.js';
-import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/log-writer.js';
+import { ShortWriteError } from '../../../../src/storage/disk-errors.ts';
+import type { IoCallback } from '../../../../src/storage/log/file-system.ts';
+import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.ts';
+import { Replay } from '../../../../src/storage/log/replay.ts';
+import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/log-writer.ts';
 
 /** Records the writes and flushes of a log, and can fail its synchronous writes. */
 class RecordingFileSystem extends MemoryFileSystem {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.js';
+import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.ts';
 
 test.each([10, 5000, 30_000])('parts of %i bytes keep no larger buffer alive', (length) => {
   const fs = new MemoryFileSystem();

@@ -1,15 +1,15 @@
 import { expect, test } from '@jest/globals';
-import { type BucketName, type PeerId, type WriterId } from '../../../../src/model/base/ids.js';
-import { Random } from '../../../../src/model/base/random.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
-import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
-import { Log } from '../../../../src/storage/log/log.js';
-import { Replay } from '../../../../src/storage/log/replay.js';
-import { sealEntry } from '../../../../src/model/entry.js';
-import { Disk } from '../../../simulation/log/disk.js';
-import { ModelStore } from '../../../simulation/log/model-store.js';
-import { FaultyFileSystem } from '../../../simulation/log/faulty-file-system.js';
-import { BatchBuilder } from '../../../simulation/log/batch-builder.js';
+import { type BucketName, type PeerId, type WriterId } from '../../../../src/model/base/ids.ts';
+import { Random } from '../../../../src/model/base/random.ts';
+import { createStamp } from '../../../../src/model/timestamp.ts';
+import { FileRemovedError } from '../../../../src/storage/log/file-system.ts';
+import { Log } from '../../../../src/storage/log/log.ts';
+import { Replay } from '../../../../src/storage/log/replay.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { Disk } from '../../../simulation/log/disk.ts';
+import { ModelStore } from '../../../simulation/log/model-store.ts';
+import { FaultyFileSystem } from '../../../simulation/log/faulty-file-system.ts';
+import { BatchBuilder } from '../../../simulation/log/batch-builder.ts';
 
 const BUCKET = 'lww' as BucketName;
 const ids = { peer: 'p'.repeat(21) as PeerId, writerId: 'o'.repeat(21) as WriterId };

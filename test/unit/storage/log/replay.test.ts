@@ -1,12 +1,12 @@
 import { expect, jest, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
-import { CorruptionError } from '../../../../src/storage/log/corruption-error.js';
-import { RecordReader } from '../../../../src/storage/log/record-codec.js';
-import { Replay } from '../../../../src/storage/log/replay.js';
-import { openMemory } from '../../../../src/storage/open-store.js';
-import { runCooperatively } from '../../../../src/storage/run-cooperatively.js';
-import { StallableDisk } from '../../../tools/stallable-disk.js';
+import type { BucketName, WriterId } from '../../../../src/model/base/ids.ts';
+import { CorruptionError } from '../../../../src/storage/log/corruption-error.ts';
+import { RecordReader } from '../../../../src/storage/log/record-codec.ts';
+import { Replay } from '../../../../src/storage/log/replay.ts';
+import { openMemory } from '../../../../src/storage/open-store.ts';
+import { runCooperatively } from '../../../../src/storage/run-cooperatively.ts';
+import { StallableDisk } from '../../../tools/stallable-disk.ts';
 
 /** Returns the files of a log that was opened and cleanly closed twice. */
 async function closedTwice(): Promise<StallableDisk> {

@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
 import { expect, jest, test } from '@jest/globals';
-import { CorruptionHandler } from '../../../../src/storage/log/corruption-error.js';
-import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.js';
-import { SegmentFrameSource } from '../../../../src/storage/log/segment-frame-source.js';
+import { CorruptionHandler } from '../../../../src/storage/log/corruption-error.ts';
+import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.ts';
+import { SegmentFrameSource } from '../../../../src/storage/log/segment-frame-source.ts';
 
 const FRAME_BYTES = 300;
 const RISING = Array.from({ length: 200 }, (_, i) => i);
