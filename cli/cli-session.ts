@@ -20,7 +20,7 @@ import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './find-d
 import type { ArgsOf, OptionsOf, ReplyOf } from '../src/contract/operations/operation-map.ts';
 import type { OptionalFields } from '../src/contract/shared-arguments.ts';
 import type { Options } from '../src/contract/shared-options.ts';
-import { retry } from '../src/contract/retry.ts';
+import { retry } from '../src/plumbing/async/retry.ts';
 import type { EndpointPool } from '../src/client/cluster/endpoint-pool.ts';
 
 /** Delay between attempts to reconnect. */

@@ -1,5 +1,5 @@
 import type { Connection } from '../src/client/connection.ts';
-import { waitAtMost } from '../src/contract/abort.ts';
+import { waitAtMost } from '../src/plumbing/async/abort.ts';
 import { RumeurError, toRumeurError } from '../src/model/base/errors.ts';
 import { type CliEndpoint, createConnection } from './connection.ts';
 

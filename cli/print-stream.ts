@@ -1,8 +1,8 @@
 import type { ClusterInvoker } from '../src/client/cluster/cluster-invoker.ts';
 import type { ResumingStream } from '../src/client/cluster/resuming-stream.ts';
-import { unlessAborted } from '../src/contract/abort.ts';
+import { unlessAborted } from '../src/plumbing/async/abort.ts';
 import type { ItemOf, StreamName } from '../src/contract/operations/operation-map.ts';
-import { resumeStream } from '../src/contract/resume-stream.ts';
+import { resumeStream } from '../src/plumbing/async/resume-stream.ts';
 import type { StreamStatus } from '../src/contract/types/options.ts';
 import type { RumeurError } from '../src/model/base/errors.ts';
 import type { CliSession } from './cli-session.ts';

@@ -2,7 +2,7 @@ import { useRef, useState } from 'preact/hooks';
 import type { ClusterStatus, DemoPeer } from '../src/contract/schemas/diagnostics.ts';
 import { ConsoleClient } from './base/client.ts';
 import { type PollResult, usePoll } from './base/hooks.ts';
-import { unlessAborted } from '../src/contract/abort.ts';
+import { unlessAborted } from '../src/plumbing/async/abort.ts';
 
 const POLL_INTERVAL_MS = 400;
 /** Every peer answers each poll, so the console polls a large cluster less often. */

@@ -1,5 +1,5 @@
 import { type RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
-import { retry } from '../../src/contract/retry.ts';
+import { retry } from '../../src/plumbing/async/retry.ts';
 import { ERROR_TABLE } from '../../src/model/base/error-table.ts';
 
 const MAX_PENDING_BYTES = 4 * 2 ** 20;

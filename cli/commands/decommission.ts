@@ -4,7 +4,7 @@ import { toRumeurError, type RumeurError } from '../../src/model/base/errors.ts'
 import type { CommandModule } from '../command.ts';
 import { printResult, printDiagnostic } from '../output.ts';
 import { CliSession } from '../cli-session.ts';
-import { retry, shouldRetryIdempotent } from '../../src/contract/retry.ts';
+import { retry, shouldRetryIdempotent } from '../../src/plumbing/async/retry.ts';
 
 /** The command gives up when a step has failed with the same message for this long. */
 const MAX_STALL_MS = 60_000;

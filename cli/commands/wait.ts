@@ -1,12 +1,12 @@
 import type { NotReady, Status } from '../../src/contract/schemas/status.ts';
 import type { RumeurError } from '../../src/model/base/errors.ts';
-import { pollUntil } from '../../src/contract/poll-until.ts';
+import { pollUntil } from '../../src/plumbing/async/poll-until.ts';
 import { createWaitError, explainSyncFailure } from '../../src/contract/wait-errors.ts';
 import type { Connection } from '../../src/client/connection.ts';
 import type { CommandModule } from '../command.ts';
 import { printDiagnostic, printResult } from '../output.ts';
 import type { CliSession } from '../cli-session.ts';
-import { retry } from '../../src/contract/retry.ts';
+import { retry } from '../../src/plumbing/async/retry.ts';
 import { usageError } from '../command.ts';
 import { REPLY_MS } from '../reply-time.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { printDiagnostic } from '../output.ts';
 import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.ts';
-import { pollUntil } from '../../src/contract/poll-until.ts';
+import { pollUntil } from '../../src/plumbing/async/poll-until.ts';
 import { DemoProcess, type ProcessOptions } from './demo-process.ts';
 import { isUndeletable } from '../../src/storage/optional-file-features.ts';
 

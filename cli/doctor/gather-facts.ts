@@ -26,7 +26,7 @@ import { fetchClusterStatus } from '../cluster-status.ts';
 import type { CliSession } from '../cli-session.ts';
 import { buildLocalUrl } from '../target-peer.ts';
 import { checkDataDir } from '../../src/storage/open-store.ts';
-import { createDialOptions } from '../../src/contract/host-lookup.ts';
+import { createDialOptions } from '../../src/plumbing/host-lookup.ts';
 
 const HTTP_PORT = 80;
 const HTTPS_PORT = 443;

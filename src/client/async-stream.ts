@@ -1,8 +1,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AsyncStream } from '../contract/database.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { toRumeurError } from '../model/base/errors.ts';
-import { getAbortSignal, unlessAborted, whenAborted } from '../contract/abort.ts';
+import { getAbortSignal, unlessAborted, whenAborted } from '../plumbing/async/abort.ts';
 
 /**
  * Wraps an iterator as an `AsyncStream`.

@@ -1,8 +1,9 @@
 import { invalidArgument, RumeurError } from '../model/base/errors.ts';
-import { describeType, formatPropertyPath } from '../contract/json-validation.ts';
+import { formatPropertyPath } from '../contract/json-validation.ts';
+import { describeType } from '../plumbing/describe-type.ts';
 import { decodeValue } from '../contract/key-value-validation.ts';
 import { isLongInteger } from '../contract/long-integer.ts';
-import { andThen, type MaybePromise } from '../contract/maybe-promise.ts';
+import { andThen, type MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { SchemaIssue, StandardSchema } from '../contract/types/standard-schema.ts';
 import { MAX_LISTED_ISSUES, MAX_QUOTED_KEY_LENGTH } from './client-limits.ts';
 

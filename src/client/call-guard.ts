@@ -5,10 +5,10 @@
  */
 import type { AsyncStream } from '../contract/database.ts';
 import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../contract/operation.ts';
 import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.ts';
-import { getAbortSignal, unlessAborted } from '../contract/abort.ts';
+import { getAbortSignal, unlessAborted } from '../plumbing/async/abort.ts';
 import { createAsyncStream } from './async-stream.ts';
 import type { AbortOption, BucketDefaults, StreamOptions, StreamStatus } from '../contract/types/options.ts';
 import type {

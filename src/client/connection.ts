@@ -48,7 +48,7 @@ import {
   trackPolls,
   writeEvent,
 } from './platform/socket-internals.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { isRecord } from '../model/base/is-json.ts';
 
 export interface ConnectionOptions {

@@ -6,7 +6,7 @@
  * when the peer refuses to recreate it. It reports the refusal, so that the application can set the key again.
  */
 import type { CallContext, Invoker } from '../contract/invoker.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
 import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.ts';
 import { listKeys, OPERATION_TABLE } from '../contract/operations/operation-table.ts';

@@ -4,8 +4,8 @@
  * A load takes a lease, so the peer rejects its result if the key was written or deleted meanwhile. Each method
  * that deletes also calls `discardLoads`, so that a later caller does not wait for a stale load.
  */
-import { unlessAborted } from '../contract/abort.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import { unlessAborted } from '../plumbing/async/abort.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { GetOrSetOptions, Loader } from '../contract/types/options.ts';
 import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../model/base/ids.ts';

@@ -4,7 +4,7 @@
  * databases reject the same input.
  */
 import type { AsyncStream, KeyReader, KeyValueStore } from '../contract/database.ts';
-import { type MaybePromise, andThen } from '../contract/maybe-promise.ts';
+import { type MaybePromise, andThen } from '../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../contract/operation.ts';
 import type {
   BucketOption,

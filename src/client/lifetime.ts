@@ -1,8 +1,8 @@
-import { waitAtMost } from '../contract/abort.ts';
+import { waitAtMost } from '../plumbing/async/abort.ts';
 import type { BeforeClose } from '../contract/before-close.ts';
 import { RumeurError } from '../model/base/errors.ts';
 import type { SessionState } from '../model/base/sessions/session-state.ts';
-import { ConditionVariable } from '../contract/condition-variable.ts';
+import { ConditionVariable } from '../plumbing/async/condition-variable.ts';
 import { CLOSE_GRACE_MS } from './client-limits.ts';
 import type { CallOrder } from './flow/call-order.ts';
 

@@ -2,7 +2,7 @@
  * `db.view`: the entries of a prefix, kept current by a feed. The view stages each change, and shows the staged
  * changes only when the feed has caught up, and is outside an atomic batch and a backlog. See `toFeedItems`.
  */
-import { getAbortSignal, whenAborted } from '../contract/abort.ts';
+import { getAbortSignal, whenAborted } from '../plumbing/async/abort.ts';
 import {
   type ChangePage,
   type FeedFollower,
@@ -10,7 +10,7 @@ import {
   isTemporaryFailure,
 } from '../contract/follow-feed.ts';
 import { checkOptionNames } from '../contract/key-value-validation.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { ItemOf } from '../contract/operations/operation-map.ts';
 import type { KeyValue } from '../contract/types/options.ts';
 import type { LiveView, ViewOptions, ViewSnapshot, ViewStatus } from '../contract/types/view.ts';

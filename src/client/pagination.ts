@@ -1,5 +1,5 @@
 /** Reads the listing operations (`keys`, `entries`, `smembers`) page by page. */
-import { describeType } from '../contract/json-validation.ts';
+import { describeType } from '../plumbing/describe-type.ts';
 import { DEFAULT_PAGE_ROWS } from '../contract/limits.ts';
 import type { Reply } from '../contract/operation.ts';
 import { invalidArgument } from '../model/base/errors.ts';

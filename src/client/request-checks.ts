@@ -1,6 +1,7 @@
 /** The checks of a call that the client cannot leave to the peer. */
 import type { LibraryLimits } from '../contract/client-handshake.ts';
-import { describeType, getTypeTag } from '../contract/json-validation.ts';
+import { getTypeTag } from '../contract/json-validation.ts';
+import { describeType } from '../plumbing/describe-type.ts';
 import { measureUtf8 } from '../contract/key-value-validation.ts';
 import { invalidArgument, RumeurError } from '../model/base/errors.ts';
 import { MAX_KEY_BYTES } from '../model/base/ids.ts';

@@ -1,6 +1,6 @@
 /** Converts the state of source keys to the records that a sink receives. */
 import { hash, randomUUID } from 'node:crypto';
-import { waitAtMost, whenAborted } from '../contract/abort.ts';
+import { waitAtMost, whenAborted } from '../plumbing/async/abort.ts';
 import type { Database } from '../contract/database.ts';
 import { createMatcher } from '../contract/wildcard-pattern.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';

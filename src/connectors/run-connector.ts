@@ -1,7 +1,7 @@
 /** Runs one connector while it holds the connector's lock. See docs/internals/connectors.md. */
 import { hostname } from 'node:os';
 import * as z from 'zod';
-import { sleep, unlessAborted, waitAtMost } from '../contract/abort.ts';
+import { sleep, unlessAborted, waitAtMost } from '../plumbing/async/abort.ts';
 import type { Bucket, Database } from '../contract/database.ts';
 import type { Lock } from '../contract/types/locks.ts';
 import type { AbortOption, KeyValue } from '../contract/types/options.ts';
@@ -29,7 +29,7 @@ import {
   toStatusKey,
 } from './state-bucket.ts';
 import { createChildController, TargetSession } from './target-session.ts';
-import { addJitter } from '../contract/retry.ts';
+import { addJitter } from '../plumbing/async/retry.ts';
 import { getBackoffMs } from '../model/base/backoff.ts';
 
 const BACKOFF = { firstMs: 100, maxMs: 10_000 };

@@ -1,4 +1,4 @@
-import { waitAtMost } from '../contract/abort.ts';
+import { waitAtMost } from '../plumbing/async/abort.ts';
 import { raiseFloor } from '../contract/cursor-floor.ts';
 import { formatWriteError } from '../contract/types/health.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { whenAborted } from '../contract/abort.ts';
+import { whenAborted } from '../plumbing/async/abort.ts';
 import type { Database } from '../contract/database.ts';
-import { resumeStream } from '../contract/resume-stream.ts';
+import { resumeStream } from '../plumbing/async/resume-stream.ts';
 import type { PeerChange, SetMemberChange } from '../contract/types/options.ts';
 import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
 import { toQualifiedName } from '../model/placement/stored-names.ts';
@@ -19,7 +19,7 @@ import {
 } from './records.ts';
 import type { CopyMarker, Sink } from '../contract/connectors/sink.ts';
 import { createChildController } from './target-session.ts';
-import { ConditionVariable } from '../contract/condition-variable.ts';
+import { ConditionVariable } from '../plumbing/async/condition-variable.ts';
 
 /** How often the runner looks for new buckets, and retries those that it cannot read. */
 const DISCOVERY_MS = 1000;

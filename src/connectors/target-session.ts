@@ -1,4 +1,4 @@
-import { unlessAborted, waitAtMost, whenAborted } from '../contract/abort.ts';
+import { unlessAborted, waitAtMost, whenAborted } from '../plumbing/async/abort.ts';
 import type { Database } from '../contract/database.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 import type { ParsedConnector } from '../contract/connectors/definition.ts';

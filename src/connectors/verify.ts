@@ -1,7 +1,7 @@
 /** Compares a connector's source with its target. It only reads the target: the runner makes the repairs. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Database } from '../contract/database.ts';
-import { pollUntil } from '../contract/poll-until.ts';
+import { pollUntil } from '../plumbing/async/poll-until.ts';
 import type { AbortOption } from '../contract/types/options.ts';
 import { RumeurError } from '../model/base/errors.ts';
 import { getConnector, openState } from './control.ts';

@@ -1,7 +1,7 @@
 /** A value that a library client has sent as bytes. The peer validates it here, without decoding it. */
 import { isUtf8 } from 'node:buffer';
 import { BINARY_MARK, type StoredValue, toValueText } from '../model/base/stored-value.ts';
-import { isCompactJson } from './compact-json.ts';
+import { isCompactJson } from '../plumbing/json/compact-json.ts';
 import { encodeClientJson } from './encode-client-json.ts';
 import { invalidValue, type ValueLimits } from './json-validation.ts';
 import { checkBinarySize } from './key-value-validation.ts';

@@ -1,4 +1,4 @@
-import { isSpacedJson } from './compact-json.ts';
+import { isSpacedJson } from '../plumbing/json/compact-json.ts';
 import type { ValueLimits } from './json-validation.ts';
 import { encodeRaw } from './key-value-validation.ts';
 

@@ -4,8 +4,8 @@
  * example because its cursor has expired.
  */
 import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
-import type { MaybePromise } from './maybe-promise.ts';
-import { isOutage, resumeStream } from './resume-stream.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
+import { isOutage, resumeStream } from '../plumbing/async/resume-stream.ts';
 import type { StreamOptions, StreamStatus } from './types/options.ts';
 
 /** The fields of a `FeedItem` that mark a position. */

@@ -7,7 +7,7 @@
  */
 import type { RumeurError } from '../model/base/errors.ts';
 import type { ValueLimits } from './json-validation.ts';
-import type { MaybePromise } from './maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from './operations/operation-map.ts';
 import type { CacheStats } from './types/cache.ts';
 

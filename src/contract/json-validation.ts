@@ -1,4 +1,5 @@
 import { RumeurError } from '../model/base/errors.ts';
+import { describeType, isBinary } from '../plumbing/describe-type.ts';
 import { PATH_HEAD_LENGTH, PATH_TAIL_LENGTH, MAX_PATH_LENGTH } from './limits.ts';
 
 /** The size limits of one write. */
@@ -140,17 +141,6 @@ function formatPath(levels: readonly Level[]): string {
 /** Returns `.name` if the name is a JavaScript identifier, and otherwise `["name"]`. */
 export const formatPropertyPath = (name: string): string =>
   /^[A-Za-z_$][\w$]*$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
-
-const isBinary = (value: unknown): boolean =>
-  ArrayBuffer.isView(value) || value instanceof ArrayBuffer || value instanceof Blob;
-
-/** Names the type of a value for an error message, without revealing its content. */
-export function describeType(value: unknown): string {
-  if (value === null || value === undefined) return String(value);
-  if (Array.isArray(value)) return 'an array';
-  if (isBinary(value)) return 'binary data';
-  return typeof value === 'object' ? 'an object' : `a ${typeof value}`;
-}
 
 export const invalidValue = (
   message: string,

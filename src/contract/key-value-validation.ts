@@ -10,14 +10,8 @@ import {
   isByteArray,
   getByteCapacity,
 } from '../model/base/stored-value.ts';
-import {
-  checkJson,
-  describeType,
-  invalidValue,
-  valueTooDeep,
-  valueTooLarge,
-  type ValueLimits,
-} from './json-validation.ts';
+import { checkJson, invalidValue, valueTooDeep, valueTooLarge, type ValueLimits } from './json-validation.ts';
+import { describeType } from '../plumbing/describe-type.ts';
 import { isRecord } from '../model/base/is-json.ts';
 
 export type { ValueLimits } from './json-validation.ts';

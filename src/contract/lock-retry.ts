@@ -1,6 +1,6 @@
 /** Lock code shared by the peer and the client: the default TTL, the errors and the retry rule. */
 import { RumeurError } from '../model/base/errors.ts';
-import { needsVoters, retry, shouldRetryIdempotent } from './retry.ts';
+import { needsVoters, retry, shouldRetryIdempotent } from '../plumbing/async/retry.ts';
 
 export const LOCK_TTL_MS = 10_000;
 

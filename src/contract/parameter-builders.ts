@@ -4,11 +4,12 @@
  */
 import * as z from 'zod';
 import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
-import { describeType, type ValueLimits } from './json-validation.ts';
+import { type ValueLimits } from './json-validation.ts';
+import { describeType } from '../plumbing/describe-type.ts';
 import type { RawOption, ValueCodec } from './value-codec.ts';
 import { MAX_LIST } from './limits.ts';
 import { isLongInteger, stringifyExactly } from './long-integer.ts';
-import { didYouMean, quote } from './did-you-mean.ts';
+import { didYouMean, quote } from '../plumbing/did-you-mean.ts';
 import { getOrCreate } from '../model/base/collections.ts';
 import { isRecord } from '../model/base/is-json.ts';
 

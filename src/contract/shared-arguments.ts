@@ -4,14 +4,14 @@ import { invalidArgument } from '../model/base/errors.ts';
 import type { PutOp, WriteContext } from '../model/write-op.ts';
 import { contextFromText } from '../model/policies/client-causal-context.ts';
 import { MAX_KEY_BYTES } from '../model/base/ids.ts';
-import { describeType } from './json-validation.ts';
+import { describeType } from '../plumbing/describe-type.ts';
 import { AttachedValue, checkValueBytes } from './attached-value.ts';
 import { type StoredValue, toValueText } from '../model/base/stored-value.ts';
 import type { RawOption } from './value-codec.ts';
 import { MAX_LIST, MAX_TTL_MS } from './limits.ts';
 import { type Options, pickOptions } from './shared-options.ts';
 import { type Argument, checkOption, defineArgument, type ParseContext } from './parameter-builders.ts';
-import { quote } from './did-you-mean.ts';
+import { quote } from '../plumbing/did-you-mean.ts';
 import { checkKey, checkKeyPart, checkItem, parseList } from './key-value-validation.ts';
 
 /**

@@ -4,7 +4,7 @@
  *
  * @packageDocumentation
  */
-import { createOldVersionError } from '../contract/loading/optional-packages.ts';
+import { createOldVersionError } from '../plumbing/optional-packages.ts';
 import { RumeurError } from '../model/base/errors.ts';
 import type { BucketSource } from './arguments.ts';
 import { hashId, settle, type StoreCallback, toTtl } from './stores/conversions.ts';

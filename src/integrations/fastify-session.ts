@@ -10,7 +10,7 @@
  *
  * @packageDocumentation
  */
-import { createOldVersionError } from '../contract/loading/optional-packages.ts';
+import { createOldVersionError } from '../plumbing/optional-packages.ts';
 import type { KeyChange, KeyValue } from '../contract/types/options.ts';
 import type { BucketSource } from './arguments.ts';
 import { encodeId, settle, type StoreCallback } from './stores/conversions.ts';

@@ -1,7 +1,7 @@
 import { AbstractIterator, AbstractLevel } from 'abstract-level';
 import type { AbstractDatabaseOptions, AbstractIteratorOptions } from 'abstract-level';
 import { checkOptionNames } from '../contract/key-value-validation.ts';
-import { createOldVersionError } from '../contract/loading/optional-packages.ts';
+import { createOldVersionError } from '../plumbing/optional-packages.ts';
 import type { KeyChange } from '../contract/types/options.ts';
 import { invalidArgument, toRumeurError } from '../model/base/errors.ts';
 import type { BucketSource, StoreOptions } from './arguments.ts';

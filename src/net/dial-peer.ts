@@ -15,7 +15,7 @@ import { describeDisconnect, describeDialFailure, describeRefusedUpgrade } from 
 import { Manager, type NodeWebSocket } from './socket-io-client.cjs';
 import type { SecureChannelProvider } from './secure-channel-provider.ts';
 import { createBoundedWebSocket, type RawSocket } from './engine-internals.ts';
-import { createDialOptions, isLookupPending } from '../contract/host-lookup.ts';
+import { createDialOptions, isLookupPending } from '../plumbing/host-lookup.ts';
 
 export interface DialOptions {
   /** The time limit up to Socket.IO's `connect` event. Each step of a secure handshake restarts it. */

@@ -11,7 +11,7 @@ import type { DnsPeers } from '../config/dns-peers.ts';
 import { parsePeerUrl } from '../model/base/addresses.ts';
 import { MAX_ADDRESSES } from '../protocol/limits.ts';
 import { formatAuthority } from '../model/base/host-formats.ts';
-import { applySearchList, NO_RECORDS, QUERY_OPTIONS } from '../contract/host-lookup.ts';
+import { applySearchList, NO_RECORDS, QUERY_OPTIONS } from '../plumbing/host-lookup.ts';
 
 /**
  * Returns the sorted URLs. The list is empty if the name does not exist.

@@ -6,7 +6,7 @@ import { Lifetime } from '../client/lifetime.ts';
 import type { Config } from '../config/config.ts';
 import { type ConnectorDefinition, listConnectors, runConnector } from '../connectors/index.ts';
 import { createChildController } from '../connectors/target-session.ts';
-import { unlessAborted, waitAtMost } from '../contract/abort.ts';
+import { unlessAborted, waitAtMost } from '../plumbing/async/abort.ts';
 import type { Database } from '../contract/database.ts';
 import type { Invoker } from '../contract/invoker.ts';
 import type { ConnectorStatus } from '../contract/schemas/connectors.ts';

@@ -2,7 +2,7 @@
 import type { CallGuard } from '../client/call-guard.ts';
 import { createClosedError } from '../client/lifetime.ts';
 import { refuseCallbacks } from '../client/refuse-callbacks.ts';
-import { sleep, unlessAborted, waitAtMost, whenAborted } from '../contract/abort.ts';
+import { sleep, unlessAborted, waitAtMost, whenAborted } from '../plumbing/async/abort.ts';
 import type { NotReady } from '../contract/schemas/status.ts';
 import { pickOptions } from '../contract/shared-options.ts';
 import type { PeerWaits, WaitOptions } from '../contract/types/peer-waits.ts';

@@ -1,7 +1,7 @@
 import type { Server } from 'node:http';
 import type { ConfigInput } from '../config/config.ts';
 import { configError } from '../config/config-errors.ts';
-import { describeType } from '../contract/json-validation.ts';
+import { describeType } from '../plumbing/describe-type.ts';
 import type { AttachedServerConfig } from './attached-server-config.ts';
 
 /**

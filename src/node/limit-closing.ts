@@ -1,5 +1,5 @@
 import type { Config } from '../config/config.ts';
-import { waitAtMost } from '../contract/abort.ts';
+import { waitAtMost } from '../plumbing/async/abort.ts';
 import { RumeurError } from '../model/base/errors.ts';
 
 /** Only a wait for the disk can take this long, because every other step of closing has a shorter limit. */

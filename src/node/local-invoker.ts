@@ -5,7 +5,7 @@
 import type { CallContext, Invoker, StreamItem, StreamSource } from '../contract/invoker.ts';
 import type { ArgsOf, OperationName } from '../contract/operations/operation-map.ts';
 import { formatStoredChange, STORED_CODEC } from '../contract/value-codec.ts';
-import { StreamBuffer } from '../contract/stream-buffer.ts';
+import { StreamBuffer } from '../plumbing/async/stream-buffer.ts';
 import { toFeedItems, type TopicMessage } from '../contract/types/watch-and-topic-events.ts';
 import { createLocalRouter } from '../services/placement/local-router.ts';
 import type { FullCaller, Dispatcher } from '../services/dispatcher.ts';
@@ -20,7 +20,7 @@ import { processHeap } from '../runtime/js-heap.ts';
 import { CallWindow } from '../client/flow/call-window.ts';
 import { namesKeys, OPERATION_TABLE } from '../contract/operations/operation-table.ts';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.ts';
-import { ConditionVariable } from '../contract/condition-variable.ts';
+import { ConditionVariable } from '../plumbing/async/condition-variable.ts';
 import { measureArguments } from '../contract/measure-arguments.ts';
 import type { Options } from '../contract/shared-options.ts';
 import { getTextOption } from '../client/flow/call-keys.ts';

@@ -15,8 +15,8 @@ import type { InitialStore, StoreOpener } from './store-opener.ts';
 import { type StoreHandle, type Incarnation, createReadOnlyIncarnation } from './incarnation.ts';
 import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace } from './disk-recovery.ts';
 import { RunningReplica, type RunningReplicaOptions } from './running-replica.ts';
-import { waitAtMost } from '../contract/abort.ts';
-import { ConditionVariable } from '../contract/condition-variable.ts';
+import { waitAtMost } from '../plumbing/async/abort.ts';
+import { ConditionVariable } from '../plumbing/async/condition-variable.ts';
 import { readDiskSpace } from '../storage/optional-file-features.ts';
 
 export interface ReplicaSupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {

@@ -15,7 +15,7 @@ import { DIAL_FAILURES } from '../model/links/dial-failures.ts';
 import { describeDialFailure } from '../net/disconnect-reasons.ts';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.ts';
 import type { Keyring } from './keyring.ts';
-import { createDialOptions } from '../contract/host-lookup.ts';
+import { createDialOptions } from '../plumbing/host-lookup.ts';
 
 export interface MemberDialOptions {
   readonly url: string;

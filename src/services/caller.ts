@@ -13,7 +13,7 @@ import type { ClientUsage } from './diagnostics/client-usage.ts';
 import type { LocalOwner } from './ephemeral/local-owner.ts';
 import type { CallerSession } from './sessions/session-request.ts';
 import type { ServiceName, Services } from './services.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { RawWriteOp } from '../model/write-op.ts';
 import type { WriteResult } from '../contract/types/rows.ts';
 import type { WaitingCaller } from './call-waits.ts';

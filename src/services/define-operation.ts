@@ -16,7 +16,7 @@ import { getBucket, type Options } from '../contract/shared-options.ts';
 import type { Argument, InferOptions, OptionSet } from '../contract/parameter-builders.ts';
 import { executeCall, type Implementation, startCall } from './call-stages.ts';
 import type { ServiceName } from './services.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { OptionalFields } from '../contract/shared-arguments.ts';
 import type {
   ArgsOf,

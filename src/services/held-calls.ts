@@ -1,4 +1,4 @@
-import { waitAtMost } from '../contract/abort.ts';
+import { waitAtMost } from '../plumbing/async/abort.ts';
 import { Fifo } from '../model/base/collections.ts';
 import type { FairShare } from '../model/base/fair-share.ts';
 

@@ -1,5 +1,5 @@
 import { type ErrorCode, toRumeurError } from '../model/base/errors.ts';
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { CallRecorder } from './diagnostics/call-recorder.ts';
 
 type Outcome = 'ok' | ErrorCode;

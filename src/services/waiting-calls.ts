@@ -9,7 +9,7 @@
  * The tables `lagged_calls` and `session_waits` limit those two kinds of wait, and the limits on pending requests
  * bound the rest. The owner of a wait calls `notify` when the wait may be over. A timer also checks all waits.
  */
-import type { MaybePromise } from '../contract/maybe-promise.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.ts';
 import { getBucket, type Options } from '../contract/shared-options.ts';
 import { getOrCreate } from '../model/base/collections.ts';

@@ -20,29 +20,43 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   replica: ['model', 'protocol'],
   storage: ['model', 'protocol', 'replica'],
   config: ['model', 'protocol', 'contract/connectors/definition'],
-  net: ['model', 'protocol', 'config', 'contract/host-lookup'],
+  net: ['model', 'protocol', 'config', 'plumbing/host-lookup'],
   security: [
     'model',
     'protocol',
     'storage',
     'config',
     'net',
-    'contract/host-lookup',
+    'plumbing/host-lookup',
     'replica/core/inputs-and-effects',
   ],
-  runtime: ['model', 'protocol', 'replica', 'storage', 'config', 'net', 'contract'],
-  contract: ['model'],
-  client: ['model', 'contract'],
+  runtime: ['model', 'protocol', 'replica', 'storage', 'config', 'net', 'plumbing', 'contract'],
+  plumbing: ['model'],
+  contract: ['model', 'plumbing'],
+  client: ['model', 'plumbing', 'contract'],
   // Offline pages are a leaf, which uses only the public client, one hook and the class of long integers.
   local: ['client/connect', 'client/connect-browser', 'contract/identify', 'contract/long-integer'],
-  integrations: ['model', 'contract'],
+  integrations: ['model', 'plumbing', 'contract'],
   // The `rumeur` sink uses the public client as its driver.
-  connectors: ['model', 'contract', 'client/connect', 'security/server-verification/fingerprint-agent'],
+  connectors: [
+    'model',
+    'plumbing',
+    'contract',
+    'client/connect',
+    'security/server-verification/fingerprint-agent',
+  ],
   // Every report is therefore derived from a snapshot, and never from the engine or a service.
-  reporting: ['model', 'contract'],
-  backup: ['model', 'protocol', 'contract', 'storage/disk-errors', 'storage/optional-file-features'],
+  reporting: ['model', 'plumbing', 'contract'],
+  backup: [
+    'model',
+    'protocol',
+    'plumbing',
+    'contract',
+    'storage/disk-errors',
+    'storage/optional-file-features',
+  ],
   services: [
-    ...['model', 'protocol', 'config', 'net', 'security', 'contract', 'backup'],
+    ...['model', 'protocol', 'config', 'net', 'security', 'plumbing', 'contract', 'backup'],
     'reporting/snapshot',
     'runtime/engine',
     // The following files contain only data types and pure helpers. None of them gives access to the replica.
@@ -61,8 +75,16 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage/log/file-system',
     'storage/optional-file-features',
   ],
-  server: ['model', 'net', 'contract', 'reporting/snapshot', 'services/dispatcher', 'services/auth'],
-  node: [...ENGINE_LAYERS, 'contract', 'backup', 'client', 'connectors', 'services', 'server'],
+  server: [
+    'model',
+    'net',
+    'plumbing',
+    'contract',
+    'reporting/snapshot',
+    'services/dispatcher',
+    'services/auth',
+  ],
+  node: [...ENGINE_LAYERS, 'plumbing', 'contract', 'backup', 'client', 'connectors', 'services', 'server'],
 };
 /** The pure layers, which must not use I/O, timers, promises, clocks, randomness or the environment. */
 const PURE = ['model', 'protocol', 'replica'];

@@ -3,7 +3,7 @@
  * caller that writes the data must run `verifyBackup` first.
  */
 import { isUtf8 } from 'node:buffer';
-import { isCompactJson } from '../../contract/compact-json.ts';
+import { isCompactJson } from '../../plumbing/json/compact-json.ts';
 import { isJson } from '../../model/base/is-json.ts';
 import { BINARY_MARK } from '../../model/base/stored-value.ts';
 import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.ts';

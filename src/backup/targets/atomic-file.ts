@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { isDiskFullError } from '../../storage/disk-errors.ts';
 import { flushDirectory, flushFile, ignoreUndeletable } from '../../storage/optional-file-features.ts';

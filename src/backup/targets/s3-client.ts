@@ -1,8 +1,8 @@
 /** Loads and configures the AWS SDK, which finds the credentials, signs the requests and retries them. */
 import { Readable } from 'node:stream';
 import type { S3, S3ClientConfig } from '@aws-sdk/client-s3';
-import { getAddressTimeout } from '../../contract/host-lookup.ts';
-import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.ts';
+import { getAddressTimeout } from '../../plumbing/host-lookup.ts';
+import { createOldVersionError, rejectMissingDriver } from '../../plumbing/optional-packages.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { HTTP_STATUS } from '../../model/base/http-status.ts';
 

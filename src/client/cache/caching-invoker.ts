@@ -8,10 +8,10 @@
  *    therefore reads its own writes, and no read returns an older value than an earlier read did. A scan
  *    invalidates only the keys that it returns.
  */
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import { type FeedFollower, followFeed, isTemporaryFailure } from '../../contract/follow-feed.ts';
 import type { CallContext, Invoker, StreamSource } from '../../contract/invoker.ts';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
 import type {
   ArgsOf,

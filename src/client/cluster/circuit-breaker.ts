@@ -1,5 +1,5 @@
 /** The circuit breaker of one endpoint (Nygard, "Release It!", 2007). Times are values of `performance.now()`. */
-import { addJitter } from '../../contract/retry.ts';
+import { addJitter } from '../../plumbing/async/retry.ts';
 import { getBackoffMs } from '../../model/base/backoff.ts';
 import { MAX_FAILURES } from '../client-limits.ts';
 

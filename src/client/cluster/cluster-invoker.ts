@@ -2,7 +2,7 @@
  * The `Invoker` of every remote client. It sends each call to an endpoint of the pool, and retries the call
  * where that is safe. One deadline covers all waits and attempts of a call. See docs/guides/client.md.
  */
-import { waitAtMost, sleep } from '../../contract/abort.ts';
+import { waitAtMost, sleep } from '../../plumbing/async/abort.ts';
 import type { CallHeader, LibraryLimits, ReplayCondition } from '../../contract/client-handshake.ts';
 import type { CallContext, Invoker } from '../../contract/invoker.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
@@ -25,7 +25,7 @@ import {
   toUnknownOutcome,
 } from './retry-rules.ts';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.ts';
-import { addJitter, needsVoters } from '../../contract/retry.ts';
+import { addJitter, needsVoters } from '../../plumbing/async/retry.ts';
 import { getBackoffMs } from '../../model/base/backoff.ts';
 import { SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.ts';
 import { measureArguments } from '../../contract/measure-arguments.ts';

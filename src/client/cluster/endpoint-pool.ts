@@ -57,8 +57,8 @@ import {
   UNUSED_AFTER_MS,
 } from '../client-limits.ts';
 import type { ConnectOptions } from '../connect-options.ts';
-import { ConditionVariable } from '../../contract/condition-variable.ts';
-import { isTokenFunctionError } from '../../contract/retry.ts';
+import { ConditionVariable } from '../../plumbing/async/condition-variable.ts';
+import { isTokenFunctionError } from '../../plumbing/async/retry.ts';
 
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = [

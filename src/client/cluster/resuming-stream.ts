@@ -7,13 +7,13 @@
  * the reader has caught up.
  */
 import type { StreamItem, StreamSource } from '../../contract/invoker.ts';
-import { StreamBuffer } from '../../contract/stream-buffer.ts';
+import { StreamBuffer } from '../../plumbing/async/stream-buffer.ts';
 import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.ts';
 import type { StreamStatus } from '../../contract/types/options.ts';
-import { isOutage, resumeStream } from '../../contract/resume-stream.ts';
+import { isOutage, resumeStream } from '../../plumbing/async/resume-stream.ts';
 import type { StreamReceiver } from '../remote-streams.ts';
-import { ConditionVariable } from '../../contract/condition-variable.ts';
+import { ConditionVariable } from '../../plumbing/async/condition-variable.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 
 /** The errors that end a stream at one peer only. */

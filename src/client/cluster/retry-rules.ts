@@ -1,6 +1,6 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
 import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.ts';
-import { needsVoters } from '../../contract/retry.ts';
+import { needsVoters } from '../../plumbing/async/retry.ts';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';
 import { isUnanswered } from '../connection.ts';
 import { type CallRoute, isAdminCall } from './call-route.ts';

@@ -4,7 +4,7 @@
  * The client dials one endpoint at a time, and only while its peer fails it. The pool then compares the old and
  * the new connection by its usual rules, and `closeSpares` closes the one that lost.
  */
-import { addJitter } from '../../contract/retry.ts';
+import { addJitter } from '../../plumbing/async/retry.ts';
 import { getBackoffMs } from '../../model/base/backoff.ts';
 import { LISTING_INTERVAL_MS, REDIAL_INTERVAL_MS } from '../client-limits.ts';
 import type { ClusterEndpoint } from './cluster-endpoint.ts';

@@ -2,7 +2,7 @@
  * Decides when the calls of an embedded peer start. A call first waits for the earlier calls of its keys, and then
  * for room in the window. The remote client uses the same two steps, but repeats the second for each attempt.
  */
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.ts';
 import { getBucketOption, listCallKeys, listReadOnlyKeys } from './call-keys.ts';
 import { CallOrder, type KeyAccess } from './call-order.ts';

@@ -1,6 +1,6 @@
 /** Limits the calls in flight, so that a burst waits at its caller instead of overloading the peer. */
 import { MAX_TIMER_MS } from '../../contract/limits.ts';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { OperationName } from '../../contract/operations/operation-map.ts';
 import { OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
 import { Fifo } from '../../model/base/collections.ts';

@@ -1,11 +1,11 @@
-import { unlessAborted, waitAtMost, whenAborted } from '../../contract/abort.ts';
+import { unlessAborted, waitAtMost, whenAborted } from '../../plumbing/async/abort.ts';
 import { LOCK_TTL_MS, lockLostError, retryWhile } from '../../contract/lock-retry.ts';
 import type { Lock, LockMode, LockOptions } from '../../contract/types/locks.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { Lease, type Stopwatch, startStopwatch, RENEWALS_PER_TTL } from './lease.ts';
 import type { LockClient } from './lock-client.ts';
 import { createClosedError } from '../lifetime.ts';
-import { needsVoters } from '../../contract/retry.ts';
+import { needsVoters } from '../../plumbing/async/retry.ts';
 
 /**
  * How long a single request waits at the leader. The client then sends another request, which keeps the same

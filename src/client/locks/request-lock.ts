@@ -1,7 +1,7 @@
-import { describeType } from '../../contract/json-validation.ts';
+import { describeType } from '../../plumbing/describe-type.ts';
 import type { Lock, LockOptions } from '../../contract/types/locks.ts';
 import { invalidArgument, type RumeurError } from '../../model/base/errors.ts';
-import { getAbortSignal } from '../../contract/abort.ts';
+import { getAbortSignal } from '../../plumbing/async/abort.ts';
 import type { CallGuard } from '../call-guard.ts';
 import type { LockClient } from './lock-client.ts';
 import { LockAcquisition } from './lock-acquisition.ts';

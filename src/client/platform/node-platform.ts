@@ -2,13 +2,13 @@
 import type { ClientRequest, RequestOptions } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Manager } from 'socket.io-client';
-import { createProgressMeter } from '../../contract/progress-meter.ts';
+import { createProgressMeter } from '../../plumbing/async/progress-meter.ts';
 import type { ErrorBody } from '../../model/base/errors.ts';
 import { useSmallTlsRecords } from '../../model/base/tls-records.ts';
 import type { ClientPlatform } from './client-platform.ts';
 import { type FailedAttempt, injectProgress, setAgent } from './socket-internals.ts';
 import { explainHttpFailure } from './http-failure.ts';
-import { createDialOptions } from '../../contract/host-lookup.ts';
+import { createDialOptions } from '../../plumbing/host-lookup.ts';
 
 /** How long the peer has to complete a graceful close, in milliseconds. */
 const LINGER_MS = 500;

@@ -4,7 +4,7 @@
  */
 import type { Manager } from 'socket.io-client';
 import type { AttachedValues } from '../../contract/pipelining.ts';
-import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.ts';
+import { createProgressMeter, PROGRESS_PAYLOAD } from '../../plumbing/async/progress-meter.ts';
 import { getBackoffMs } from '../../model/base/backoff.ts';
 import type { ErrorBody } from '../../model/base/errors.ts';
 

@@ -3,7 +3,7 @@
  * the peer returns a new token in the reply if the call has read or written something new.
  */
 import type { CallContext, Invoker, StreamSource } from '../../contract/invoker.ts';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import {
   formatSession,
   formatWithin,

@@ -3,7 +3,7 @@
  * one can commit, so retrying all of them takes about n² / 2 runs. The queues only save work: the commit's
  * checks keep transactions serializable, whichever of them has the turn.
  */
-import { whenAborted } from '../../contract/abort.ts';
+import { whenAborted } from '../../plumbing/async/abort.ts';
 import { MAX_TIMER_MS } from '../../contract/limits.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { createClosedError, type Lifetime } from '../lifetime.ts';

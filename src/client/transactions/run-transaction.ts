@@ -2,7 +2,7 @@
  * Optimistic concurrency control (Kung and Robinson, 1981). The callback runs without locks, and the commit
  * checks that nothing it has read has changed. See docs/guides/transactions.md.
  */
-import { describeType } from '../../contract/json-validation.ts';
+import { describeType } from '../../plumbing/describe-type.ts';
 import type { Transaction } from '../../contract/types/transaction-builders.ts';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
 import type { CallGuard } from '../call-guard.ts';
@@ -15,7 +15,7 @@ import {
   toKeyId,
   TransactionRun,
 } from './transaction-run.ts';
-import { sleep } from '../../contract/abort.ts';
+import { sleep } from '../../plumbing/async/abort.ts';
 import { getBackoffMs } from '../../model/base/backoff.ts';
 import { DEFAULT_TIMEOUT_MS } from '../client-limits.ts';
 

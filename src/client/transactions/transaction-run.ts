@@ -1,5 +1,5 @@
 /** The read set and the write buffer of one run of a `transaction` callback. */
-import { describeType } from '../../contract/json-validation.ts';
+import { describeType } from '../../plumbing/describe-type.ts';
 import { checkString, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.ts';
 import { MAX_LIST } from '../../contract/limits.ts';
 import type { Transaction } from '../../contract/types/transaction-builders.ts';

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import { whenAborted } from '../../contract/abort.ts';
+import { whenAborted } from '../../plumbing/async/abort.ts';
 
 const NEW_SOCKETS = 'net.client.socket';
 

@@ -2,11 +2,11 @@
  * Publishes each record to the JetStream subject `<subject>.<bucket>.<key>`. Delivery is at least once, and
  * the stream drops a repeated message id within its duplicate window.
  */
-import { whenAborted } from '../../contract/abort.ts';
+import { whenAborted } from '../../plumbing/async/abort.ts';
 import { isByteArray } from '../../model/base/stored-value.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../../contract/connectors/sink.ts';
-import { rejectMissingDriver } from '../../contract/loading/optional-packages.ts';
+import { rejectMissingDriver } from '../../plumbing/optional-packages.ts';
 import { dialAbortably } from './dial-abortably.ts';
 import type { NatsSinkOptions } from '../../contract/connectors/sink-options.ts';
 import { explainTlsError, readTlsOptions } from './target-tls.ts';

@@ -1,5 +1,5 @@
 import { Socket, type SocketConnectOpts } from 'node:net';
-import { getAddressTimeout } from '../../contract/host-lookup.ts';
+import { getAddressTimeout } from '../../plumbing/host-lookup.ts';
 
 /** Reaches a distant host that has several addresses. The driver has no way to pass options to `connect`. */
 export class PostgresSocket extends Socket {

@@ -15,7 +15,7 @@ import type {
   SinkRecord,
   SinkSession,
 } from '../../contract/connectors/sink.ts';
-import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.ts';
+import { createOldVersionError, rejectMissingDriver } from '../../plumbing/optional-packages.ts';
 import { toKeyText } from '../records.ts';
 import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.ts';
 import { PostgresSocket } from './postgres-socket.ts';

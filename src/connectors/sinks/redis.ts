@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
-import { whenAborted } from '../../contract/abort.ts';
+import { whenAborted } from '../../plumbing/async/abort.ts';
 import { isByteArray } from '../../model/base/stored-value.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { isBucketName } from '../../model/base/ids.ts';
@@ -16,9 +16,9 @@ import type {
   SinkRecord,
   SinkSession,
 } from '../../contract/connectors/sink.ts';
-import { createOldVersionError, rejectMissingDriver } from '../../contract/loading/optional-packages.ts';
+import { createOldVersionError, rejectMissingDriver } from '../../plumbing/optional-packages.ts';
 import type { RedisSinkOptions } from '../../contract/connectors/sink-options.ts';
-import { getAddressTimeout } from '../../contract/host-lookup.ts';
+import { getAddressTimeout } from '../../plumbing/host-lookup.ts';
 import { explainTlsError, readTlsOptions } from './target-tls.ts';
 import { readTargetUrl } from './target-url.ts';
 

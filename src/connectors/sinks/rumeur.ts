@@ -5,7 +5,7 @@
  * is the id of a peer with that source bucket, because cluster names and bucket names are not unique. The path
  * reveals a loop before the sink writes. Its last hop shows which keys of the target the connector may delete.
  */
-import { sleep, waitAtMost } from '../../contract/abort.ts';
+import { sleep, waitAtMost } from '../../plumbing/async/abort.ts';
 import { bytesFromJson, bytesToJson, isByteArray, isBinaryText } from '../../model/base/stored-value.ts';
 import type { Database } from '../../contract/database.ts';
 import type { BucketDetails } from '../../contract/schemas/buckets.ts';

@@ -22,7 +22,7 @@ import type {
   SinkSession,
 } from '../../contract/connectors/sink.ts';
 import type { WebhookSinkOptions } from '../../contract/connectors/sink-options.ts';
-import { getAddressTimeout } from '../../contract/host-lookup.ts';
+import { getAddressTimeout } from '../../plumbing/host-lookup.ts';
 import { explainTlsError, readTlsOptions, type TargetTlsOptions } from './target-tls.ts';
 import { readTargetUrl } from './target-url.ts';
 

@@ -1,5 +1,5 @@
 import type { IndexRange } from '../../model/base/key-range.ts';
-import type { MaybePromise } from '../maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { KeyValue, MutationResult } from './options.ts';
 
 /**

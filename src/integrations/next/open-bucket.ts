@@ -2,7 +2,7 @@ import type { Bucket, Database } from '../../contract/database.ts';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
 import { isDatabase } from '../arguments.ts';
 import type { NextCacheSource } from './cache-store.ts';
-import { pollUntil } from '../../contract/poll-until.ts';
+import { pollUntil } from '../../plumbing/async/poll-until.ts';
 
 const POLL_MS = 100;
 

@@ -3,10 +3,10 @@
  * Each server keeps one ephemeral key, and the keys that exist are the servers of the group.
  */
 import { randomBytes } from 'node:crypto';
-import { waitAtMost, whenAborted } from '../../contract/abort.ts';
+import { waitAtMost, whenAborted } from '../../plumbing/async/abort.ts';
 import { flushBeforeClose } from '../../contract/before-close.ts';
 import type { AsyncStream, Bucket, Database } from '../../contract/database.ts';
-import { resumeStream } from '../../contract/resume-stream.ts';
+import { resumeStream } from '../../plumbing/async/resume-stream.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { ExpiringMap } from './expiring-map.ts';
 import { GroupRequest, type OnResponse } from './group-request.ts';

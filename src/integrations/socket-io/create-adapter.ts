@@ -12,7 +12,7 @@ import { type Host, RumeurAdapter } from './adapter.ts';
 import { Recovery } from './recovery.ts';
 import { type GroupOptions, type OpenDatabase, AdapterGroup } from './adapter-group.ts';
 import { MAX_TIMER_MS } from '../../contract/limits.ts';
-import { createOldVersionError } from '../../contract/loading/optional-packages.ts';
+import { createOldVersionError } from '../../plumbing/optional-packages.ts';
 import { isDatabase, resolveSource } from '../arguments.ts';
 import { createWarner } from '../create-warner.ts';
 

@@ -2,7 +2,7 @@ import { flushBeforeClose } from '../../contract/before-close.ts';
 import type { Bucket, WithoutBucket } from '../../contract/database.ts';
 import { checkString } from '../../contract/key-value-validation.ts';
 import { MAX_LIST } from '../../contract/limits.ts';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { BucketDefaults, KeyChange, KeyRange } from '../../contract/types/options.ts';
 import { invalidArgument, toRumeurError } from '../../model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../../model/base/ids.ts';

@@ -1,5 +1,5 @@
 /** The stored fixed-window counters behind all rate limits. The first request of a key starts its window. */
-import { needsVoters } from '../../contract/retry.ts';
+import { needsVoters } from '../../plumbing/async/retry.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { isBucketName } from '../../model/base/ids.ts';
 import { explainNewBucket } from '../../model/placement/bucket-hints.ts';

@@ -5,7 +5,7 @@
 import { constants, open, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { getErrorCode } from '../../storage/disk-errors.ts';
 import { type DirectoryLock, lockDirectory } from '../../storage/lock/directory-lock.ts';

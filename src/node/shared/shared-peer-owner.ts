@@ -11,7 +11,7 @@ import { createServer, get, type IncomingMessage, type ServerResponse } from 'no
 import type { AddressInfo } from 'node:net';
 import process from 'node:process';
 import type { EmbeddedConfig } from '../embedded-config.ts';
-import { pollUntil } from '../../contract/poll-until.ts';
+import { pollUntil } from '../../plumbing/async/poll-until.ts';
 import type { DirectoryLock } from '../../storage/lock/directory-lock.ts';
 import { PeerNode } from '../peer-node.ts';
 import { digestConfig } from './shared-config.ts';

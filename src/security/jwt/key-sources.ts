@@ -2,7 +2,7 @@
 import { Buffer } from 'node:buffer';
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
-import { getAddressTimeout } from '../../contract/host-lookup.ts';
+import { getAddressTimeout } from '../../plumbing/host-lookup.ts';
 import { HTTP_STATUS } from '../../model/base/http-status.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { readConfiguredFile } from '../credentials.ts';

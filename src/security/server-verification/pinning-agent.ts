@@ -5,7 +5,7 @@ import { addAbortSignal, type Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.ts';
 import { formatAuthority, stripBrackets } from '../../model/base/host-formats.ts';
-import { createDialOptions } from '../../contract/host-lookup.ts';
+import { createDialOptions } from '../../plumbing/host-lookup.ts';
 
 /** The default time limit for connecting to a server and verifying it. */
 const VERIFY_TIMEOUT_MS = 10_000;

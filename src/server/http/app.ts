@@ -22,7 +22,7 @@ import type {
   AuthContext,
 } from '../../services/dispatcher.ts';
 import { ALLOW_ALL } from '../../services/auth/allow-all.ts';
-import { type MaybePromise, andThen } from '../../contract/maybe-promise.ts';
+import { type MaybePromise, andThen } from '../../plumbing/async/maybe-promise.ts';
 import { sendResult, sendError, type ResponseContext } from './response.ts';
 import { sendChanges, NDJSON, sendTopics } from './streaming.ts';
 import { type RequestParts, parseRequest, type HttpCall } from './request.ts';

@@ -1,7 +1,7 @@
 import { isAscii } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.ts';
 import { HTTP_STATUS } from '../../model/base/http-status.ts';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 
 /*
  * Checks that reject requests which the peer would otherwise misread, storing a different key or value than

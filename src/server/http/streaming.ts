@@ -17,7 +17,7 @@ import { checkKeyPart, checkKey } from '../../contract/key-value-validation.ts';
 import { type RequestParts, parseQuery } from './request.ts';
 import { normalizeError, toHttpError } from './errors.ts';
 import { readSessionHeader } from './session-header.ts';
-import { createOverflowError, StreamBuffer } from '../../contract/stream-buffer.ts';
+import { createOverflowError, StreamBuffer } from '../../plumbing/async/stream-buffer.ts';
 import { ERROR_STATUSES } from '../../model/base/error-table.ts';
 
 export const NDJSON = 'application/x-ndjson';

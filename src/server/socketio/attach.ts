@@ -12,7 +12,7 @@ import { ALLOW_ALL } from '../../services/auth/allow-all.ts';
 import { checkProtocol, LibraryClients, MAX_DRAIN_MS } from './library-clients.ts';
 import { ClientDecoder, ClientEncoder } from './codec.ts';
 import { ClientConnection, type ServerState } from './client-connection.ts';
-import { ConditionVariable } from '../../contract/condition-variable.ts';
+import { ConditionVariable } from '../../plumbing/async/condition-variable.ts';
 import { wakeWaiting } from './connection-flow.ts';
 import { ConnectionTracker } from './connection-tracker.ts';
 import { ConnectionLimiter } from './connection-limiter.ts';
@@ -22,7 +22,7 @@ import { getPollingOptions, limitPolledPackets } from './polling-limits.ts';
 import { Outboxes } from './outbox.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
 import type { SocketAuthMiddleware } from './auth-middleware.ts';
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 
 const PATH = '/socket.io';
 /** A client on this host needs less time than this to react to the shutdown notice, unless it is blocked. */

@@ -6,7 +6,7 @@
  * pending call to `onStart` and `onEnd`. Only a library client waits. Any other client gets `OVERLOADED` at once.
  */
 import { NOT_STARTED, PROBE_EVENT } from '../../contract/client-handshake.ts';
-import type { ConditionVariable } from '../../contract/condition-variable.ts';
+import type { ConditionVariable } from '../../plumbing/async/condition-variable.ts';
 import { findTraits, namesKeys } from '../../contract/operations/operation-table.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { FairShare } from '../../model/base/fair-share.ts';

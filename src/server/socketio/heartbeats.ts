@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
-import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.ts';
+import { createProgressMeter, PROGRESS_PAYLOAD } from '../../plumbing/async/progress-meter.ts';
 import { getMaxTransferMs, MAX_RTT_MS } from '../../model/base/supported-links.ts';
 import { isLibraryClient, type RequestExpiry } from './library-clients.ts';
 import {

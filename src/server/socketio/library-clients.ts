@@ -1,6 +1,6 @@
 /** The peer's side of `LIBRARY_HANDSHAKE`: its version, the shutdown notice, and the expiry of requests. */
 import type { Socket } from 'socket.io';
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import {
   type CallHeader,
   createClientMismatchError,

@@ -1,5 +1,5 @@
 import type { Socket } from 'socket.io';
-import { ConditionVariable } from '../../contract/condition-variable.ts';
+import { ConditionVariable } from '../../plumbing/async/condition-variable.ts';
 import { isSending, onBatchSent, onFlush, onPacketQueued, terminate } from '../../net/engine-internals.ts';
 
 /** Adding up the backlogs visits every client, so it waits until this share of the limit has been written. */

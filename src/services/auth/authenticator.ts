@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
 import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.ts';

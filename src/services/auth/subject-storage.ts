@@ -11,8 +11,8 @@
  */
 import QuickLRU from 'quick-lru';
 import type { Config } from '../../config/config.ts';
-import { sleep } from '../../contract/abort.ts';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import { sleep } from '../../plumbing/async/abort.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { SpecWithTraits } from '../../contract/operations/operation-table.ts';
 import { getBucket } from '../../contract/shared-options.ts';
 import { getOrCreate } from '../../model/base/collections.ts';

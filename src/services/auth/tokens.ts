@@ -5,7 +5,7 @@ import { parseGrant } from '../../model/security/grant.ts';
 import { computeDigest } from '../../model/security/key-fingerprint.ts';
 import type { TokenStatement } from '../../model/security/trust-state.ts';
 import type { Keyring } from '../../security/keyring.ts';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import type { NewToken, TokenInfo } from '../../contract/schemas/lock-and-admin-replies.ts';
 import type { TokenOptions } from '../../contract/types/tokens.ts';
 

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { nanoid } from 'nanoid';
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 
 /** Each download keeps log files on disk, so its idle time is limited. */

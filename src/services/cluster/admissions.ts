@@ -8,7 +8,7 @@ import { formatInvitation } from '../../protocol/invitation.ts';
 import type { InvitationInfo, InviteResult } from '../../contract/schemas/lock-and-admin-replies.ts';
 import type { InviteOptions, JoinResult } from '../../contract/types/invitations.ts';
 import type { PeerInfo } from '../../contract/schemas/status.ts';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import { allowsUnauthenticated } from '../../config/security-mode.ts';
 import type { PeerId } from '../../model/base/ids.ts';
 

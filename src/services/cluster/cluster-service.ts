@@ -1,5 +1,5 @@
 import { MAX_LINK_WAIT_MS } from '../../contract/limits.ts';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.ts';
 import type { BucketComparison, LinkOutcome, PeerInfo, SyncCheck } from '../../contract/schemas/status.ts';
 import type { VerifyResult } from '../../replica/core/repair-result.ts';
@@ -16,7 +16,7 @@ import { PeerRemoval, type VoterReplacer } from './peer-removal.ts';
 import { type Survey, takeSurvey } from './survey.ts';
 import { resolvePeerTarget } from './peer-target.ts';
 import { toBucketComparison } from './bucket-comparison.ts';
-import { pollUntil } from '../../contract/poll-until.ts';
+import { pollUntil } from '../../plumbing/async/poll-until.ts';
 import { checkSync } from './check-sync.ts';
 import type { SyncWait } from './sync-wait.ts';
 

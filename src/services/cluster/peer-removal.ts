@@ -3,7 +3,7 @@
  * take a survey and remove the peer here. `decommission` refuses when something could be lost. An eviction
  * only warns, because a compromised peer must not be able to block it.
  */
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.ts';
 import type { PeerInfo } from '../../contract/schemas/status.ts';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';

@@ -3,7 +3,7 @@ import { isId, type PeerId } from '../../model/base/ids.ts';
 import { isSameAddress } from '../../model/base/address-checks.ts';
 import { parsePeerUrl } from '../../model/base/addresses.ts';
 import type { PeerInfo } from '../../contract/schemas/status.ts';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 
 interface MemberName {
   readonly id: PeerId;

@@ -8,7 +8,7 @@ import {
 } from '../../model/consensus/leader-command-types.ts';
 import type { LockInfo } from '../../model/consensus/lock-info.ts';
 import { invalidArgument, type RumeurError, toRumeurError } from '../../model/base/errors.ts';
-import { whenAborted } from '../../contract/abort.ts';
+import { whenAborted } from '../../plumbing/async/abort.ts';
 import { checkString } from '../../contract/key-value-validation.ts';
 import { lockedError, lockLostError, retryWhile } from '../../contract/lock-retry.ts';
 import type { LockState } from '../../contract/types/locks.ts';

@@ -2,7 +2,7 @@ import type { RumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.ts';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.ts';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { BucketLocks } from './bucket-locks.ts';
 import type { ConsensusState, Engine } from '../../runtime/engine.ts';
 import { findCopyError } from '../kv/reads/find-copy-error.ts';

@@ -3,7 +3,7 @@ import { RumeurError } from '../../model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
 import type { ReadSet } from '../../model/base/key-range.ts';
 import type { Reads } from '../../contract/types/rows.ts';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Options } from '../../contract/shared-options.ts';
 import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.ts';
 import type { Services } from '../services.ts';

@@ -6,9 +6,9 @@ import { PEER } from '../../contract/shared-arguments.ts';
 import { parseList } from '../../contract/key-value-validation.ts';
 import { checkQuorumIsLost } from '../cluster/recovery-checks.ts';
 import type { Services } from '../services.ts';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import type { ConsensusBucket } from './consensus-bucket.ts';
-import { retry } from '../../contract/retry.ts';
+import { retry } from '../../plumbing/async/retry.ts';
 import { isLibraryClient } from '../call-waits.ts';
 import type { Caller } from '../caller.ts';
 

@@ -10,7 +10,7 @@ import type { SecureChannelProvider } from '../../net/secure-channel-provider.ts
 import { fetchSummary } from './fetch-summary.ts';
 import { type DiskCheckup, measureDisk } from './measure-disk.ts';
 import type { StatusService } from '../status/status-service.ts';
-import { pollUntil } from '../../contract/poll-until.ts';
+import { pollUntil } from '../../plumbing/async/poll-until.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import { startDiskTimer } from '../../storage/flush-times.ts';
 import type { EventLoopMonitor } from './event-loop-monitor.ts';

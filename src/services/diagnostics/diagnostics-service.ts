@@ -1,4 +1,4 @@
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Explanation } from '../../contract/types/explain-key-result.ts';
 import type { WriterId } from '../../model/base/ids.ts';
 import { STAMP_ZERO, stampFromText } from '../../model/timestamp.ts';

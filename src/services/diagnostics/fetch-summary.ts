@@ -8,7 +8,7 @@ import type { SecureChannelProvider } from '../../net/secure-channel-provider.ts
 import { PEERS_PATH } from '../../net/url-paths.ts';
 import { MAX_SUMMARY_BYTES } from '../../protocol/limits.ts';
 import { HTTP_STATUS } from '../../model/base/http-status.ts';
-import { createDialOptions } from '../../contract/host-lookup.ts';
+import { createDialOptions } from '../../plumbing/host-lookup.ts';
 
 /** The unvalidated response body, or the reason why there is none. */
 type FetchResult = { readonly text: string } | DialFailure;

@@ -3,7 +3,7 @@ import { isDotText } from '../../model/vector/dot.ts';
 import { MAX_SHARDS } from '../../model/placement/stored-names.ts';
 import { DEFAULT_LISTED_CLIENTS, MAX_LISTED_CLIENTS } from '../../contract/limits.ts';
 import { KEY } from '../../contract/shared-arguments.ts';
-import { andThen } from '../../contract/maybe-promise.ts';
+import { andThen } from '../../plumbing/async/maybe-promise.ts';
 import { getBucket, pickOptions } from '../../contract/shared-options.ts';
 import { defineArgument, flagOption, integerOption } from '../../contract/parameter-builders.ts';
 import { FAULT } from '../../contract/demo-fault.ts';

@@ -1,4 +1,4 @@
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.ts';
 import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
 import type { Cell } from '../../model/cell.ts';

@@ -1,4 +1,4 @@
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import { copyString } from '../../model/base/bytes.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { FairShare } from '../../model/base/fair-share.ts';

@@ -1,5 +1,5 @@
 import { resolveExpiry, withIdempotencyKey } from '../../contract/shared-arguments.ts';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { InvalidateFilter } from '../../contract/wildcard-pattern.ts';
 import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.ts';
 import type {

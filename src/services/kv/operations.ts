@@ -15,7 +15,7 @@ import {
   withIdempotencyKey,
 } from '../../contract/shared-arguments.ts';
 import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limits.ts';
-import { andThen } from '../../contract/maybe-promise.ts';
+import { andThen } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
 import type { Argument } from '../../contract/parameter-builders.ts';
@@ -25,7 +25,7 @@ import { readManyWithConsistency, readWithConsistency } from '../consensus/linea
 import { type Caller, defineOperation, type HandlerReply, type Operation } from '../define-operation.ts';
 import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.ts';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.ts';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import {
   createLeaseError,
   type PutOp,

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 
 /** How long a call waits for writes that are in transit, in milliseconds. */

@@ -1,6 +1,6 @@
 /** The reads behind `du`. They take the sizes from the index, and send no values. */
 import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES } from '../../contract/limits.ts';
-import { andThen } from '../../contract/maybe-promise.ts';
+import { andThen } from '../../plumbing/async/maybe-promise.ts';
 import { KEY, parseRange } from '../../contract/shared-arguments.ts';
 import { getBucket, pickOptions } from '../../contract/shared-options.ts';
 import { defineOperation, type Operation } from '../define-operation.ts';

@@ -6,7 +6,7 @@
  * catch-up that starts after its arrival. Links deliver in order, so the vectors of the neighbours then include
  * every write that was confirmed before the read. The wait is bounded, and never fails a read.
  */
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { namesKeys } from '../../contract/operations/operation-table.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';

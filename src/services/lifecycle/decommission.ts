@@ -4,7 +4,7 @@
  * part of the planning, so a dry run fails whenever the command would be refused.
  */
 import type { Config } from '../../config/config.ts';
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
@@ -28,7 +28,7 @@ import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.ts'
 import { releaseWriterIds } from './release-writer-ids.ts';
 import { handOver } from './handover.ts';
 import { planVoterChanges } from './voter-changes.ts';
-import { pollUntil } from '../../contract/poll-until.ts';
+import { pollUntil } from '../../plumbing/async/poll-until.ts';
 
 const POLL_MS = 50;
 const EVICT_STEP = 'evict it from the cluster';

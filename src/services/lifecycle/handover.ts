@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.ts';
 import type { NamedPeer } from '../../protocol/messages.ts';
 import type { Engine } from '../../runtime/engine.ts';
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 
 /** How long a leaving peer waits for a neighbour to receive its writes, in milliseconds. */
 const MAX_NEIGHBOUR_WAIT_MS = 500;

@@ -1,4 +1,4 @@
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import type { Engine } from '../../runtime/engine.ts';
 
 /** A stalled disk must not keep the peer from stopping. */

@@ -1,5 +1,5 @@
-import { waitAtMost } from '../../contract/abort.ts';
-import { pollUntil } from '../../contract/poll-until.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
+import { pollUntil } from '../../plumbing/async/poll-until.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';
 import { askNeighbours } from './handover.ts';

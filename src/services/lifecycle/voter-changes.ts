@@ -1,5 +1,5 @@
 /** Plans the replacement of a peer as a voter, in all leader buckets of the cluster. */
-import { waitAtMost } from '../../contract/abort.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import type { Leadership } from '../../model/consensus/leadership.ts';
@@ -10,7 +10,7 @@ import type { Caller } from '../define-operation.ts';
 import { findOperation } from '../dispatcher.ts';
 import { callHolder } from '../placement/peer-operation.ts';
 import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.ts';
-import { retry } from '../../contract/retry.ts';
+import { retry } from '../../plumbing/async/retry.ts';
 
 /** How long an eviction waits for its voter changes. That is enough for an election. */
 const MAX_EVICTION_WAIT_MS = 4_000;

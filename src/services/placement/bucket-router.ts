@@ -1,4 +1,4 @@
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
 import type { Options } from '../../contract/shared-options.ts';
 import { toRumeurError } from '../../model/base/errors.ts';

@@ -16,7 +16,7 @@ import type { Services } from '../services.ts';
 import { checkSealable, sealBucket } from '../transactions/seal-bucket.ts';
 import { type StepService, withoutConnection } from '../transactions/send-step.ts';
 import { identifyBucket, isAvailable } from './describe-bucket.ts';
-import { pollUntil } from '../../contract/poll-until.ts';
+import { pollUntil } from '../../plumbing/async/poll-until.ts';
 
 const DEFAULT_VOTERS = 3;
 /** How long `createBucket` waits until the bucket is usable through this peer, in milliseconds. */

@@ -1,5 +1,5 @@
 /** Counts the keys of buckets at their holders. */
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { getBucket, pickOptions } from '../../contract/shared-options.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { Caller } from '../define-operation.ts';

@@ -1,6 +1,6 @@
 /** Operations that a peer runs at a holder for its own purposes. Clients cannot call them. */
 import * as z from 'zod';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
 import type { Argument, OptionSet } from '../../contract/parameter-builders.ts';
 import type { Options } from '../../contract/shared-options.ts';

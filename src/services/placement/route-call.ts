@@ -1,10 +1,10 @@
 /** Selects the shards of a call, and combines their replies. An unsharded bucket has one stored name. */
 import { MAX_PAGE_BYTES, DEFAULT_PAGE_ROWS } from '../../contract/limits.ts';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
 import type { Options } from '../../contract/shared-options.ts';
 import { JsonText } from '../../contract/value-codec.ts';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import { compareUtf8 } from '../../model/base/compare-utf8.ts';
 import { getOrCreate } from '../../model/base/collections.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';

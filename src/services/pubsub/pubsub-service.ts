@@ -5,7 +5,7 @@ import type { TableRegistry } from '../../model/base/table-registry.ts';
 import type { Delivery } from '../../replica/core/inputs-and-effects.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
 import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.ts';
-import type { Backlog } from '../../contract/stream-buffer.ts';
+import type { Backlog } from '../../plumbing/async/stream-buffer.ts';
 import { SubscriberStalls } from './subscriber-stalls.ts';
 
 interface TopicListener {

@@ -1,5 +1,5 @@
-import { waitAtMost } from '../../contract/abort.ts';
-import type { Backlog } from '../../contract/stream-buffer.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
+import type { Backlog } from '../../plumbing/async/stream-buffer.ts';
 
 /** Publishers wait when a reader's backlog exceeds this size, until the backlog falls to half of this size. */
 const CONGESTED_BYTES = 4 * 2 ** 20;

@@ -1,6 +1,6 @@
 import QuickLRU from 'quick-lru';
-import { waitAtMost } from '../../contract/abort.ts';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import { waitAtMost } from '../../plumbing/async/abort.ts';
+import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
 import type { SpecWithTraits } from '../../contract/operations/operation-table.ts';
 import { getBucket, type Options } from '../../contract/shared-options.ts';

@@ -1,4 +1,4 @@
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { FairShare } from '../../model/base/fair-share.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.ts';
 import { CONNECTORS_BUCKET, DEFAULT_BUCKET } from '../../model/base/ids.ts';
 import { ALL_KEYS } from '../../model/security/grant.ts';
-import { andThen, type MaybePromise } from '../../contract/maybe-promise.ts';
+import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { ConnectorStatus } from '../../contract/schemas/connectors.ts';
 import type { Status } from '../../contract/schemas/status.ts';
 import { getBucket, pickOptions } from '../../contract/shared-options.ts';

@@ -1,6 +1,6 @@
 /** The argument of `txn`. It is one flat list, so that the transports treat it like a batch. */
 import * as z from 'zod';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import { checkItem, parseList } from '../../contract/key-value-validation.ts';
 import { MAX_LIST } from '../../contract/limits.ts';
 import {

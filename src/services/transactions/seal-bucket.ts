@@ -7,7 +7,7 @@ import type { BucketName } from '../../model/base/ids.ts';
 import { toUserName } from '../../model/placement/stored-names.ts';
 import type { Caller } from '../define-operation.ts';
 import { sendStep, type StepService } from './send-step.ts';
-import { pollUntil } from '../../contract/poll-until.ts';
+import { pollUntil } from '../../plumbing/async/poll-until.ts';
 
 /** How long each of the two phases waits. That is enough for an election, or for recovery. */
 const MAX_WAIT_MS = 5_000;

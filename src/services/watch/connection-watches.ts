@@ -8,12 +8,12 @@ import {
 } from '../../contract/types/watch-and-topic-events.ts';
 import type { StreamItem } from '../../contract/invoker.ts';
 import { formatStoredChange } from '../../contract/value-codec.ts';
-import { type Backlog, createOverflowError } from '../../contract/stream-buffer.ts';
+import { type Backlog, createOverflowError } from '../../plumbing/async/stream-buffer.ts';
 import type { Caller } from '../define-operation.ts';
 import { openFeed, type StreamService } from './routed-streams.ts';
 import { RoutedWatch } from './routed-watch.ts';
 import { splitItems } from './split-items.ts';
-import { unlessAborted } from '../../contract/abort.ts';
+import { unlessAborted } from '../../plumbing/async/abort.ts';
 import type { Options } from '../../contract/shared-options.ts';
 
 /**

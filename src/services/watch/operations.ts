@@ -3,7 +3,7 @@ import { RumeurError } from '../../model/base/errors.ts';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
 import { MAX_TTL_MS } from '../../contract/limits.ts';
 import { boundedString, defineArgument, integerOption } from '../../contract/parameter-builders.ts';
-import { quote } from '../../contract/did-you-mean.ts';
+import { quote } from '../../plumbing/did-you-mean.ts';
 import { checkKeyPart } from '../../contract/key-value-validation.ts';
 import { type Caller, defineOperation, type Operation, type Subscriptions } from '../define-operation.ts';
 import { findStart, resolveStreamBucket, routeRetain } from './routed-streams.ts';

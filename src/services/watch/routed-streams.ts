@@ -4,9 +4,9 @@
  * so the router can repeat it at another holder, and a slow reader causes no buffering.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { whenAborted } from '../../contract/abort.ts';
+import { whenAborted } from '../../plumbing/async/abort.ts';
 import type { Reply } from '../../contract/operation.ts';
-import { isOutage, resumeStream } from '../../contract/resume-stream.ts';
+import { isOutage, resumeStream } from '../../plumbing/async/resume-stream.ts';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
 import type { FeedBatch } from '../../contract/types/watch-and-topic-events.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';

@@ -14,7 +14,7 @@ import {
 import type { Options } from '../../contract/shared-options.ts';
 import { toRumeurError } from '../../model/base/errors.ts';
 import { checkCursorBucket, createInvalidCursorError, toCursorBucket } from './cursor-codec.ts';
-import { ConditionVariable } from '../../contract/condition-variable.ts';
+import { ConditionVariable } from '../../plumbing/async/condition-variable.ts';
 
 /** One merged batch contains at most this many batches of shards. */
 const MAX_MERGED_BATCHES = 16;

@@ -9,7 +9,7 @@ import type { StartWatch } from './change-buffer.ts';
 import { findStartTime } from './expiry-progress.ts';
 import { type ListingUsage, MAX_LISTED_WRITES } from './prefix-listing.ts';
 import { StartingWatches } from './starting-watches.ts';
-import type { MaybePromise } from '../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Cell } from '../../model/cell.ts';
 import type { Entry } from '../../model/entry.ts';
 import { MAX_REMOVALS, toRemoval } from '../../model/removal.ts';

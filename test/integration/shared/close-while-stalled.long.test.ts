@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { io, type ManagerOptions, type SocketOptions } from 'socket.io-client';
 import { PeerProcess } from '../../../cli/demo/peer-process.ts';
-import { waitAtMost } from '../../../src/contract/abort.ts';
+import { waitAtMost } from '../../../src/plumbing/async/abort.ts';
 import { SECRET_HEADER } from '../../../src/node/shared/shared-peer-owner.ts';
 import { closeAfterEach } from '../../tools/close-after-each.ts';
 import { withTestCluster } from '../../tools/cluster-name.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { Proxy } from '../../tools/proxy.ts';
-import { ConditionVariable } from '../../../src/contract/condition-variable.ts';
+import { ConditionVariable } from '../../../src/plumbing/async/condition-variable.ts';
 import { PeerLink } from '../../../src/net/peer-link.ts';
 import { PeerNode } from '../../../src/node/peer-node.ts';
 import { SharedHost, stopWorker } from './shared-host.ts';

@@ -2,7 +2,7 @@ import { closeSync, openSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import { PeerProcess } from '../../../cli/demo/peer-process.ts';
-import { waitAtMost } from '../../../src/contract/abort.ts';
+import { waitAtMost } from '../../../src/plumbing/async/abort.ts';
 import { NODE } from '../tools/paths.ts';
 import type { AppEvent } from './app-protocol.ts';
 import type { Recorder } from './recorder.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.ts';
-import { StreamBuffer } from '../../../src/contract/stream-buffer.ts';
+import { StreamBuffer } from '../../../src/plumbing/async/stream-buffer.ts';
 
 describe('StreamBuffer', () => {
   let push: (item: number, bytes?: number) => void;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.ts';
 import { checkValueBytes } from '../../../src/contract/attached-value.ts';
-import { isCompactJson, isSpacedJson } from '../../../src/contract/compact-json.ts';
+import { isCompactJson, isSpacedJson } from '../../../src/plumbing/json/compact-json.ts';
 import { encodeRaw, measureDepth } from '../../../src/contract/key-value-validation.ts';
 import { toRumeurError } from '../../../src/model/base/errors.ts';
 import { isJson } from '../../../src/model/base/is-json.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { ConditionVariable } from '../../../src/contract/condition-variable.ts';
+import { ConditionVariable } from '../../../src/plumbing/async/condition-variable.ts';
 import { FairShare } from '../../../src/model/base/fair-share.ts';
 import { HeldCalls } from '../../../src/services/held-calls.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { ConditionVariable } from '../../../src/contract/condition-variable.ts';
+import { ConditionVariable } from '../../../src/plumbing/async/condition-variable.ts';
 import { SubscriberStalls } from '../../../src/services/pubsub/subscriber-stalls.ts';
 
 const MIB = 2 ** 20;

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { waitAtMost } from '../../../contract/abort.ts';
+import { waitAtMost } from '../../../plumbing/async/abort.ts';
 import { type BackupHeader, listOmitted } from '../../../backup/format/header.ts';
 import { readHeader } from '../../../backup/format/read-backup.ts';
 import { BackupSeries } from '../../../backup/targets/backup-series.ts';

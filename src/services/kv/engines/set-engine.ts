@@ -1,5 +1,5 @@
 import { withIdempotencyKey } from '../../../contract/shared-arguments.ts';
-import { andThen, type MaybePromise } from '../../../contract/maybe-promise.ts';
+import { andThen, type MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 import type { WriteResult, SetMemberRange, Page } from '../../../contract/types/rows.ts';
 import { checkKeyPart } from '../../../contract/key-value-validation.ts';
 import type { SetMembersOp } from '../../../model/consensus/leader-command-types.ts';
@@ -12,7 +12,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
 import { formatWriteId } from '../reads/rows.ts';
 import { writeInParts } from '../writes/write-in-parts.ts';
-import { ConditionVariable } from '../../../contract/condition-variable.ts';
+import { ConditionVariable } from '../../../plumbing/async/condition-variable.ts';
 
 /**
  * The engine of a gossip bucket that stores each member of a set under its own key.

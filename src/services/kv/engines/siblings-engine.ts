@@ -7,7 +7,7 @@ import type { Engine } from '../../../runtime/engine.ts';
 import type { BucketEngine, KvDependencies } from './bucket-engine.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import { selectEntries, hasReceived } from '../../../model/policies/client-causal-context.ts';
-import { pollUntil } from '../../../contract/poll-until.ts';
+import { pollUntil } from '../../../plumbing/async/poll-until.ts';
 
 /** How long a write waits for the writes in its causal context to arrive, in milliseconds. */
 const MAX_CONTEXT_WAIT_MS = 2000;

@@ -35,7 +35,7 @@ import { PageBuilder } from './page-builder.ts';
 import { chargeCells, type ReadBudget, SET_VALUE_COST } from './read-budget.ts';
 import type { SetMemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.ts';
 import type { KeySize } from '../../../contract/schemas/kv-replies.ts';
-import { type MaybePromise, andThen } from '../../../contract/maybe-promise.ts';
+import { type MaybePromise, andThen } from '../../../plumbing/async/maybe-promise.ts';
 import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.ts';
 import { SnapshotView } from '../snapshots/snapshot-view.ts';
 import type { Policy } from '../../../model/policies/policy.ts';

@@ -11,7 +11,7 @@ import { measureCell, measureRow, toRow } from './rows.ts';
 import type { KeySize } from '../../../contract/schemas/kv-replies.ts';
 import type { SetMemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { MaybePromise } from '../../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 
 /**
  * The maximum total size of a set's members, in bytes of JSON text. The limit applies when a whole set is

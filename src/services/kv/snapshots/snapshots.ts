@@ -1,4 +1,4 @@
-import type { MaybePromise } from '../../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 import { invalidArgument, RumeurError } from '../../../model/base/errors.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
 import type { ReadClock } from '../../../model/ttl.ts';

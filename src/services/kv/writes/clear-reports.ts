@@ -1,5 +1,5 @@
 /** Counts the keys that one `clear` deletes, across shards and failed attempts, and reports the call once. */
-import type { MaybePromise } from '../../../contract/maybe-promise.ts';
+import type { MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 import type { ReplyOf } from '../../../contract/operations/operation-map.ts';
 import { getBucket, type Options } from '../../../contract/shared-options.ts';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';

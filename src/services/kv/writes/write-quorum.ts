@@ -1,4 +1,4 @@
-import { waitAtMost } from '../../../contract/abort.ts';
+import { waitAtMost } from '../../../plumbing/async/abort.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { Quorum } from '../../../model/quorum.ts';
 import type { CommitOptions, MutationResult } from '../../../contract/types/options.ts';

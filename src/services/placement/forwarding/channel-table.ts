@@ -1,4 +1,4 @@
-import { waitAtMost, whenAborted } from '../../../contract/abort.ts';
+import { waitAtMost, whenAborted } from '../../../plumbing/async/abort.ts';
 import { findTraits } from '../../../contract/operations/operation-table.ts';
 import { getOrCreate } from '../../../model/base/collections.ts';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';

@@ -1,5 +1,5 @@
 import { MAX_PAGE_BYTES } from '../../../contract/limits.ts';
-import { andThen, type MaybePromise } from '../../../contract/maybe-promise.ts';
+import { andThen, type MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../../contract/operation.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { FairShare } from '../../../model/base/fair-share.ts';

@@ -4,7 +4,7 @@
  */
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
-import { ConditionVariable } from '../../../contract/condition-variable.ts';
+import { ConditionVariable } from '../../../plumbing/async/condition-variable.ts';
 import { ERROR_CODES, RumeurError } from '../../../model/base/errors.ts';
 import type { LinkId } from '../../../model/base/ids.ts';
 import { MAX_ELEMENTS } from '../../../protocol/limits.ts';

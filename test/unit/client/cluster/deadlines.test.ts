@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { ClusterInvoker } from '../../../../src/client/cluster/cluster-invoker.ts';
 import type { EndpointPool } from '../../../../src/client/cluster/endpoint-pool.ts';
 import type { RemoteRequest } from '../../../../src/client/sessions/plain-session.ts';
-import { sleep } from '../../../../src/contract/abort.ts';
+import { sleep } from '../../../../src/plumbing/async/abort.ts';
 import { RumeurError } from '../../../../src/model/base/errors.ts';
 
 const TIMEOUT_MS = 10_000;

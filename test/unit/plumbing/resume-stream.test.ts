@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { resumeStream } from '../../../src/contract/resume-stream.ts';
+import { resumeStream } from '../../../src/plumbing/async/resume-stream.ts';
 import { RumeurError } from '../../../src/model/base/errors.ts';
 
 const LOST = new RumeurError('PEER_UNREACHABLE', 'lost');

@@ -1,4 +1,4 @@
-import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 
 /**
  * Returns the handler for `import(name).catch(rejectMissingDriver(name))`, which throws `CONFIG_INVALID`.

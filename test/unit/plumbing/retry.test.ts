@@ -1,6 +1,6 @@
 import { expect, jest, test } from '@jest/globals';
-import { pollUntil } from '../../../src/contract/poll-until.ts';
-import { retry } from '../../../src/contract/retry.ts';
+import { pollUntil } from '../../../src/plumbing/async/poll-until.ts';
+import { retry } from '../../../src/plumbing/async/retry.ts';
 import { getBackoffMs } from '../../../src/model/base/backoff.ts';
 
 const FAILURE = new Error('failed');

@@ -1,5 +1,5 @@
-import { Fifo } from '../model/base/collections.ts';
-import { RumeurError } from '../model/base/errors.ts';
+import { Fifo } from '../../model/base/collections.ts';
+import { RumeurError } from '../../model/base/errors.ts';
 import { ConditionVariable } from './condition-variable.ts';
 
 /** Data that a receiver has not read yet. */

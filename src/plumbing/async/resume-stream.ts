@@ -3,8 +3,8 @@
  * peers, adapters, connectors and the command line all use it. The caller keeps the position of its reader, and
  * reports an outage in its own terms. To repeat a single call, use `retry`. This module also runs in browsers.
  */
-import { getBackoffMs } from '../model/base/backoff.ts';
-import { type ErrorCode, type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { getBackoffMs } from '../../model/base/backoff.ts';
+import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { sleep } from './abort.ts';
 import type { MaybePromise } from './maybe-promise.ts';
 import { addJitter, isTokenFunctionError } from './retry.ts';

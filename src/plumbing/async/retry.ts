@@ -1,7 +1,7 @@
 /** Repeats a call that fails. To wait for a state, use `pollUntil`. This module also runs in browsers. */
-import { type Backoff, getBackoffMs } from '../model/base/backoff.ts';
-import { ERROR_TABLE } from '../model/base/error-table.ts';
-import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { type Backoff, getBackoffMs } from '../../model/base/backoff.ts';
+import { ERROR_TABLE } from '../../model/base/error-table.ts';
+import { type RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { sleep } from './abort.ts';
 
 interface RetryOptions {

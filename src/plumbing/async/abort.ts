@@ -1,5 +1,5 @@
-import { invalidArgument } from '../model/base/errors.ts';
-import { describeType } from './json-validation.ts';
+import { invalidArgument } from '../../model/base/errors.ts';
+import { describeType } from '../describe-type.ts';
 
 /** Returns the `signal` option of a call. `options` may be any value. @throws `ARGUMENT_INVALID` */
 export function getAbortSignal(options: unknown): AbortSignal | undefined {
