@@ -7,7 +7,6 @@ import { parseDuration } from '../format/units.ts';
 import { printResult } from '../output.ts';
 import { LEADER_BUCKET } from '../demo/playground/topology.ts';
 import type { Fault } from '../../src/contract/demo-fault.ts';
-import { getOrCreate } from '../../src/model/base/collections.ts';
 
 const LINK_FAULTS = ['cut', 'slow', 'heal'];
 const PEER_FAULTS = ['stop', 'kill', 'start', 'kill-in-commit'];
@@ -112,7 +111,7 @@ async function resolveLinks(
 function formatTopology({ peers, links }: DemoTopology): string {
   const faults = new Map<string, string[]>();
   const add = (fault: string, target: string): void => {
-    getOrCreate(faults, fault, () => []).push(target);
+    faults.getOrInsertComputed(fault, () => []).push(target);
   };
   for (const { name, state, killInCommit } of peers) {
     if (state !== 'running') add(state, name);

@@ -1,6 +1,5 @@
 import type { Connection } from '../../src/client/connection.ts';
 import type { RestoreReport } from '../../src/contract/types/restore.ts';
-import { getOrCreate } from '../../src/model/base/collections.ts';
 import type { RumeurError } from '../../src/model/base/errors.ts';
 import { BulkLoader } from '../bulk-load/bulk-loader.ts';
 import type { CallPipeline } from '../bulk-load/call-pipeline.ts';
@@ -81,12 +80,12 @@ export class ImportLoaders {
 
   #getLoader({ bucket, policy }: Routed): BulkLoader<WholeKey> {
     const { client, replaces, onInvalid } = this.#options;
-    return getOrCreate(this.#loaders, bucket, () => {
+    return this.#loaders.getOrInsertComputed(bucket, () => {
       // Adding the members of a set replaces nothing.
       if (replaces || policy === 'set') {
         return new BulkLoader<WholeKey>(this.#pipeline, new ImportWriter(client, bucket, policy), onInvalid);
       }
-      const report = getOrCreate(this.reports, bucket, () => ({}));
+      const report = this.reports.getOrInsertComputed(bucket, () => ({}));
       return new BulkLoader(this.#pipeline, new MissingKeyWriter(client, bucket, policy, report), onInvalid);
     });
   }

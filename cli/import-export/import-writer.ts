@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate } from '../../src/model/base/collections.ts';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
 import { findShard } from '../../src/model/base/find-shard.ts';
 import { contextToText } from '../../src/model/policies/client-causal-context.ts';
@@ -153,7 +152,7 @@ function groupRecords(
   getGroup: (key: string) => unknown,
 ): ImportRecord[][] {
   const groups = new Map<unknown, ImportRecord[]>();
-  for (const record of records) getOrCreate(groups, getGroup(record.key), () => []).push(record);
+  for (const record of records) groups.getOrInsertComputed(getGroup(record.key), () => []).push(record);
   return [...groups.values()];
 }
 

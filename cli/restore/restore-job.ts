@@ -8,7 +8,6 @@
 import { readBackup } from '../../src/backup/format/read-backup.ts';
 import type { BackupBucket } from '../../src/backup/format/header.ts';
 import { compareUtf8 } from '../../src/model/base/compare-utf8.ts';
-import { getOrCreate } from '../../src/model/base/collections.ts';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
 import { MAX_KEY_BYTES } from '../../src/model/base/ids.ts';
 import { type Cell, getCellKey } from '../../src/model/cell.ts';
@@ -174,7 +173,7 @@ export class RestoreJob {
   }
 
   #getReport(bucket: string): RestoreReport {
-    return getOrCreate(this.reports, bucket, () => ({}));
+    return this.reports.getOrInsertComputed(bucket, () => ({}));
   }
 
   /** Reads the whole backup and shows the progress. Every read selects the same keys. */

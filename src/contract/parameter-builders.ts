@@ -10,7 +10,6 @@ import type { RawOption, ValueCodec } from './value-codec.ts';
 import { MAX_LIST } from './limits.ts';
 import { isLongInteger, stringifyExactly } from './long-integer.ts';
 import { didYouMean, quote } from '../plumbing/did-you-mean.ts';
-import { getOrCreate } from '../model/base/collections.ts';
 import { isRecord } from '../model/base/is-json.ts';
 
 /** An error message quotes a value only up to this length. */
@@ -187,7 +186,7 @@ const jsonSchemas = new WeakMap<Parameter, JsonSchema>();
 
 /** Returns the JSON Schema of a parameter, with its description and example. The result is cached. */
 export function toJsonSchema(parameter: Parameter): JsonSchema {
-  return getOrCreate(jsonSchemas, parameter, () => {
+  return jsonSchemas.getOrInsertComputed(parameter, () => {
     const { description, example } = parameter;
     const generated = { ...z.toJSONSchema(parameter.schema()) };
     delete generated.$schema;

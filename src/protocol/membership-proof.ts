@@ -4,7 +4,6 @@
  * key, and signs the TLS channel binding with that key. docs/internals/security.md explains the design.
  */
 import * as z from 'zod';
-import { getOrCreate } from '../model/base/collections.ts';
 import { findAdmissionPath } from '../model/security/admission-paths.ts';
 import { computeDigest, computeFingerprint, DIGEST, type Signer } from '../model/security/key-fingerprint.ts';
 import type { TrustState } from '../model/security/trust-state.ts';
@@ -113,7 +112,7 @@ export function passesEvictions(
  */
 export function isChainEvicted(chain: readonly string[], evictions: Iterable<Eviction>): boolean {
   const keptLists = new Map<string, string[][]>();
-  for (const { subject, kept } of evictions) getOrCreate(keptLists, subject, () => []).push(kept);
+  for (const { subject, kept } of evictions) keptLists.getOrInsertComputed(subject, () => []).push(kept);
   return chain.some((key, at) => {
     // The last key has no successor that an eviction could keep, so any eviction of it matches.
     const admitted = chain[at + 1] ?? '';

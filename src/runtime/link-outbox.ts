@@ -1,4 +1,3 @@
-import { getOrCreate } from '../model/base/collections.ts';
 import type { LinkId } from '../model/base/ids.ts';
 import type { Transport } from '../net/transport.ts';
 import { bundlePushes, MAX_BUNDLE_BYTES } from '../protocol/push-bundles.ts';
@@ -52,7 +51,7 @@ export class LinkOutbox {
   #enqueue(sends: Effects['sends']): boolean {
     let hasRoom = true;
     for (const { link, bytes } of sends) {
-      const queue = getOrCreate(this.#waiting, link, () => ({ messages: [], bytes: 0 }));
+      const queue = this.#waiting.getOrInsertComputed(link, () => ({ messages: [], bytes: 0 }));
       queue.messages.push(bytes);
       queue.bytes += bytes.length;
       if (queue.bytes >= MAX_BUNDLE_BYTES) hasRoom = false;

@@ -1,6 +1,6 @@
 import ip from 'ipaddr.js';
 import QuickLRU from 'quick-lru';
-import { incrementCount, getOrCreate } from '../model/base/collections.ts';
+import { incrementCount } from '../model/base/collections.ts';
 import { TokenBucket } from '../model/base/token-bucket.ts';
 import type { Config } from '../config/config.ts';
 import type { TableRegistry } from '../model/base/table-registry.ts';
@@ -112,7 +112,7 @@ export class IpRateLimiter {
 
   #getBuckets(key: string, now: number): AddressBuckets {
     const { connectsPerSecond, failuresPerSecond } = this.#limits;
-    return getOrCreate(this.#buckets, key, () => ({
+    return this.#buckets.getOrInsertComputed(key, () => ({
       connects: new TokenBucket(now, {
         burst: CONNECT_BURST_SECONDS * connectsPerSecond,
         perMs: connectsPerSecond / 1000,

@@ -12,7 +12,6 @@
 import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.ts';
 import { getBucket, type Options } from '../contract/shared-options.ts';
-import { getOrCreate } from '../model/base/collections.ts';
 import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
 
 const CHECK_INTERVAL_MS = 50;
@@ -200,10 +199,10 @@ export class WaitingCalls {
   #add(entry: Entry): void {
     this.#entries.push(entry);
     if (entry.wait?.holdsKeys === false) {
-      getOrCreate(this.#keyless, entry.callerId, () => []).push(entry);
+      this.#keyless.getOrInsertComputed(entry.callerId, () => []).push(entry);
       return;
     }
-    const names = getOrCreate(this.#heldNames, entry.connection, () => new Set<string>());
+    const names = this.#heldNames.getOrInsertComputed(entry.connection, () => new Set<string>());
     for (const name of entry.held) names.add(name);
   }
 

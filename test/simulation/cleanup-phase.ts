@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../src/model/base/collections.ts';
 import { getCellKey, isPermanent } from '../../src/model/cell.ts';
 import { counterValue } from '../../src/model/policies/counter.ts';
 import { findSurvivors } from '../../src/model/policies/counter-deletes.ts';
@@ -160,7 +159,7 @@ function findDivergedCounter(world: World): string | undefined {
       for (const cell of peer.view.cells(name, {})) {
         const counter = `'${getCellKey(cell)}' of '${name}'`;
         const value = counterValue(cell.filter(isPermanent), cell);
-        if (getOrCreate(values, counter, () => value) !== value) return counter;
+        if (values.getOrInsertComputed(counter, () => value) !== value) return counter;
       }
     }
   }

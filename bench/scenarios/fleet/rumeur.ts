@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { getOrCreate } from '../../../src/model/base/collections.ts';
 import { eventually } from '../../../test/tools/eventually.ts';
 import { type FleetPeer, PeerFleet } from '../../../test/tools/peer-fleet.ts';
 import { median, sum } from '../../harness/stats.ts';
@@ -71,7 +70,8 @@ async function countLinks({ db }: FleetPeer): Promise<number> {
 async function measureSpread(peers: readonly FleetPeer[]): Promise<number> {
   // Writes may arrive in any order, so each key has its own arrival times.
   const arrivals = new Map<string, Map<FleetPeer, number>>();
-  const getArrivals = (key: string): Map<FleetPeer, number> => getOrCreate(arrivals, key, () => new Map());
+  const getArrivals = (key: string): Map<FleetPeer, number> =>
+    arrivals.getOrInsertComputed(key, () => new Map());
   // The watches end when the fleet closes its clients. One that fails earlier causes a timeout below.
   void Promise.allSettled(
     peers.map(async (peer) => {

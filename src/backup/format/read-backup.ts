@@ -8,7 +8,6 @@ import { isJson } from '../../model/base/is-json.ts';
 import { BINARY_MARK } from '../../model/base/stored-value.ts';
 import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.ts';
 import { RumeurError } from '../../model/base/errors.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { type Cell, getCellKey, isPermanent } from '../../model/cell.ts';
 import { isTombstoneChecksum } from '../../model/entry-checksum.ts';
 import { compareEntries, type Entry } from '../../model/entry.ts';
@@ -110,7 +109,7 @@ async function* readChunks(
     for (const { entries } of frames) {
       for (const entry of entries) {
         if (isPermanent(entry)) hash.add(hashWrite(entry.writerId, entry.seq, entry.key, entry.check));
-        getOrCreate(cells, entry.key, () => []).push(entry);
+        cells.getOrInsertComputed(entry.key, () => []).push(entry);
       }
     }
     for (const cell of cells.values()) cell.sort(compareEntries);

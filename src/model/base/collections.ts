@@ -3,7 +3,7 @@ interface Table<K, V> {
   set(key: K, value: V): unknown;
 }
 
-/** Returns the value of a key. Creates and stores it first if the key is absent. */
+/** `Map.getOrInsertComputed` for the code that also runs in the console, because older browsers lack that method. */
 export function getOrCreate<K, V>(table: Table<K, V>, key: K, create: (key: NoInfer<K>) => NoInfer<V>): V {
   let value = table.get(key);
   if (value === undefined) {

@@ -1,6 +1,5 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { ConnectionFilter } from './connection-filter.ts';
 
 /** The maximum number of requests that may queue on one connection behind the current request. */
@@ -23,7 +22,7 @@ export function runInRequestOrder(
     return;
   }
   const { socket } = response.req;
-  const waiting = getOrCreate(WAITING, socket, () => ({ count: 0 }));
+  const waiting = WAITING.getOrInsertComputed(socket, () => ({ count: 0 }));
   waiting.count++;
   if (waiting.count > MAX_PIPELINED_REQUESTS) {
     // Node.js emits every request that it has already read, even after the socket is destroyed. Record each

@@ -12,7 +12,7 @@ import { Lifetime } from '../../client/lifetime.ts';
 import { checkOptions } from '../../client/connect-options.ts';
 import type { ConfigInput } from '../../config/config.ts';
 import type { Invoker } from '../../contract/invoker.ts';
-import { getOrCreate, incrementCount } from '../../model/base/collections.ts';
+import { incrementCount } from '../../model/base/collections.ts';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
 import { VERSION } from '../../model/base/package-version.ts';
 import { createDatabase } from '../../client/create-database.ts';
@@ -52,7 +52,7 @@ export async function openHandle(
   const directoryId = await new SharedDirectory(config.dataDir).ensure();
   // These options are properties of the client.
   const key = `${directoryId} ${JSON.stringify(settings)}`;
-  const entry = getOrCreate(clients, key, () => createEntry(config, settings));
+  const entry = clients.getOrInsertComputed(key, () => createEntry(config, settings));
   const mismatch = findMismatch(digestConfig(config), entry.config, process.pid);
   if (mismatch) throw mismatch;
 

@@ -1,5 +1,4 @@
 import type { PeerInfo } from '../../contract/schemas/status.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { within } from '../../model/base/intervals.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
@@ -107,14 +106,14 @@ export class CatchUpTracker {
   /** A neighbour gets new targets after its first catch-up, because the earlier ones lack what it has fetched. */
   #getTargets(link: Link, caughtUpAt: number | undefined): Map<BucketName, VersionVector> {
     if (this.#targets.get(link)?.caughtUpAt !== caughtUpAt) this.#targets.delete(link);
-    return getOrCreate(this.#targets, link, () => ({ caughtUpAt, byBucket: new Map() })).byBucket;
+    return this.#targets.getOrInsertComputed(link, () => ({ caughtUpAt, byBucket: new Map() })).byBucket;
   }
 
   #isBehind(link: Link, bucket: BucketState, targets: LinkTargets['byBucket']): boolean {
     if (!link.shared.has(bucket.name)) return false;
     if (!link.completeVectors.has(bucket.name)) return true;
     // The target is the set of writes that were missing at the first measurement.
-    const target = getOrCreate(targets, bucket.name, () => findMissingDots(link, bucket));
+    const target = targets.getOrInsertComputed(bucket.name, () => findMissingDots(link, bucket));
     if (target.within(bucket.vector)) {
       // Free the rows, and save later measurements the comparison.
       targets.set(bucket.name, new VersionVector());

@@ -16,7 +16,6 @@ import { parseWithinHeap } from '../../services/dispatcher.ts';
 import { parseConditions } from './etag.ts';
 import { checkBody } from './request-encoding-checks.ts';
 import type { RouteMatch } from './route-matching.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 
 /** The parts of an HTTP request that operations use. */
 export interface RequestParts {
@@ -54,7 +53,7 @@ const NOT_IN_QUERY: ReadonlySet<string> = new Set<OptionName>([
 const queryOptions = new WeakMap<OptionSet, OptionSet>();
 
 export function getQueryOptions({ options }: OperationSpec): OptionSet {
-  return getOrCreate(queryOptions, options, () => {
+  return queryOptions.getOrInsertComputed(options, () => {
     const inQuery = Object.entries(options).filter(([name]) => !NOT_IN_QUERY.has(name));
     return Object.fromEntries(inQuery);
   });

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import QuickLRU from 'quick-lru';
 import { LogThrottle } from '../../model/base/log-throttle.ts';
-import { incrementCount, getOrCreate } from '../../model/base/collections.ts';
+import { incrementCount } from '../../model/base/collections.ts';
 import { TokenBucket } from '../../model/base/token-bucket.ts';
 import type { Config } from '../../config/config.ts';
 import type { SecurityHooks } from '../../security/credentials.ts';
@@ -94,7 +94,7 @@ export class AuditLog {
     // Each administrative action has its own limit, so that a flood of one cannot hide another.
     const scope = category === 'administration' ? line.act : category;
     const caller = `${scope} ${line.id} ${toAddressKey(line.from)}`;
-    const rateLimit = getOrCreate(this.#rateLimits, caller, () => ({
+    const rateLimit = this.#rateLimits.getOrInsertComputed(caller, () => ({
       lines: new TokenBucket(now, BASE_CATEGORY_RATE),
       skipped: 0,
     }));

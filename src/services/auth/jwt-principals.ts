@@ -1,5 +1,4 @@
 import type { Config, JwtConfig } from '../../config/config.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { toGroupedCaller } from '../../model/base/fair-share.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
 import { hashText } from '../../model/idempotency-record-keys.ts';
@@ -63,7 +62,7 @@ export class JwtPrincipals {
   }
 
   #getQuota(subject: string): CallerQuota {
-    return getOrCreate(this.#quotas, subject, () => {
+    return this.#quotas.getOrInsertComputed(subject, () => {
       if (this.#quotas.size >= MAX_SUBJECT_QUOTAS) this.#deleteQuotas(({ isInUse }) => !isInUse);
       return new CallerQuota(this.#config.limits.subject, 'subject', this.#totals);
     });

@@ -1,5 +1,4 @@
 import QuickLRU from 'quick-lru';
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { RumeurError } from '../../model/base/errors.ts';
 import { findLargest, type TableRegistry } from '../../model/base/table-registry.ts';
 import { type Grant, parseGrant } from '../../model/security/grant.ts';
@@ -91,7 +90,7 @@ export class PrincipalStore {
     const { config } = this.#keyring;
     if (allowsUnauthenticated(config)) return GUEST;
     const addressKey = toAddressKey(address);
-    return getOrCreate(this.#byAddress, addressKey, () => ({
+    return this.#byAddress.getOrInsertComputed(addressKey, () => ({
       identity: { name: null, grants: config.security.anonymousGrants, expiresAt: null },
       grants: this.#anonymousGrants,
       quota: new CallerQuota(config.limits.anonymous, 'anonymous'),

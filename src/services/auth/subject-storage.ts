@@ -15,7 +15,6 @@ import { sleep } from '../../plumbing/async/abort.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { SpecWithTraits } from '../../contract/operations/operation-table.ts';
 import { getBucket } from '../../contract/shared-options.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { FairShare } from '../../model/base/fair-share.ts';
 import type { Cell } from '../../model/cell.ts';
@@ -228,7 +227,7 @@ export class SubjectStorage {
       const grant = subjectGrants.find((candidate) => covers(candidate, 'write', name, key));
       if (!grant) throw new RumeurError('INTERNAL', 'no grant covers an authorized write');
       const area = this.#getArea(grant);
-      const changes = getOrCreate(changesByArea, area, () => new Map<string, KeyChange>());
+      const changes = changesByArea.getOrInsertComputed(area, () => new Map<string, KeyChange>());
       // The removal of an absent set member stores no tombstone.
       if (op.value === null && cell.length === 0 && storesSetMembers) continue;
       if (op.value !== null || cell.length === 0) this.#checkHeap();

@@ -6,7 +6,6 @@ import { Buffer } from 'node:buffer';
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenBackup, readBackup } from '../../backup/format/read-backup.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import type { Caller, Channel } from '../define-operation.ts';
@@ -56,7 +55,7 @@ export class PartFetcher implements BackupParts {
 
   async #request(holder: Channel | 'local', name: BucketName): Promise<{ value: null }> {
     // `#openPart` first waits, so that the buckets of concurrent calls share one request to the holder.
-    const { buckets, part } = getOrCreate(this.#requests, holder, () => ({
+    const { buckets, part } = this.#requests.getOrInsertComputed(holder, () => ({
       buckets: [],
       part: this.#openPart(holder).catch(() => undefined),
     }));

@@ -1,6 +1,5 @@
 import QuickLRU from 'quick-lru';
 import type { ClearInfo, ClientInfo, PeerClients } from '../../contract/schemas/clients.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { MINUTE_MS } from '../../model/base/time-units.ts';
 import { type ClientSource, ClientUsage } from './client-usage.ts';
 import { SAMPLE_INTERVAL_MS } from './metrics-recorder.ts';
@@ -49,7 +48,10 @@ export class ClientTable {
   /** Returns the group of a caller. A group needs no `close`. */
   openGroup(source: ClientSource): ClientUsage {
     const key = `${source.transport} ${source.address} ${source.token ?? ''}`;
-    return getOrCreate(this.#groups, key, () => new ClientUsage({ ...source, port: null }, this.#now()));
+    return this.#groups.getOrInsertComputed(
+      key,
+      () => new ClientUsage({ ...source, port: null }, this.#now()),
+    );
   }
 
   addClear(clear: ClearInfo): void {

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { VersionVector } from '../../model/vector/version-vector.ts';
 import { computeMedianOffset } from '../../replica/core/clock-offset.ts';
 import { INDEXES_PER_EPOCH } from '../../replica/consensus/recoveries.ts';
@@ -153,7 +152,7 @@ function mergeVectors(responses: readonly PeerResponse[]): Watermark['all'] {
   const all = new Map<string, { dots: VersionVector; count: number }>();
   for (const response of responses) {
     for (const [bucket, vector] of response.vectors) {
-      const union = getOrCreate(all, identifyBucket(response, bucket), () => ({
+      const union = all.getOrInsertComputed(identifyBucket(response, bucket), () => ({
         dots: vector.clone(),
         count: 0,
       }));

@@ -16,7 +16,6 @@ import type { CellUpdate, ChangeSource } from '../../replica/core/inputs-and-eff
 import { type FrameUpdate, isChange } from '../../replica/core/frame-update.ts';
 import { FileRemovedError } from '../../storage/log/file-system.ts';
 import { findLargest, type TableRegistry } from '../../model/base/table-registry.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 
 /**
  * The minimum number of recent `Run` records that the log retains. The log retains up to twice this number.
@@ -145,7 +144,7 @@ export class ProvenanceLog {
 
   /** @param superseded newest first */
   #addReplaced(bucket: BucketName, key: string, superseded: Cell, isOverwrite: boolean, at: number): void {
-    const byKey = getOrCreate(this.#replaced, bucket, () => new QuickLRU({ maxSize: MIN_KEYS }));
+    const byKey = this.#replaced.getOrInsertComputed(bucket, () => new QuickLRU({ maxSize: MIN_KEYS }));
     const replaced = superseded.map((old) => (isOverwrite ? retainValue(old, key, at) : omitValue(old, at)));
     const earlier = byKey.get(key);
     const newest = earlier ? replaced.concat(earlier).slice(0, MAX_REPLACED) : replaced;
@@ -156,8 +155,7 @@ export class ProvenanceLog {
     // A rate limiter would not refill until a clock that was set back has caught up.
     if (at < this.#lastReplacedAt) this.#rateLimiters.clear();
     this.#lastReplacedAt = at;
-    const limiter = getOrCreate(
-      this.#rateLimiters,
+    const limiter = this.#rateLimiters.getOrInsertComputed(
       toUserName(bucket),
       () => new TokenBucket(at, RECORDING_RATE),
     );

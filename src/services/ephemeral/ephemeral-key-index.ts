@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import type { Owner } from '../../model/entry-metadata.ts';
 import type { Version } from '../../model/renewals-and-invalidations.ts';
@@ -33,9 +32,9 @@ export class EphemeralKeyIndex {
   }
 
   add(added: EphemeralKey): void {
-    getOrCreate(this.#byBucket, added.bucket, () => new Map()).set(added.key, added);
+    this.#byBucket.getOrInsertComputed(added.bucket, () => new Map()).set(added.key, added);
     const [host] = added.owner;
-    getOrCreate(this.#byHost, host, () => new Set()).add(added);
+    this.#byHost.getOrInsertComputed(host, () => new Set()).add(added);
   }
 
   delete(removed: EphemeralKey): void {

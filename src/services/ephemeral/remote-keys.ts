@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../model/base/collections.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { FairShare } from '../../model/base/fair-share.ts';
 import type { BucketName } from '../../model/base/ids.ts';
@@ -60,12 +59,12 @@ export class RemoteKeys {
   add(owner: LocalOwner, bucket: BucketName, key: string, version?: string): void {
     const keepUntil = version === undefined ? performance.now() + UNKNOWN_WRITE_MS : 0;
     const added = { bucket, key, owner, version, keepUntil };
-    const owned = getOrCreate(this.#byOwner, owner, () => new Map<string, RemoteKey>());
+    const owned = this.#byOwner.getOrInsertComputed(owner, () => new Map<string, RemoteKey>());
     const previous = owned.get(toKeyId(added));
     if (previous) this.#remove(previous);
     owned.set(toKeyId(added), added);
     owner.markHeld(added);
-    getOrCreate(this.#byBucket, bucket, () => new Set()).add(added);
+    this.#byBucket.getOrInsertComputed(bucket, () => new Set()).add(added);
     this.#charge(owner, 1);
   }
 

@@ -1,6 +1,5 @@
 import * as z from 'zod';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { parseDotWriterId } from '../../model/vector/dot.ts';
 import {
   AMOUNT,
@@ -490,7 +489,9 @@ function createEntryFormat(
   const writers = new Map<string, (timestamp: string) => string | undefined>();
   const format = ({ key, value, ...rest }: Row): EntriesRow<'json'> => {
     const writerId = parseDotWriterId(rest.version);
-    const nameAuthor = getOrCreate(writers, writerId, () => services.diagnostics.createAuthorNamer(writerId));
+    const nameAuthor = writers.getOrInsertComputed(writerId, () =>
+      services.diagnostics.createAuthorNamer(writerId),
+    );
     const valueFields = rest.omitted === undefined ? codec.decodeListed(value, options) : undefined;
     return { key, ...valueFields, ...rest, by: nameAuthor(rest.timestamp) };
   };

@@ -15,7 +15,6 @@ import type { Engine, EngineListener, ReadableState } from '../../runtime/engine
 import { FrameUpdate } from '../../replica/core/frame-update.ts';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.ts';
 import type { CopyChange } from '../../model/placement/placement-view.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 
 /** The maximum number of expirations to emit, or entries to scan, before yielding to the event loop. */
 const MAX_KEYS_PER_TURN = 1_000;
@@ -158,7 +157,7 @@ export class ExpiryQueue {
   }
 
   #enqueue(bucket: BucketName, key: string, at: number): void {
-    const times = getOrCreate(this.#expiryTimes, bucket, () => new ShardedMap<number>());
+    const times = this.#expiryTimes.getOrInsertComputed(bucket, () => new ShardedMap<number>());
     times.set(key, at);
     this.#queue.push({ bucket, key, at, order: this.#order++ });
   }

@@ -6,7 +6,6 @@ import type { Options } from '../../contract/shared-options.ts';
 import { JsonText } from '../../contract/value-codec.ts';
 import { quote } from '../../plumbing/did-you-mean.ts';
 import { compareUtf8 } from '../../model/base/compare-utf8.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { findHashTag, findShard } from '../../model/base/find-shard.ts';
@@ -105,7 +104,7 @@ export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (call) => {
   const groups = new Map<BucketName, string[]>();
   for (const key of keys) {
     const shard = pickShard(storedNames, key);
-    getOrCreate(groups, shard, () => []).push(key);
+    groups.getOrInsertComputed(shard, () => []).push(key);
   }
   const calls = [];
   for (const [shard, shardKeys] of groups) {

@@ -1,5 +1,4 @@
 /** Routes the calls of a restore to the shards of a bucket, and combines their replies. */
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { splitSetMemberKey } from '../../model/policies/set.ts';
 import type { CallRouter } from '../define-operation.ts';
@@ -40,7 +39,7 @@ export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (call) => {
   const entries = operation.args[0]?.parse(args[0], caller, options) as RestoreEntry[];
   for (const entry of entries) {
     const key = policy.features.has('sets') ? splitSetMemberKey(entry.key).key : entry.key;
-    getOrCreate(groups, pickShard(storedNames, key), () => []).push(entry);
+    groups.getOrInsertComputed(pickShard(storedNames, key), () => []).push(entry);
   }
   const calls = [...groups].map(([bucket, group]) => {
     return () => caller.router.run(operation, caller, [group], { ...options, bucket });

@@ -2,7 +2,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Config } from '../../config/config.ts';
 import { getBucket } from '../../contract/shared-options.ts';
 import { compareUtf8 } from '../../model/base/compare-utf8.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { getCellKey } from '../../model/cell.ts';
@@ -134,7 +133,7 @@ export class RestoreService {
       // In another bucket, the versions of the backup name other writes.
       const isSameBucket = options.source === bucket.name;
       const usable = isSameBucket ? entries : entries.map((entry) => ({ ...entry, totals: [] }));
-      for (const entry of usable) getOrCreate(wanted, entry.key, () => []).push(entry);
+      for (const entry of usable) wanted.getOrInsertComputed(entry.key, () => []).push(entry);
       for (const [key, group] of wanted) {
         // The authorizer has checked only the prefix.
         const hasPrefix = key.startsWith(options.prefix ?? '');

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { atMost, highest, pairs } from '../../model/base/intervals.ts';
 import { isRecent, type Session } from '../../model/base/session-token.ts';
@@ -34,7 +33,7 @@ export class WriteCauses {
   }
 
   async #runAfter<T>(causes: readonly Cause[], bucket: BucketName, call: () => T | Promise<T>): Promise<T> {
-    const running = getOrCreate(this.#running, bucket, () => ({ calls: 0, causes: undefined }));
+    const running = this.#running.getOrInsertComputed(bucket, () => ({ calls: 0, causes: undefined }));
     running.calls++;
     running.causes = mergeCauses([causes, running.causes], this.#engine.now());
     this.#engine.setWriteCauses(bucket, running.causes);

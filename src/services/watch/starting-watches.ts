@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
 import { ChangeBuffer, type StartWatch } from './change-buffer.ts';
 
@@ -31,7 +30,7 @@ export class StartingWatches {
     // The first `take` starts the buffering.
     buffer.take('watch');
     const timer = setTimeout(() => this.take(cursor, prefix)?.close(), MAX_WAIT_MS).unref();
-    const watches = getOrCreate(this.#byPosition, toPosition(cursor, prefix), () => []);
+    const watches = this.#byPosition.getOrInsertComputed(toPosition(cursor, prefix), () => []);
     watches.push({ buffer, timer });
     this.#count++;
   }

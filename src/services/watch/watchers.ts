@@ -1,5 +1,4 @@
 import { RumeurError } from '../../model/base/errors.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { findByDot } from '../../model/cell.ts';
 import { type Removal, toRemoval } from '../../model/removal.ts';
@@ -66,7 +65,7 @@ export class Watchers {
    */
   add(bucket: BucketName, watcher: Watcher): () => void {
     checkWatchCount(this.#count);
-    const watchers = getOrCreate(this.#byBucket, bucket, () => new PrefixIndex());
+    const watchers = this.#byBucket.getOrInsertComputed(bucket, () => new PrefixIndex());
     watchers.add(watcher);
     this.#count++;
     this.#stopListening ??= this.#listen();

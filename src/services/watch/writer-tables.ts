@@ -12,7 +12,6 @@
 import { Buffer } from 'node:buffer';
 import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.ts';
-import { getOrCreate } from '../../model/base/collections.ts';
 import { isId, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.ts';
 import { type Cell, hasPermanent, getCellKey } from '../../model/cell.ts';
 import { type Intervals, isIntervals } from '../../model/base/intervals.ts';
@@ -190,7 +189,7 @@ export class WriterTables {
     const patch = vector.diff(base?.vector ?? new VersionVector());
     const countsAgainstRate = base !== undefined && vector.size - base.vector.size < MIN_NEW_WRITERS;
     if (countsAgainstRate) {
-      const updates = getOrCreate(this.#updates, bucket, () => new TokenBucket(now, UPDATE_RATE));
+      const updates = this.#updates.getOrInsertComputed(bucket, () => new TokenBucket(now, UPDATE_RATE));
       if (!updates.trySpend(now)) return undefined;
     }
     const patchRows = (base?.patchRows ?? 0) + patch.rows.size + patch.removed.length;

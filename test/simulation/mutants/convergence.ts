@@ -1,6 +1,5 @@
 import { isPermanent } from '../../../src/model/cell.ts';
 import type { Policy } from '../../../src/model/policies/policy.ts';
-import { getOrCreate } from '../../../src/model/base/collections.ts';
 import type { Link } from '../../../src/protocol/link-state.ts';
 import type { Vectors } from '../../../src/protocol/messages.ts';
 import type { BucketState } from '../../../src/replica/core/bucket-state.ts';
@@ -80,7 +79,7 @@ export const CONVERGENCE_MUTANTS: readonly Mutant[] = [
         if (!from.running || !to.running) return message;
         const link = linkFrom(to, from);
         if (!link) return message;
-        const buckets = getOrCreate(firstVectors, link, () => message.buckets);
+        const buckets = firstVectors.getOrInsertComputed(link, () => message.buckets);
         return { type: 'vectors', reply: message.reply, buckets };
       })(world);
     },

@@ -1,5 +1,4 @@
 import type { SimObserver, SimPeer } from '../../../simulator/sim-peer.ts';
-import { getOrCreate } from '../../../src/model/base/collections.ts';
 import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
 import { without } from '../../../src/model/cell.ts';
 import type { Entry } from '../../../src/model/entry.ts';
@@ -115,8 +114,8 @@ export class WriteChecks implements SimObserver {
   /** A total must continue the previous total of its writer id, unless a delete has seen that one. */
   #checkTotal(bucket: BucketName, entry: Entry): void {
     const { key, writerId, seq, value } = entry;
-    const counters = getOrCreate(this.#counters, bucket, () => new Map<string, CounterHistory>());
-    const history = getOrCreate(counters, key, (): CounterHistory => ({
+    const counters = this.#counters.getOrInsertComputed(bucket, () => new Map<string, CounterHistory>());
+    const history = counters.getOrInsertComputed(key, (): CounterHistory => ({
       increments: new Map(),
       deletes: [],
     }));
@@ -124,7 +123,7 @@ export class WriteChecks implements SimObserver {
       history.deletes.push(entry);
       return;
     }
-    const increments = getOrCreate(history.increments, writerId, () => []);
+    const increments = history.increments.getOrInsertComputed(writerId, () => []);
     const previous = increments.at(-1);
     const total = parseTotalValue(value);
     increments.push({ writerId, seq, total });

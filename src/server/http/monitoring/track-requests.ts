@@ -1,7 +1,6 @@
 /** Counts HTTP requests for `clients`. */
 import type { Socket } from 'node:net';
 import type { FastifyReply } from 'fastify';
-import { getOrCreate } from '../../../model/base/collections.ts';
 import type { ClientSource, ClientUsage, Services } from '../../../services/dispatcher.ts';
 import { identifyClient } from '../../identify-client.ts';
 
@@ -9,7 +8,7 @@ import { identifyClient } from '../../identify-client.ts';
 const COUNTED = new WeakMap<Socket, { read: number; written: number }>();
 
 function countNewBytes(usage: ClientUsage, socket: Socket): void {
-  const counted = getOrCreate(COUNTED, socket, () => ({ read: 0, written: 0 }));
+  const counted = COUNTED.getOrInsertComputed(socket, () => ({ read: 0, written: 0 }));
   const { bytesRead, bytesWritten } = socket;
   // A destroyed socket no longer counts the bytes that it had queued.
   if (bytesRead > counted.read) usage.bytesIn += bytesRead - counted.read;

@@ -13,7 +13,6 @@ import { dotToText } from '../../../model/vector/dot.ts';
 import { VersionVector } from '../../../model/vector/version-vector.ts';
 import { type BucketState, isBehindOwnWatermark } from '../../../replica/core/bucket-state.ts';
 import type { Engine } from '../../../runtime/engine.ts';
-import { getOrCreate } from '../../../model/base/collections.ts';
 
 /** The time in which a neighbour reports a write that it has. Until then, a missing batch is not lost. */
 export const REPORT_DELAY_MS = 1_000;
@@ -36,7 +35,7 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
     if (covered.covers(version)) return;
     const source = engine.inspector.findPeerWith(bucket, VersionVector.fromDots([version]));
     const id = `${bucket.name} ${dotToText(version)}`;
-    const renewedAt = getOrCreate(firstRenewalTimes, id, () => stampMillis(entry.stamp));
+    const renewedAt = firstRenewalTimes.getOrInsertComputed(id, () => stampMillis(entry.stamp));
     const isRecent = engine.now() - renewedAt < REPORT_DELAY_MS;
     const hasArrivedSince = bucket.vector.covers(version);
     // A batch that can no longer arrive must not block reads forever.

@@ -9,7 +9,6 @@ import type { IndexRange } from '../../../model/base/key-range.ts';
 import type { CellUpdate } from '../../../replica/core/inputs-and-effects.ts';
 import type { StoreView } from '../../../replica/state/store-interface.ts';
 import { SortedKeys } from '../../../model/base/sorted-keys.ts';
-import { getOrCreate } from '../../../model/base/collections.ts';
 
 /** The size limit for the saved entries of changed keys, in MiB. */
 const MAX_SNAPSHOT_MIB = 64;
@@ -46,7 +45,10 @@ export class SnapshotView implements StoreView {
       this.#saved.clear();
       return;
     }
-    const saved = getOrCreate(this.#saved, bucket, () => ({ cells: new Map(), order: new SortedKeys() }));
+    const saved = this.#saved.getOrInsertComputed(bucket, () => ({
+      cells: new Map(),
+      order: new SortedKeys(),
+    }));
     if (saved.cells.has(entry.key)) return;
     const key = copyString(entry.key);
     const cell = before.map(({ writerId, seq, stamp, value, context, meta }) =>

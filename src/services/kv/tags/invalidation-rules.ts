@@ -1,7 +1,6 @@
 import { nanoid } from 'nanoid';
 import { RumeurError } from '../../../model/base/errors.ts';
 import { FairShare } from '../../../model/base/fair-share.ts';
-import { getOrCreate } from '../../../model/base/collections.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
 import { createStamp, maxStamp, type Stamp } from '../../../model/timestamp.ts';
 import { processHeap } from '../../../runtime/js-heap.ts';
@@ -197,7 +196,7 @@ export class InvalidationRules {
     const bytes = measureRule(id, filter);
     const existing = this.#rules.get(id);
     if (existing) this.#remove(existing);
-    const tables = getOrCreate(this.#tables, bucket, () => ({
+    const tables = this.#tables.getOrInsertComputed(bucket, () => ({
       byTag: new PrefixIndex<Rule>(),
       byKey: new PrefixIndex<Rule>(),
     }));
@@ -254,7 +253,7 @@ export class InvalidationRules {
   markPending({ caller, bucket, filter }: InvalidationRule): void {
     this.#dropExpired();
     const current = this.#rules.get(toRuleId(caller, bucket, filter));
-    if (current) getOrCreate(this.#pending, bucket, () => new Set()).add(current);
+    if (current) this.#pending.getOrInsertComputed(bucket, () => new Set()).add(current);
   }
 
   /** Removes the rules of a bucket. */

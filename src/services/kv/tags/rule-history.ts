@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../model/base/collections.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
 import { type Stamp, STAMP_ZERO } from '../../../model/timestamp.ts';
 
@@ -87,7 +86,7 @@ export class RuleHistory {
   }
 
   #getHistory(bucket: BucketName): BucketRuleHistory {
-    return getOrCreate(this.#buckets, bucket, () => ({
+    return this.#buckets.getOrInsertComputed(bucket, () => ({
       rules: new Set<PastRule>(),
       latest: STAMP_ZERO,
       forgottenUpTo: STAMP_ZERO,

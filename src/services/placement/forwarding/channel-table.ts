@@ -1,6 +1,5 @@
 import { waitAtMost, whenAborted } from '../../../plumbing/async/abort.ts';
 import { findTraits } from '../../../contract/operations/operation-table.ts';
-import { getOrCreate } from '../../../model/base/collections.ts';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
 import { FairShare } from '../../../model/base/fair-share.ts';
 import type { LinkId } from '../../../model/base/ids.ts';
@@ -71,9 +70,9 @@ export class ChannelTable {
    * @param connection is aborted when the client is gone
    */
   open(connection: AbortSignal, link: LinkId): OriginChannel {
-    const id = getOrCreate(this.#ids, connection, () => this.#nextId++);
+    const id = this.#ids.getOrInsertComputed(connection, () => this.#nextId++);
     const { stream, opened } = this.#getLink(link);
-    return getOrCreate(opened, id, () => {
+    return opened.getOrInsertComputed(id, () => {
       const channel = new OriginChannel(id, stream, () => {
         removeAbortListener();
         opened.delete(id);
@@ -84,7 +83,7 @@ export class ChannelTable {
   }
 
   #getLink(link: LinkId): LinkChannels {
-    return getOrCreate(this.#links, link, () => this.#createChannels(link));
+    return this.#links.getOrInsertComputed(link, () => this.#createChannels(link));
   }
 
   #createChannels(link: LinkId): LinkChannels {
@@ -167,7 +166,7 @@ export class ChannelTable {
   #accept(channels: LinkChannels, { channel, callerId }: PacketOf<'call'>): AcceptedChannel | undefined {
     const { stream, accepted } = channels;
     if (accepted.size >= MAX_CHANNELS) return accepted.get(channel);
-    return getOrCreate(accepted, channel, () => {
+    return accepted.getOrInsertComputed(channel, () => {
       const host = {
         // The other half is for the replies to calls that have already started.
         isFull: () => !this.#isStopping && stream.backlog > getMaxBacklog(callerId) / 2,

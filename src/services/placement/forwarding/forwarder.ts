@@ -2,7 +2,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import QuickLRU from 'quick-lru';
 import type { Reply } from '../../../contract/operation.ts';
-import { getOrCreate } from '../../../model/base/collections.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import { FairShare } from '../../../model/base/fair-share.ts';
 import type { BucketName, LinkId, PeerId } from '../../../model/base/ids.ts';
@@ -82,8 +81,8 @@ export class Forwarder {
   }
 
   #getQueue(stored: BucketName, connection: AbortSignal): CallQueue {
-    const queues = getOrCreate(this.#queues, stored, () => new Map<AbortSignal, CallQueue>());
-    return getOrCreate(queues, connection, () =>
+    const queues = this.#queues.getOrInsertComputed(stored, () => new Map<AbortSignal, CallQueue>());
+    return queues.getOrInsertComputed(connection, () =>
       this.#createQueue(stored, connection, () => {
         queues.delete(connection);
         if (queues.size === 0) this.#queues.delete(stored);

@@ -1,7 +1,6 @@
 /** Writes, deletes and expiries at several peers, and the check of a target's history against them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Database } from '../../../../src/contract/database.ts';
-import { getOrCreate } from '../../../../src/model/base/collections.ts';
 import { Random } from '../../../../src/model/base/random.ts';
 
 /** One change of a key, as the target's server recorded it. `write` is absent for a delete. */
@@ -85,12 +84,12 @@ export class SourceWorkload {
 export function findRegressions(writes: readonly SourceWrite[], history: readonly TargetChange[]): string[] {
   const removals = new Map<string, SourceWrite[]>();
   for (const write of writes) {
-    if (write.canRemove) getOrCreate(removals, write.key, () => []).push(write);
+    if (write.canRemove) removals.getOrInsertComputed(write.key, () => []).push(write);
   }
   /** For each key, the earliest timestamp that its state at the target can have, and all of its values. */
   const states = new Map<string, { minTimestamp: string; current?: number | undefined; seen: Set<number> }>();
   return history.flatMap(({ key, write }, position) => {
-    const state = getOrCreate(states, key, () => ({ minTimestamp: '', seen: new Set<number>() }));
+    const state = states.getOrInsertComputed(key, () => ({ minTimestamp: '', seen: new Set<number>() }));
     if (write === state.current) return [];
     state.current = write;
     const report = (problem: string): string[] => [`change ${position} of ${key}: ${problem}`];
