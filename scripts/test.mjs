@@ -40,7 +40,7 @@ async function runTests() {
   installAndBuild();
   run(...JEST, ...args);
   // The complete run before a release ends with the torture tests.
-  if (group === 'long' && args.length === 0) run('scripts/run.mjs', 'torture');
+  if (group === 'long' && args.length === 0) run('scripts/run.ts', 'torture');
 }
 
 runTests();

@@ -67,5 +67,6 @@ export function buildBase(checkout: string, commit: string, folder: string): voi
     // An update of a dependency can be the regression, so the base gets its own versions.
     run(folder, 'npm', 'ci', '--include=dev', '--ignore-scripts', '--no-audit');
   }
-  run(folder, process.execPath, 'scripts/build.mjs');
+  // The file behind this script differs between commits.
+  run(folder, process.execPath, '--run', 'bundle');
 }

@@ -9,7 +9,7 @@ import type {
   DriverMethod,
 } from './peer-driver.ts';
 
-const CHILD = fileURLToPath(new URL('child-main.js', import.meta.url));
+const CHILD = fileURLToPath(new URL('child-main.ts', import.meta.url));
 const ARRIVAL_TIMEOUT_MS = 20_000;
 
 /** A method of the driver takes one argument or none. */

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { cpus, release, totalmem, type } from 'node:os';
-import { VERSION } from '../../src/index.ts';
+import { VERSION } from '../../src/model/base/package-version.ts';
 import { THIS_CHECKOUT } from '../systems/rumeur-peer.ts';
 import { describeCommit } from './base-commit.ts';
 import { readProcessTicks } from './cpu-time.ts';

@@ -18,7 +18,7 @@ export function replaceSection(page: string, name: string, text: string): string
   return `${page.slice(0, from)}${begin}\n\n${removePadding(text).trim()}\n\n${page.slice(to)}`;
 }
 
-const locate = (path: string): URL => new URL(`../../../${path}`, import.meta.url);
+const locate = (path: string): URL => new URL(`../../${path}`, import.meta.url);
 
 export const readRepositoryFile = (path: string): string => readFileSync(locate(path), 'utf8');
 

@@ -94,7 +94,7 @@ async function run(folder: string) {
   const servers = peers.map((port) => {
     const config = { ...common, port, dataDir: join(folder, String(port)) };
     const setup: LimitedServerSetup = { config, routes: ROUTES, processes: PROCESSES };
-    return fork(new URL('rate-limit-server.js', import.meta.url), [JSON.stringify(setup)]);
+    return fork(new URL('rate-limit-server.ts', import.meta.url), [JSON.stringify(setup)]);
   });
   const exits = servers.map((server) => once(server, 'exit'));
   try {

@@ -6,7 +6,7 @@ import type { Database, Peer } from '../../src/index.ts';
 import type { BenchValue } from '../harness/test-data.ts';
 import type { BenchPeer, BenchPeerSettings } from './bench-peer.ts';
 
-export const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
+export const THIS_CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 
 type Subpath = '.' | './client' | './express-session' | './rate-limit' | './socket.io' | './tls';
 type PackageExports = Record<

@@ -7,7 +7,6 @@ import { PROTOCOL_MAX } from '../../src/protocol/limits.ts';
 import { LOG_FORMAT } from '../../src/storage/metadata/metadata-records.ts';
 import { CLI } from '../tools/test-peer.ts';
 
-/** The root of the repository, whether this file runs from the sources or from dist/. */
 export const REPOSITORY = dirname(CLI);
 export const GOLDEN = join(REPOSITORY, 'test/compatibility/golden');
 

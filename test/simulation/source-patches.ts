@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
+const ROOT = join(import.meta.dirname, '../..');
+
 /** A text replacement. `file` is relative to `src` and has no extension. `text` must occur exactly once. */
 export type SourcePatch = readonly [file: string, text: string, replacement: string];
 
@@ -12,10 +14,10 @@ export type SourcePatch = readonly [file: string, text: string, replacement: str
  * Returns the patched text of each affected file, by absolute path.
  * @throws Error if a patch does not match exactly once
  */
-export function patchSources(root: string, patches: readonly SourcePatch[]): Map<string, string> {
+export function patchSources(patches: readonly SourcePatch[]): Map<string, string> {
   const sources = new Map<string, string>();
   for (const [file, text, replacement] of patches) {
-    const path = join(root, 'src', `${file}.ts`);
+    const path = join(ROOT, 'src', `${file}.ts`);
     const source = sources.get(path) ?? readFileSync(path, 'utf8');
     const parts = source.split(text);
     if (parts.length !== 2) {
@@ -27,17 +29,13 @@ export function patchSources(root: string, patches: readonly SourcePatch[]): Map
 }
 
 /** Bundles the module `entry` with the patches applied, and imports it. */
-export async function importPatched<Module>(
-  root: string,
-  entry: string,
-  patches: readonly SourcePatch[],
-): Promise<Module> {
-  const sources = patchSources(root, patches);
+export async function importPatched<Module>(entry: string, patches: readonly SourcePatch[]): Promise<Module> {
+  const sources = patchSources(patches);
   const folder = mkdtempSync(join(tmpdir(), 'rumeur-mutant-'));
   const outfile = join(folder, 'mutant.mjs');
   try {
     await build({
-      entryPoints: [join(root, entry)],
+      entryPoints: [join(ROOT, entry)],
       outfile,
       bundle: true,
       format: 'esm',

@@ -1,22 +1,20 @@
 import { Worker } from 'node:worker_threads';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import type { Socket } from 'socket.io-client';
 import { parseReadyLine, PeerProcess } from '../../cli/demo/peer-process.ts';
 import type { ConfigInput, PeerInfo, Status } from '../../src/index.ts';
 import { eventually } from './eventually.ts';
 import { connect, type Ack, call, callForValue } from './socket-client.ts';
 import { withTestCluster } from './cluster-name.ts';
+import { COMPILE_CACHE_ENV } from './compile-cache.ts';
 
-/** The path of cli.js. The relative path depends on whether this file runs from the sources or from dist/. */
-export const CLI = ['../../cli.js', '../../../cli.js']
-  .map((path) => fileURLToPath(new URL(path, import.meta.url)))
-  .find((path) => existsSync(path)) as string;
-const COMMAND_THREAD = new URL('test/tools/command-thread.mjs', pathToFileURL(CLI));
+export const CLI = join(import.meta.dirname, '../../cli.js');
+const COMMAND_THREAD = new URL('command-thread.mjs', import.meta.url);
 /** The Node.js binary that runs the peers. `RUMEUR_NODE` selects another version. */
 export const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
 
@@ -190,9 +188,10 @@ export class TestPeer {
 
   /** @param options the options of the command `start` */
   async start(options: readonly string[] = []): Promise<void> {
+    const cache = this.program === undefined ? {} : COMPILE_CACHE_ENV;
     const started = new PeerProcess([...this.#listArguments(), ...options], {
       command: [...this.launcher, NODE, ...this.flags],
-      env: { ...process.env, ...this.env },
+      env: { ...process.env, ...cache, ...this.env },
       stderr: 'pipe',
     });
     this.#process = started;

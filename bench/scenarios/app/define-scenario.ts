@@ -22,7 +22,7 @@ import { APP_BUCKETS, type StoreSettings } from './open-stores.ts';
 import { ShopLoad } from './shop.ts';
 import { UserLoad } from './user-load.ts';
 
-const APP_MAIN = fileURLToPath(new URL('app-main.js', import.meta.url));
+const APP_MAIN = fileURLToPath(new URL('app-main.ts', import.meta.url));
 
 /** The values of one run, by metric. */
 type AppMetrics = Record<string, number>;

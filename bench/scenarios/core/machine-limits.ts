@@ -56,7 +56,7 @@ async function measureMessageRate(): Promise<number> {
   });
   await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve));
   const { port } = http.address() as AddressInfo;
-  const counter = new Worker(new URL('message-counter.js', import.meta.url), { workerData: port });
+  const counter = new Worker(new URL('message-counter.ts', import.meta.url), { workerData: port });
   try {
     return await new Promise((resolve, reject) => {
       counter.once('error', reject);

@@ -9,6 +9,6 @@ const UNUSED_FEATURES = /consensus|repair|messaging|anti-entropy|waits\/|overlay
 test('a lone set visits no feature that is not in use', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, '--json']);
   const files = Object.keys(JSON.parse(stdout) as object);
-  expect(files).toContain('replica/writes/blind-writes.js');
+  expect(files).toContain('replica/writes/blind-writes.ts');
   expect(files.filter((file) => UNUSED_FEATURES.test(file))).toEqual([]);
 });

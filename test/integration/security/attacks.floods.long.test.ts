@@ -8,7 +8,7 @@ import { Intruder, createUnknownIdentity } from '../../tools/intruder.ts';
 import { Cluster } from '../../tools/test-peer.ts';
 import type { Flood } from './flooder.ts';
 
-const FLOODER = new URL('../../../test/integration/security/flooder.ts', import.meta.url);
+const FLOODER = new URL('flooder.ts', import.meta.url);
 
 let cluster: Cluster;
 const peers = new PeerFixture(SECURE);

@@ -1,4 +1,3 @@
-import process from 'node:process';
 import { expect, test } from '@jest/globals';
 import { importPatched, type SourcePatch } from '../source-patches.ts';
 import { type AgedSize, runAgedVectors } from './run-aged-vectors.ts';
@@ -50,9 +49,7 @@ test.each([LARGE_VECTORS, SMALL_VECTORS])(
 test.each(MUTANTS)(
   'finds the mutant: %s',
   async (_, kind, size, patch) => {
-    const mutant = await importPatched<{ runAgedVectors: typeof runAgedVectors }>(process.cwd(), ENTRY, [
-      patch,
-    ]);
+    const mutant = await importPatched<{ runAgedVectors: typeof runAgedVectors }>(ENTRY, [patch]);
     expect(() => mutant.runAgedVectors(1, size)).toThrow(expect.objectContaining({ kind }));
   },
   TIMEOUT_MS,

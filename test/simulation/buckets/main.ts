@@ -1,5 +1,4 @@
 /* `npm run simulate -- buckets`: creates and deletes buckets for years. */
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parseWholeNumber, selectMutants } from '../long/options.ts';
 import { importPatched } from '../source-patches.ts';
@@ -8,8 +7,6 @@ import { BucketCluster } from './bucket-cluster.ts';
 import { type BucketMutant, MUTANTS } from './mutants.ts';
 import { runScenario } from './scenarios.ts';
 
-/** The repository root, relative to the compiled file in `dist/`. */
-const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const REPORTS = 20;
 
 const { buckets, days, seed, mutants } = new Command('npm run simulate -- buckets')
@@ -39,7 +36,7 @@ function runChurn(): void {
 
 async function runMutant({ name, scenario, patches }: BucketMutant): Promise<void> {
   const entry = 'test/simulation/buckets/scenarios.ts';
-  const patched = await importPatched<{ runScenario: typeof runScenario }>(ROOT, entry, patches);
+  const patched = await importPatched<{ runScenario: typeof runScenario }>(entry, patches);
   const failure = patched.runScenario(scenario, seed);
   const isFound = failure !== undefined && runScenario(scenario, seed) === undefined;
   print(`| ${name} | ${scenario} | ${isFound ? failure : 'NOT FOUND'} |`);

@@ -8,5 +8,5 @@ test.each(SCENARIO_NAMES)('%s', (name) => {
 });
 
 test('every mutant applies to the source', () => {
-  for (const { patches } of MUTANTS) expect(patchSources(process.cwd(), patches).size).toBe(1);
+  for (const { patches } of MUTANTS) expect(patchSources(patches).size).toBe(1);
 });

@@ -1,13 +1,10 @@
 import { AssertionError } from 'node:assert';
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parsePositive } from '../../tools/parse-positive.ts';
 import { importPatched } from '../source-patches.ts';
 import { MUTANTS } from './mutants.ts';
 import { runReplacements } from './replacements.ts';
 import type { SCENARIOS } from './scenarios.ts';
-
-const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
 const { replacements, seed, mutants } = new Command('npm run simulate -- departed')
   .description('Replaces permanent peers, and checks that the cost of a replacement does not grow.')
@@ -20,7 +17,7 @@ const { replacements, seed, mutants } = new Command('npm run simulate -- departe
 async function findMutants(): Promise<void> {
   for (const { name, foundBy, patch } of MUTANTS) {
     const entry = 'test/simulation/departed/scenarios.ts';
-    const bundle = await importPatched<{ SCENARIOS: typeof SCENARIOS }>(ROOT, entry, [patch]);
+    const bundle = await importPatched<{ SCENARIOS: typeof SCENARIOS }>(entry, [patch]);
     try {
       bundle.SCENARIOS[foundBy](seed);
       console.log(`NOT FOUND: ${name}`);

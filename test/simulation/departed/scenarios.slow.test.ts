@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
 import { isLong, longTest } from '../../tools/long.ts';
@@ -7,13 +7,12 @@ import { patchSources } from '../source-patches.ts';
 import { MUTANTS } from './mutants.ts';
 import { SCENARIOS } from './scenarios.ts';
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 10 : 1;
 const LONG_TIMEOUT_MS = 1_200_000;
 
 async function simulate(...args: string[]): Promise<string> {
-  const argv = ['dist/test/simulation/departed/main.js', ...args];
-  const { stdout } = await promisify(execFile)(process.execPath, argv, { cwd: ROOT });
+  const argv = [join(import.meta.dirname, 'main.ts'), ...args];
+  const { stdout } = await promisify(execFile)(process.execPath, argv);
   return stdout;
 }
 
@@ -22,7 +21,7 @@ test.each(Object.entries(SCENARIOS))('%s', (_name, run) => {
 });
 
 test.each(MUTANTS)('the patch of the mutant "$name" matches the source', ({ patch }) => {
-  expect(patchSources(ROOT, [patch]).size).toBe(1);
+  expect(patchSources([patch]).size).toBe(1);
 });
 
 longTest(

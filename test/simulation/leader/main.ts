@@ -1,14 +1,10 @@
 /* `npm run simulate -- leader`: runs the consensus simulation for a range of seeds. */
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parseWholeNumber } from '../long/options.ts';
 import { SeedProgress } from '../long/progress.ts';
 import { KNOWN_SEEDS, type LeaderMutant, MUTANTS } from './mutants.ts';
 import { buildMutant } from './build-mutant.ts';
 import { runLeaderSeed } from './run-seed.ts';
-
-/** The repository root, relative to the compiled file in `dist/`. */
-const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
 const { seeds, from, mutants } = new Command('npm run simulate -- leader')
   .description(
@@ -47,7 +43,7 @@ function playAll(): void {
 }
 
 async function runMutant(mutant: LeaderMutant): Promise<void> {
-  const playMutant = await buildMutant(ROOT, mutant);
+  const playMutant = await buildMutant(mutant);
   const range = Array.from({ length: seeds }, (_, index) => from + index);
   for (const seed of [...KNOWN_SEEDS, ...range]) {
     const result = playMutant(seed);

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
 import { isLong, longTest } from '../../tools/long.ts';
@@ -8,7 +8,6 @@ import { patchSources } from '../source-patches.ts';
 import { listPatches } from './build-mutant.ts';
 import { runLeaderSeed } from './run-seed.ts';
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const MINUTES = 60_000;
 
 test(
@@ -31,14 +30,14 @@ test.each([
 });
 
 test("every mutant's patches match the source", () => {
-  for (const mutant of MUTANTS) expect(() => patchSources(ROOT, listPatches(mutant))).not.toThrow();
+  for (const mutant of MUTANTS) expect(() => patchSources(listPatches(mutant))).not.toThrow();
 });
 
 longTest(
   'every mutant is detected',
   async () => {
-    const argv = ['dist/test/simulation/leader/main.js', '--mutants', '--seeds', '20000'];
-    const { stdout } = await promisify(execFile)(process.execPath, argv, { cwd: ROOT });
+    const argv = [join(import.meta.dirname, 'main.ts'), '--mutants', '--seeds', '20000'];
+    const { stdout } = await promisify(execFile)(process.execPath, argv);
     expect(stdout.trim().split('\n')).toHaveLength(MUTANTS.length);
   },
   60 * MINUTES,

@@ -1,5 +1,4 @@
 /* `npm run simulate -- placement`: runs the placement simulation for a range of seeds. */
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parseWholeNumber, selectMutants } from '../long/options.ts';
 import { SeedProgress } from '../long/progress.ts';
@@ -7,9 +6,6 @@ import { importPatched } from '../source-patches.ts';
 import { MUTANTS, type PlacementMutant } from './mutants.ts';
 import { runPlacementSeed } from './run-seed.ts';
 import { SeedSummary } from './summary.ts';
-
-/** The repository root, relative to the compiled file in `dist/`. */
-const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
 /** The run stops at this many failures, which usually have one cause. */
 const MAX_FAILURES = 12;
@@ -66,7 +62,6 @@ function runSeeds(): void {
 /** Tries the mutant's recorded seed first. A change to the protocol can make it obsolete. */
 async function runMutant({ name, patches, expected, seed: recorded }: PlacementMutant): Promise<void> {
   const patched = await importPatched<{ runPlacementSeed: typeof runPlacementSeed }>(
-    ROOT,
     'test/simulation/placement/run-seed.ts',
     patches,
   );

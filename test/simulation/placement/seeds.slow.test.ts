@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
 import { isLong, longTest } from '../../tools/long.ts';
@@ -8,7 +8,6 @@ import { MUTANTS } from './mutants.ts';
 import { runPlacementSeed } from './run-seed.ts';
 import { SeedSummary } from './summary.ts';
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 1_000 : 100;
 const MINUTES = 60_000;
 
@@ -51,14 +50,14 @@ test('a seed always produces the same run', () => {
 });
 
 test.each(MUTANTS)('the patches of the mutant "$name" match the source', ({ patches }) => {
-  expect(patchSources(ROOT, patches).size).toBeGreaterThan(0);
+  expect(patchSources(patches).size).toBeGreaterThan(0);
 });
 
 longTest(
   'every mutant is detected',
   async () => {
-    const argv = ['dist/test/simulation/placement/main.js', '--mutants', '--seeds', '20000'];
-    const { stdout } = await promisify(execFile)(process.execPath, argv, { cwd: ROOT });
+    const argv = [join(import.meta.dirname, 'main.ts'), '--mutants', '--seeds', '20000'];
+    const { stdout } = await promisify(execFile)(process.execPath, argv);
     expect(stdout.trim().split('\n')).toHaveLength(MUTANTS.length);
   },
   60 * MINUTES,

@@ -1,5 +1,4 @@
 /* `npm run simulate -- transactions`: runs the transaction simulation for a range of seeds. */
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parseWholeNumber, selectMutants } from '../long/options.ts';
 import { SeedProgress } from '../long/progress.ts';
@@ -7,9 +6,6 @@ import { importPatched } from '../source-patches.ts';
 import { MUTANTS, type TransactionMutant } from './mutants.ts';
 import { runTransactionSeeds } from './run-seeds.ts';
 import { TransactionSummary } from './summary.ts';
-
-/** The repository root, relative to the compiled file in `dist/`. */
-const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
 /** The run stops at this many failures, which usually have one cause. */
 const MAX_FAILURES = 12;
@@ -62,7 +58,6 @@ const passes = (seed: number): boolean =>
 
 async function runMutant({ name, patches, expected }: TransactionMutant): Promise<void> {
   const patched = await importPatched<{ runTransactionSeeds: typeof runTransactionSeeds }>(
-    ROOT,
     'test/simulation/transactions/run-seeds.ts',
     patches,
   );

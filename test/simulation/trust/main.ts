@@ -1,5 +1,4 @@
 /* `npm run simulate -- trust`: checks the rules for admissions, evictions and ended tokens. */
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parseWholeNumber } from '../long/options.ts';
 import { importPatched } from '../source-patches.ts';
@@ -8,9 +7,6 @@ import { fuzzSeed } from './fuzz-seed.ts';
 import { churnPeers, churnTokens } from './lifetime.ts';
 import { MUTANTS } from './mutants.ts';
 import { churnReplicas } from './replicas.ts';
-
-/** The repository root, relative to the compiled file in `dist/`. */
-const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
 const { tokens, peers, replicas, seeds, from, mutants } = new Command('npm run simulate -- trust')
   .description('Ages secure clusters. A count of 0 skips that part. Exits with 1 if a check fails.')
@@ -28,7 +24,6 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
 async function runMutants(): Promise<void> {
   for (const { name, scenario, patch } of MUTANTS) {
     const patched = await importPatched<{ findFailures: typeof findFailures }>(
-      ROOT,
       'test/simulation/trust/find-failures.ts',
       [patch],
     );

@@ -8,5 +8,5 @@ test.each(Object.entries(ALL_SCENARIOS))('%s', (_name, run) => {
 });
 
 test('each mutant matches the source', () => {
-  for (const { patch } of MUTANTS) expect(patchSources(process.cwd(), [patch]).size).toBe(1);
+  for (const { patch } of MUTANTS) expect(patchSources([patch]).size).toBe(1);
 });

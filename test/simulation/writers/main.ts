@@ -1,5 +1,4 @@
 /* `npm run simulate -- writers`: the reuse of writer ids, over two years or under faults. */
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parseWholeNumber, selectMutants } from '../long/options.ts';
 import { importPatched } from '../source-patches.ts';
@@ -7,8 +6,6 @@ import { findViolations } from './find-violations.ts';
 import { MUTANTS, type WriterMutant } from './mutants.ts';
 import { type ChurnResult, runChurn } from './run-churn.ts';
 
-/** The repository root, relative to the compiled file in `dist/`. */
-const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const STARTS_PER_LINE = 5_000;
 const SEEDS_PER_MUTANT = 500;
 
@@ -31,7 +28,7 @@ const formatChurn = (result: ChurnResult): string =>
 
 async function runMutant({ name, patches, expected }: WriterMutant): Promise<void> {
   const entry = 'test/simulation/writers/find-violations.ts';
-  const patched = await importPatched<{ findViolations: typeof findViolations }>(ROOT, entry, patches);
+  const patched = await importPatched<{ findViolations: typeof findViolations }>(entry, patches);
   for (const { run, kind } of patched.findViolations(from, seeds ?? SEEDS_PER_MUTANT)) {
     if (!expected.test(kind)) continue;
     console.log(`| ${name} | ${kind} | ${run} |`);

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
 import { isLong, longTest } from '../../tools/long.ts';
@@ -11,7 +11,6 @@ import { ROLLBACK_SCENARIOS } from './rollback-scenarios.ts';
 import { runFaults } from './run-faults.ts';
 import { SCENARIOS } from './scenarios.ts';
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 200 : 1;
 const TIMEOUT_MS = 1_200_000;
 
@@ -38,14 +37,14 @@ test(
 );
 
 test.each(MUTANTS)('the patches of the mutant "$name" match the source', ({ patches }) => {
-  expect(patchSources(ROOT, patches).size).toBeGreaterThan(0);
+  expect(patchSources(patches).size).toBeGreaterThan(0);
 });
 
 longTest(
   'every mutant is detected',
   async () => {
-    const argv = ['dist/test/simulation/writers/main.js', '--mutants'];
-    const { stdout } = await promisify(execFile)(process.execPath, argv, { cwd: ROOT });
+    const argv = [join(import.meta.dirname, 'main.ts'), '--mutants'];
+    const { stdout } = await promisify(execFile)(process.execPath, argv);
     expect(stdout.trim().split('\n')).toHaveLength(MUTANTS.length);
   },
   TIMEOUT_MS,

@@ -30,6 +30,7 @@ beforeEach(() => {
   checkout = mkdtempSync(join(tmpdir(), 'rumeur-test-'));
   mkdirSync(join(checkout, 'scripts'));
   writeFileSync(join(checkout, 'package-lock.json'), '{}');
+  writeFileSync(join(checkout, 'package.json'), '{ "scripts": { "bundle": "node scripts/build.mjs" } }');
   git('init', '--initial-branch=main');
 });
 afterEach(() => rmSync(checkout, { recursive: true, force: true }));

@@ -17,7 +17,7 @@ afterEach(() => rm(folder, { recursive: true, force: true }));
 test('npm run bench compares replicated writes with Redis, and removes its data', async () => {
   requireProgram('redis-server');
   const options = '--only write --systems redis --keys 500 --rounds 1 --json --data'.split(' ');
-  const argv = [join(ROOT, 'scripts/run.mjs'), 'bench', ...options, folder];
+  const argv = [join(ROOT, 'scripts/run.ts'), 'bench', ...options, folder];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, argv);
   const { rows } = JSON.parse(stdout) as { rows: ResultRow[] };
   expect(rows.map(({ label }) => label)).toEqual(['replicated sets/s, to Redis']);
@@ -31,7 +31,7 @@ test('npm run bench -- app serves the application on Rumeur and on Redis, and re
   const options = '--rows openShared:.requests --systems redis-everysec --duration 20 --json --data'.split(
     ' ',
   );
-  const argv = [join(ROOT, 'scripts/run.mjs'), 'bench', 'app', ...options, folder];
+  const argv = [join(ROOT, 'scripts/run.ts'), 'bench', 'app', ...options, folder];
   const { stdout } = await promisify(execFile)(process.execPath, argv);
   const { rows } = JSON.parse(stdout) as { rows: ResultRow[] };
   expect(rows.map(({ label }) => label)).toEqual(['640 users, openShared: requests/s, to Redis, everysec']);

@@ -1,5 +1,5 @@
 import { RpcProcess } from '../tools/rpc-process.ts';
-import { compiled } from '../tools/paths.ts';
+import { locateProgram } from '../tools/paths.ts';
 import type { PeerGroupCommand } from './peer-group-protocol.ts';
 
 /** The process counts as hung if it does not reply within this many milliseconds. */
@@ -7,7 +7,7 @@ const TIMEOUT_MS = 30_000;
 
 /** Runs peers in a child process. The process is restarted if a corrupt store crashes it. */
 export class PeerGroup {
-  readonly #process = new RpcProcess(compiled('corruption/peer-group-main.js'), TIMEOUT_MS);
+  readonly #process = new RpcProcess(locateProgram('corruption/peer-group-main.ts'), TIMEOUT_MS);
 
   get log(): string {
     return this.#process.log;

@@ -8,7 +8,7 @@ import { APP_BUCKETS } from '../../../bench/scenarios/app/open-stores.ts';
 import type { ConfigInput } from '../../../src/index.ts';
 import { CertificateAuthority } from '../../tools/certificate-authority.ts';
 import { findFreePorts } from '../../tools/ports.ts';
-import { compiled, NODE } from '../tools/paths.ts';
+import { locateProgram, NODE } from '../tools/paths.ts';
 import type { AppSettings, DatabaseSettings } from './app-protocol.ts';
 import { Nginx } from './nginx.ts';
 import type { Recorder } from './recorder.ts';
@@ -203,7 +203,10 @@ export class Testbed {
     for (const [i, port] of ports.entries()) {
       const name = `${host.name}-app${i + 1}`;
       const settings: AppSettings = { name, port, checkout, jobMs, database: this.#chooseDatabase(host, i) };
-      const app = this.#createService(name, port, [compiled('deploy/app-main.js'), JSON.stringify(settings)]);
+      const app = this.#createService(name, port, [
+        locateProgram('deploy/app-main.ts'),
+        JSON.stringify(settings),
+      ]);
       await app.start();
       host.apps.push(app);
     }

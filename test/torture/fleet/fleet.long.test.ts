@@ -9,8 +9,7 @@ const TIMEOUT_MS = 600_000;
 test(
   '16 peers in a partial view recover from the loss of a third, and from a partition',
   async () => {
-    // The peers preload a compiled module, so the test runs the built command.
-    const argv = [join(ROOT, 'scripts/run.mjs'), 'torture', 'fleet', '--peers', '16'];
+    const argv = [join(ROOT, 'scripts/run.ts'), 'torture', 'fleet', '--peers', '16'];
     const { stdout } = await promisify(execFile)(process.execPath, argv, { timeout: TIMEOUT_MS });
     expect(stdout).toContain('passed in');
   },

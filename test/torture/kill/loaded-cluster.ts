@@ -4,7 +4,7 @@ import { BUCKET_NAMES, KillTestbed, type PeerSlot } from './testbed.ts';
 import { findErrors } from './logs.ts';
 import { dumpPeer, serializeDump } from './peer-dump.ts';
 import { eventually } from '../../tools/eventually.ts';
-import { compiled, scratch } from '../tools/paths.ts';
+import { locateProgram, scratch } from '../tools/paths.ts';
 import { createCheckers } from './checkers/create-checkers.ts';
 
 /** The bucket used for imports. No client writes to it. */
@@ -93,7 +93,7 @@ export class LoadedCluster {
     const world = new LoadedCluster(testbed, random);
     for (const { peer, number } of testbed.slots) {
       peer.env = environments[number] ?? {};
-      peer.program = compiled('kill/peer-main.js');
+      peer.program = locateProgram('kill/peer-main.ts');
     }
     try {
       await Promise.all(testbed.slots.map((slot) => testbed.start(slot)));

@@ -17,7 +17,7 @@ export interface SuiteResult {
   readonly skipped?: string;
 }
 
-/** The compiled code that determines how a case runs. */
+/** The code that determines how a case runs. */
 const FOLDERS = ['src', 'test/torture', 'test/simulation/log', 'test/tools'];
 
 const buildRunKey = ({ seed }: Pick<TortureOptions, 'seed'>): RunKey => ({

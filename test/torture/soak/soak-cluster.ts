@@ -4,7 +4,7 @@ import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import { parseReadyLine, PeerProcess, type ReadyPeer } from '../../../cli/demo/peer-process.ts';
 import type { ConfigInput } from '../../../src/index.ts';
-import { compiled } from '../tools/paths.ts';
+import { locateProgram } from '../tools/paths.ts';
 import type { ResourceUsage } from './samples.ts';
 
 const RETENTION_MS = 30_000;
@@ -47,7 +47,7 @@ export class SoakCluster {
       audit: { files: 2 },
       log: { level: 'warn' },
     };
-    const args = ['--expose-gc', compiled('soak/peer-main.js'), JSON.stringify(config)];
+    const args = ['--expose-gc', locateProgram('soak/peer-main.ts'), JSON.stringify(config)];
     const process = new PeerProcess(args, { ipc: 'json', stderr: this.#log });
     this.#processes.add(process);
     const ready = parseReadyLine((await process.firstLine) ?? '');

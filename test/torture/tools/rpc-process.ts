@@ -1,5 +1,6 @@
 import type { ChildProcess } from 'node:child_process';
 import { PeerProcess } from '../../../cli/demo/peer-process.ts';
+import { COMPILE_CACHE_ENV } from '../../tools/compile-cache.ts';
 
 /** Reports that a child process exited or hung. The `how` field is the signal, the exit code or `hang`. */
 class ChildExitError extends Error {
@@ -63,7 +64,8 @@ export class RpcProcess {
   }
 
   #start(): ChildProcess {
-    const started = new PeerProcess([this.#file], { ipc: 'json', stderr: 'pipe' });
+    const env = { ...process.env, ...COMPILE_CACHE_ENV };
+    const started = new PeerProcess([this.#file], { env, ipc: 'json', stderr: 'pipe' });
     this.log = '';
     started.readStderr((text) => (this.log += text));
     const { child } = started;

@@ -1,6 +1,7 @@
 import { PeerProcess } from '../../../cli/demo/peer-process.ts';
 import type { Status } from '../../../src/index.ts';
-import { compiled, NODE } from '../tools/paths.ts';
+import { COMPILE_CACHE_ENV } from '../../tools/compile-cache.ts';
+import { locateProgram, NODE } from '../tools/paths.ts';
 import type { VictimCommand, Reading, VictimOptions, BurstResult } from './protocol.ts';
 
 /** The process counts as hung if it does not respond within this many milliseconds. */
@@ -26,9 +27,9 @@ export class Victim {
 
   /** @param launcher command prefix, such as strace with its options */
   constructor(options: VictimOptions, launcher: readonly string[] = [], env: NodeJS.ProcessEnv = {}) {
-    this.#process = new PeerProcess([compiled('victim/main.js'), JSON.stringify(options)], {
+    this.#process = new PeerProcess([locateProgram('victim/main.ts'), JSON.stringify(options)], {
       command: [...launcher, NODE],
-      env: { ...process.env, ...env },
+      env: { ...process.env, ...COMPILE_CACHE_ENV, ...env },
       stdin: 'pipe',
       stderr: 'pipe',
       onOutput: (line) => {

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { ROWS, type ResultRow } from '../../../bench/report/result-table.ts';
 
-const BENCH = [fileURLToPath(new URL('../../../scripts/run.mjs', import.meta.url)), 'bench'];
+const BENCH = [fileURLToPath(new URL('../../../scripts/run.ts', import.meta.url)), 'bench'];
 const run = promisify(execFile);
 
 describe('npm run bench', () => {

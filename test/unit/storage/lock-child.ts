@@ -29,7 +29,7 @@ export class LockChild {
 
   async next(): Promise<RacerOutput> {
     const line = await this.#lines.next();
-    if (line.done === true) throw new Error('racer.mjs exited without output (is dist/ built?)');
+    if (line.done === true) throw new Error('racer.mjs exited without output');
     return JSON.parse(line.value) as RacerOutput;
   }
 

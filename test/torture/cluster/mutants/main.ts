@@ -2,16 +2,14 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join, relative } from 'node:path';
 import { Command } from 'commander';
 import { selectMutants } from '../../../simulation/long/options.ts';
 import { patchSources } from '../../../simulation/source-patches.ts';
 import { parsePositive } from '../../../tools/parse-positive.ts';
 import { type ClusterMutant, MUTANTS } from './mutants.ts';
 
-/** The repository root, relative to the compiled file in `dist/`. */
-const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
+const ROOT = join(import.meta.dirname, '../../../..');
 const UNCOPIED = /\/(node_modules|dist|\.git|\.rumeur)$/;
 
 const options = new Command('npm run torture -- mutants')
@@ -23,14 +21,16 @@ const options = new Command('npm run torture -- mutants')
   .opts<{ only?: string; minutes: number; seed?: number }>();
 
 function build(copy: string, { patch }: ClusterMutant): void {
-  // Copying removes the previous patch. The copy keeps its `dist`, so the build is incremental.
+  // Copying removes the previous patch.
   cpSync(ROOT, copy, { recursive: true, filter: (path) => !UNCOPIED.test(path) });
-  for (const [path, source] of patchSources(copy, [patch])) writeFileSync(path, source);
-  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: copy, stdio: 'inherit' });
+  for (const [path, source] of patchSources([patch])) {
+    writeFileSync(join(copy, relative(ROOT, path)), source);
+  }
+  execFileSync(process.execPath, ['--run', 'bundle'], { cwd: copy, stdio: 'inherit' });
 }
 
 function findViolations(copy: string, seed: number): string[] {
-  const args = ['dist/test/torture/cluster/main.js', `--seed=${seed}`, '--seeds=1', '--no-shorten', '--json'];
+  const args = ['test/torture/cluster/main.ts', `--seed=${seed}`, '--seeds=1', '--no-shorten', '--json'];
   const { stdout, stderr } = spawnSync(process.execPath, args, {
     cwd: copy,
     encoding: 'utf8',

@@ -1,8 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { patchSources } from '../../../simulation/source-patches.ts';
-import { ROOT } from '../../../tools/markdown.ts';
 import { MUTANTS } from './mutants.ts';
 
 test.each(MUTANTS)('the patch of "$name" matches the source', ({ patch }) => {
-  expect(patchSources(ROOT, [patch]).size).toBe(1);
+  expect(patchSources([patch]).size).toBe(1);
 });

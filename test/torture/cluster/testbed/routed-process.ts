@@ -1,6 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { PeerProcess } from '../../../../cli/demo/peer-process.ts';
+import { COMPILE_CACHE_ENV } from '../../../tools/compile-cache.ts';
 import type { HistoryRecorder } from '../recorder.ts';
 import { DISK_FAULT_VARIABLE } from './faulty-disk.ts';
 import { type ProxyRoutes, ROUTES_VARIABLE } from './routes.ts';
@@ -29,6 +30,7 @@ export class RoutedProcess extends PeerProcess {
 
   constructor(args: readonly string[], options: RoutedProcessOptions) {
     const env = {
+      ...COMPILE_CACHE_ENV,
       [ROUTES_VARIABLE]: JSON.stringify(options.routes),
       [DISK_FAULT_VARIABLE]: options.diskFaultFile,
     };
