@@ -1,7 +1,9 @@
+import type { ParseOptionsResult } from 'commander';
 import { RumeurError } from '../src/model/base/errors.ts';
 import { resolveCommand, STANDALONE, type CommandName } from './command-registry.ts';
 import { PROGRAM_NAME } from './program-name.ts';
 import { DEFAULT_CONFIG_FILE } from './find-default-config.ts';
+import { splitWords } from './split-words.ts';
 
 /** The parsed command line, before the command's own arguments are validated. */
 export type Invocation =
@@ -23,78 +25,6 @@ export type Invocation =
       readonly rest: readonly string[];
     };
 
-/**
- * Options that take the next word as their value. The parser must not read that word as the config or the
- * command.
- */
-const OPTIONS_WITH_VALUE: ReadonlySet<string> = new Set([
-  '--url',
-  '--token-file',
-  // `--token` is not a real option, but users try it. Skipping its value keeps the secret token from being
-  // parsed as a config name and printed in an error.
-  '--token',
-  '--fingerprint',
-  '--ca-file',
-  '--bucket',
-  '--timeout',
-  '--file',
-  '--format',
-  '--encoding',
-  '--quoting',
-  '--key',
-  '--limit',
-  '--context',
-  '--ttl',
-  '--wait',
-  '--consistency',
-  '--if-version',
-  '--acks',
-  '--idempotency-key',
-  '--expires',
-  '--address',
-  '--grant',
-  '--out',
-  '--prefix',
-  '--from-bucket',
-  '--policy',
-  '--on',
-  '--label',
-  '--shards',
-  '--replicas',
-  '--voters',
-]);
-
-interface Words {
-  /** Indexes of the positional arguments. */
-  readonly positions: readonly number[];
-  readonly options: ReadonlySet<string>;
-}
-
-export function splitWords(argv: readonly string[]): Words {
-  const positions: number[] = [];
-  const options = new Set<string>();
-  for (let at = 0; at < argv.length; at++) {
-    const word = argv[at] ?? '';
-    if (word === '--') {
-      // Every word after `--` is positional.
-      const remaining = range(at + 1, argv.length);
-      return { positions: [...positions, ...remaining], options };
-    }
-    if (!word.startsWith('-') || word === '-') {
-      positions.push(at);
-    } else {
-      const [name = word] = word.split('=');
-      options.add(name);
-      // Look up the whole word, because `--url=value` already contains its value.
-      const takesNextWord = OPTIONS_WITH_VALUE.has(word);
-      if (takesNextWord) at++;
-    }
-  }
-  return { positions, options };
-}
-
-const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
-
 /** An invitation is a `rumeur://` or `rumeurs://` URL with a secret after `#`. */
 export const containsInvitation = (word: string): boolean => /rumeurs?:\/\/[^#]*#/.test(word);
 
@@ -103,56 +33,48 @@ export const containsInvitation = (word: string): boolean => /rumeurs?:\/\/[^#]*
  * the argument of `join`, or as the value passed to `set` or `publish`. In any other position, its secret
  * could be printed in an error message or sent unencrypted.
  */
-function checkInvitation(argv: readonly string[], positions: readonly number[]): void {
-  const positionals = positions.map((position) => argv[position] ?? '');
-  const invitationAt = argv.findIndex(containsInvitation);
-  if (invitationAt < 0) return;
-  const index = positions.indexOf(invitationAt);
-  // The form is `join <invitation>`.
-  if (resolveCommand(positionals[index - 1] ?? '') === 'join') return;
-  // The form is `set <key> <value>` or `publish <topic> <message>`.
-  const command = resolveCommand(positionals[index - 2] ?? '');
-  if (command === 'set' || command === 'publish') return;
+function checkInvitation(argv: readonly string[], { operands, unknown }: ParseOptionsResult): void {
+  const count = argv.filter(containsInvitation).length;
+  if (count === 0) return;
+  const positionals = [...operands, ...unknown.filter((word) => !word.startsWith('-'))];
+  const isInOption = positionals.filter(containsInvitation).length < count;
+  if (!isInOption && isPlaceForInvitation(positionals, positionals.findIndex(containsInvitation))) return;
   throw new RumeurError('ARGUMENT_INVALID', 'an invitation can only be passed to the "join" command', {
     hint: `the invitation is still valid; run ${PROGRAM_NAME} [config] join, and paste it`,
   });
 }
 
+function isPlaceForInvitation(positionals: readonly string[], index: number): boolean {
+  // The form is `join <invitation>`.
+  if (resolveCommand(positionals[index - 1] ?? '') === 'join') return true;
+  // The form is `set <key> <value>` or `publish <topic> <message>`.
+  const command = resolveCommand(positionals[index - 2] ?? '');
+  return command === 'set' || command === 'publish';
+}
+
 /**
- * Extracts the config (the first word) and the command from the arguments.
+ * Takes the config (the first operand) and the command off the arguments.
  * @param defaultUrl the value of `RUMEUR_URL`
  * @param hasDefaultPeer whether a default config exists
  * @throws RumeurError `ARGUMENT_INVALID`
  */
-export function parseArgv(
+export async function parseArgv(
   argv: readonly string[],
   defaultUrl: string | undefined,
   hasDefaultPeer = false,
-): Invocation {
-  const { positions, options } = splitWords(argv);
-  checkInvitation(argv, positions);
-  const [firstAt = -1, secondAt = -1, thirdAt = -1] = positions;
-  const first = argv[firstAt];
-  const second = argv[secondAt];
-  const third = argv[thirdAt];
-  const wantsHelp = options.has('--help') || options.has('-h');
-  if (first === undefined) {
-    if (wantsHelp) return { kind: 'help', command: undefined };
-    const wantsVersion = options.has('--version') || options.has('-V');
-    return { kind: wantsVersion ? 'version' : 'usage' };
-  }
+): Promise<Invocation> {
+  const words = await splitWords(argv);
+  checkInvitation(argv, words);
+  const { options } = words;
+  const [first, second, third] = words.operands;
   if (first === 'help') return resolveHelp(second);
-  const command = resolveCommand(first);
-  const commandAfterConfig = second === undefined ? undefined : resolveCommand(second);
+  const command = resolveCommand(first ?? '');
+  const commandAfterConfig = resolveCommand(second ?? '');
   if (command !== undefined) {
-    if (wantsHelp) return { kind: 'help', command };
-    const withoutConfig: Invocation = {
-      kind: 'run',
-      config: undefined,
-      command,
-      rest: omitPositions(argv, [firstAt]),
-    };
-    if (!needsPeer(command, second) || options.has('--url')) return withoutConfig;
+    if (options.help) return { kind: 'help', command };
+    const rest = words.omitOperands(1);
+    const withoutConfig: Invocation = { kind: 'run', config: undefined, command, rest };
+    if (!needsPeer(command, second) || options.url !== undefined) return withoutConfig;
     const hasDefaultTarget = defaultUrl !== undefined || hasDefaultPeer;
     if (hasDefaultTarget && command !== 'start') return withoutConfig;
 
@@ -161,33 +83,33 @@ export function parseArgv(
       if (command === 'join') return withoutConfig;
       // `start` can read all its settings from the environment.
       if (command === 'start' && second === undefined) return withoutConfig;
+      // A wrong option may be a mistyped `--url`.
+      words.checkOptions();
       throw missingConfigError(command);
     }
     // A second command follows, so the first word is a config that has the name of a command.
   }
-  if (second === undefined) {
-    if (wantsHelp) return { kind: 'help', command: undefined };
-    return options.has('--version') ? { kind: 'version' } : { kind: 'incomplete', word: first };
+  if (first === undefined || second === undefined) {
+    if (options.help) return { kind: 'help', command: undefined };
+    // An unknown option hides the operands that follow it.
+    words.checkOptions();
+    if (options.version) return { kind: 'version' };
+    return first === undefined ? { kind: 'usage' } : { kind: 'incomplete', word: first };
   }
   if (second === 'help') return resolveHelp(third);
   if (commandAfterConfig === undefined) return { kind: 'unknown', word: second };
-  if (wantsHelp) return { kind: 'help', command: commandAfterConfig };
+  if (options.help) return { kind: 'help', command: commandAfterConfig };
   if (STANDALONE.has(commandAfterConfig)) {
-    const hint = [PROGRAM_NAME, ...omitPositions(argv, [firstAt])].join(' ');
+    const hint = [PROGRAM_NAME, ...words.omitOperands(1)].join(' ');
     const message = `${commandAfterConfig} does not take a config (got ${JSON.stringify(first)})`;
     throw new RumeurError('ARGUMENT_INVALID', message, { hint });
   }
-  if (options.has('--url')) {
+  if (options.url !== undefined) {
     throw new RumeurError('ARGUMENT_INVALID', `cannot use both a config (${first}) and --url`, {
       hint: 'use only one of them',
     });
   }
-  return {
-    kind: 'run',
-    config: first,
-    command: commandAfterConfig,
-    rest: omitPositions(argv, [firstAt, secondAt]),
-  };
+  return { kind: 'run', config: first, command: commandAfterConfig, rest: words.omitOperands(2) };
 }
 
 function needsPeer(command: CommandName, action: string | undefined): boolean {
@@ -196,9 +118,6 @@ function needsPeer(command: CommandName, action: string | undefined): boolean {
   if (command === 'reset') return action !== undefined;
   return !STANDALONE.has(command);
 }
-
-const omitPositions = (argv: readonly string[], positions: readonly number[]): string[] =>
-  argv.filter((_, at) => !positions.includes(at));
 
 function resolveHelp(word: string | undefined): Invocation {
   if (word === undefined) return { kind: 'help', command: undefined };

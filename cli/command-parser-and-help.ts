@@ -113,7 +113,7 @@ function getTargetPlaceholder(name: CommandName): string {
 /** Builds the parser of one command. If `texts` is given, the parser can also print the command's help. */
 function buildParser(name: CommandName, { usage }: CommandModule, texts?: HelpTexts): Command {
   const placeholder = getTargetPlaceholder(name);
-  const command = silence(new Command(`${PROGRAM_NAME} ${placeholder}${name}`));
+  const command = createSilentParser(`${PROGRAM_NAME} ${placeholder}${name}`);
   const unwrappedDetails = usage.details.replaceAll(/\n */g, ' ');
   command.description([texts?.getSummary(name), unwrappedDetails].join('\n\n'));
   const aliases: readonly string[] = COMMANDS[name].aliases;
@@ -130,9 +130,9 @@ function buildParser(name: CommandName, { usage }: CommandModule, texts?: HelpTe
   return command.addHelpText('after', `${also}\nExamples:\n${examples}`);
 }
 
-/** Stops commander from printing or exiting. */
-function silence(command: Command): Command {
-  return command
+/** Creates a parser that throws instead of printing or exiting. */
+export function createSilentParser(name?: string): Command {
+  return new Command(name)
     .exitOverride()
     .configureOutput({ writeErr: () => undefined, writeOut: () => undefined })
     .helpOption('-h, --help', 'show this help');
@@ -190,19 +190,27 @@ export function parseCommand(
   module: CommandModule,
   rest: readonly string[],
 ): { args: readonly (string | undefined)[]; options: Record<string, unknown>; globals: GlobalOptions } {
-  const command = buildParser(name, module).action(() => undefined);
-  try {
-    command.parse([...rest], { from: 'user' });
-  } catch (thrown) {
-    if (!(thrown instanceof CommanderError)) throw thrown;
-    throw toUsageError(name, thrown);
-  }
+  const command = buildParser(name, module);
+  parseOrExplain(command, rest, name);
   const options = command.opts<Record<string, unknown>>();
   rejectEmptyOptions(name, command);
   checkPaths(name, command);
   // Commander returns a variadic argument as a nested list.
   const args = (command.processedArgs as (string | undefined | string[])[]).flat();
   return { args, options, globals: parseGlobalOptions(options) };
+}
+
+/**
+ * @param name the command, if the line has one
+ * @throws RumeurError `ARGUMENT_INVALID`
+ */
+export function parseOrExplain(parser: Command, words: readonly string[], name?: CommandName): void {
+  try {
+    parser.parse(words, { from: 'user' });
+  } catch (thrown) {
+    if (!(thrown instanceof CommanderError)) throw thrown;
+    throw toUsageError(name, parser, thrown);
+  }
 }
 
 /**
@@ -264,7 +272,14 @@ const WITHOUT_DATA_ARGUMENTS: ReadonlySet<CommandName> = new Set([
 /** Matches `=value` in the text `'--option=value'`. */
 const OPTION_VALUE = /(?<='--[\w-]+)=.*(?=')/g;
 
-function toUsageError(name: CommandName, error: CommanderError): RumeurError {
+function toUsageError(name: CommandName | undefined, parser: Command, error: CommanderError): RumeurError {
+  const subject = name === undefined ? '' : `${name}: `;
+  // Commander reports a flag with a value, such as `--json=true`, as an unknown option.
+  const flag = parser.options.find(({ long }) => error.message.startsWith(`error: unknown option '${long}=`));
+  if (flag) {
+    const message = `${subject}option '${flag.long}' does not take a value`;
+    return new RumeurError('ARGUMENT_INVALID', message, { hint: `pass only ${flag.long}, or omit it` });
+  }
   // Do not echo the value of an unknown option, which could be a secret (--token=...).
   const redacted = error.message.replace(OPTION_VALUE, '');
   const [first = '', suggestion = ''] = redacted.replace(/^error: /, '').split('\n');
@@ -272,13 +287,14 @@ function toUsageError(name: CommandName, error: CommanderError): RumeurError {
   const hint = first.endsWith("'--token'")
     ? 'other users of this machine can see command-line arguments; save the token in a file and pass --token-file'
     : buildHint(name, error.code);
-  return new RumeurError('ARGUMENT_INVALID', `${name}: ${first}`, {
+  return new RumeurError('ARGUMENT_INVALID', subject + first, {
     cause: error,
     hint: suggested === undefined ? hint : `did you mean ${suggested}? ${hint}`,
   });
 }
 
-function buildHint(name: CommandName, code: string): string {
+function buildHint(name: CommandName | undefined, code: string): string {
+  if (name === undefined) return `run ${PROGRAM_NAME} --help for usage`;
   const help = `run ${PROGRAM_NAME} help ${name} for usage`;
   if (WITHOUT_DATA_ARGUMENTS.has(name)) return help;
   if (code === 'commander.unknownOption') {

@@ -35,7 +35,7 @@ async function runCommandLine(argv: readonly string[]): Promise<number> {
       await printCandidates(argv.slice(2));
       return EXIT.done;
     }
-    const invocation = parseArgv(argv, defaultUrl, hasDefaultPeer());
+    const invocation = await parseArgv(argv, defaultUrl, hasDefaultPeer());
     return await runInvocation(invocation, defaultUrl);
   } catch (thrown) {
     return reportFailure(thrown, `${PROGRAM_NAME} <config>`);

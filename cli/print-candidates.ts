@@ -2,10 +2,10 @@
 import { readdirSync } from 'node:fs';
 import { type Complete, RootCommand } from '@bomb.sh/tab';
 import { Option } from 'commander';
-import { splitWords } from './argv.ts';
 import type { CommandUsage } from './command.ts';
 import { GLOBAL_OPTIONS, listOptions, loadTexts } from './command-parser-and-help.ts';
 import { COMMANDS, type CommandName, listCommands, resolveCommand, STANDALONE } from './command-registry.ts';
+import { splitWords } from './split-words.ts';
 import { listConfigFolders } from './target-peer.ts';
 
 const SHARED_CHOICES: CommandUsage['choices'] = { '--consistency': ['linearizable', 'stale'] };
@@ -15,24 +15,24 @@ export async function printCandidates(words: readonly string[]): Promise<void> {
   const root = new RootCommand();
   // Directive 0 lets the shell offer files if nothing else matches. The library always overwrites it.
   Object.defineProperty(root, 'directive', { get: () => 0, set: () => undefined });
-  const { positions } = splitWords(words.slice(0, -1));
-  const [first, second] = positions.map((at) => words[at]);
+  const finished = await splitWords(words.slice(0, -1));
+  const lastWord = words.slice(-1);
+  const [first, second] = finished.operands;
   const hasConfig = first !== undefined && first !== 'help' && resolveCommand(first) === undefined;
+  const configCount = hasConfig ? 1 : 0;
   const commandWord = hasConfig ? second : first;
-  const commandAt = positions[hasConfig ? 1 : 0] ?? -1;
   const name = resolveCommand(commandWord ?? '');
   if (name !== undefined) {
     await addUsage(root, name);
-    root.parse([name, ...words.slice(commandAt + 1)]);
+    root.parse([name, ...finished.omitOperands(configCount + 1), ...lastWord]);
     return;
   }
   await addCommands(root, hasConfig);
   if (first === undefined) {
     for (const config of listConfigs()) root.command(config, 'config');
   }
-  const configAt = hasConfig ? positions[0] : undefined;
-  const helpAt = commandWord === 'help' ? commandAt : undefined;
-  root.parse(words.filter((_, at) => at !== configAt && at !== helpAt));
+  const helpCount = commandWord === 'help' ? 1 : 0;
+  root.parse([...finished.omitOperands(configCount + helpCount), ...lastWord]);
 }
 
 async function addCommands(root: RootCommand, hasConfig: boolean): Promise<void> {

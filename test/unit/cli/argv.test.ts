@@ -11,19 +11,19 @@ const run = (config: string | undefined, command: string, ...rest: string[]) => 
 });
 
 describe('config and command', () => {
-  test('takes the first word as the config', () => {
-    expect(parse('config1 get k')).toEqual(run('config1', 'get', 'k'));
-    expect(parse('config1 set k -5')).toEqual(run('config1', 'set', 'k', '-5'));
+  test('takes the first word as the config', async () => {
+    expect(await parse('config1 get k')).toEqual(run('config1', 'get', 'k'));
+    expect(await parse('config1 set k -5')).toEqual(run('config1', 'set', 'k', '-5'));
   });
 
-  test('accepts options anywhere and passes them to the command', () => {
-    expect(parse('--json config1 --bucket b get k --timeout 5')).toEqual(
+  test('accepts options anywhere and passes them to the command', async () => {
+    expect(await parse('--json config1 --bucket b get k --timeout 5')).toEqual(
       run('config1', 'get', '--json', '--bucket', 'b', 'k', '--timeout', '5'),
     );
-    expect(parse('--bucket=get config1 get k')).toEqual(run('config1', 'get', '--bucket=get', 'k'));
+    expect(await parse('--bucket=get config1 get k')).toEqual(run('config1', 'get', '--bucket=get', 'k'));
   });
 
-  test('resolves aliases', () => {
+  test('resolves aliases', async () => {
     const names = {
       put: 'set',
       del: 'delete',
@@ -32,67 +32,69 @@ describe('config and command', () => {
       members: 'getPeers',
     };
     for (const [alias, command] of Object.entries(names)) {
-      expect(parse(`c ${alias}`)).toEqual(run('c', command));
+      expect(await parse(`c ${alias}`)).toEqual(run('c', command));
     }
   });
 
-  test('does not parse words after -- as options', () => {
-    expect(parse('c set -- -x --help')).toEqual(run('c', 'set', '--', '-x', '--help'));
-    expect(parse('c set -- --url x')).toEqual(run('c', 'set', '--', '--url', 'x'));
+  test('does not parse words after -- as options', async () => {
+    expect(await parse('c set -- -x --help')).toEqual(run('c', 'set', '--', '-x', '--help'));
+    expect(await parse('c set -- --url x')).toEqual(run('c', 'set', '--', '--url', 'x'));
   });
 
-  test('accepts a key or value that is also a command name', () => {
-    expect(parse('c set get set')).toEqual(run('c', 'set', 'get', 'set'));
-    expect(parse('c get help')).toEqual(run('c', 'get', 'help'));
-    expect(parse('--url 3001 set get set')).toEqual(run(undefined, 'set', '--url', '3001', 'get', 'set'));
+  test('accepts a key or value that is also a command name', async () => {
+    expect(await parse('c set get set')).toEqual(run('c', 'set', 'get', 'set'));
+    expect(await parse('c get help')).toEqual(run('c', 'get', 'help'));
+    expect(await parse('--url 3001 set get set')).toEqual(
+      run(undefined, 'set', '--url', '3001', 'get', 'set'),
+    );
   });
 
-  test('accepts a config whose name is also a command name', () => {
-    expect(parse('status get k')).toEqual(run('status', 'get', 'k'));
+  test('accepts a config whose name is also a command name', async () => {
+    expect(await parse('status get k')).toEqual(run('status', 'get', 'k'));
   });
 });
 
 describe('without a config', () => {
-  test('takes the peer from --url or the environment', () => {
-    expect(parse('--url 3001 get k')).toEqual(run(undefined, 'get', '--url', '3001', 'k'));
-    expect(parse('get k --url=3001')).toEqual(run(undefined, 'get', 'k', '--url=3001'));
-    expect(parse('get k', '3001')).toEqual(run(undefined, 'get', 'k'));
-    expect(parse('config1 get k', '3001')).toEqual(run('config1', 'get', 'k'));
+  test('takes the peer from --url or the environment', async () => {
+    expect(await parse('--url 3001 get k')).toEqual(run(undefined, 'get', '--url', '3001', 'k'));
+    expect(await parse('get k --url=3001')).toEqual(run(undefined, 'get', 'k', '--url=3001'));
+    expect(await parse('get k', '3001')).toEqual(run(undefined, 'get', 'k'));
+    expect(await parse('config1 get k', '3001')).toEqual(run('config1', 'get', 'k'));
   });
 
-  test('uses the default config, and allows the join command when no default exists', () => {
-    expect(parseArgv(['get', 'status'], undefined, true)).toEqual(run(undefined, 'get', 'status'));
-    expect(parse('join -')).toEqual(run(undefined, 'join', '-'));
+  test('uses the default config, and allows the join command when no default exists', async () => {
+    expect(await parseArgv(['get', 'status'], undefined, true)).toEqual(run(undefined, 'get', 'status'));
+    expect(await parse('join -')).toEqual(run(undefined, 'join', '-'));
   });
 
-  test('reports a missing config with an example when there is no fallback', () => {
-    expect(() => parse('get k')).toThrow(
+  test('reports a missing config with an example when there is no fallback', async () => {
+    await expect(parse('get k')).rejects.toThrow(
       expect.objectContaining({
         code: 'ARGUMENT_INVALID',
         hint: expect.stringContaining('rumeur config1 get'),
       }),
     );
-    expect(() => parse('start config1', '3001')).toThrow(/missing config before the command "start"/);
+    await expect(parse('start config1', '3001')).rejects.toThrow(/missing config before the command "start"/);
   });
 
-  test('allows the start command, because environment variables may configure the peer', () => {
-    expect(parse('start --json')).toEqual(run(undefined, 'start', '--json'));
+  test('allows the start command, because environment variables may configure the peer', async () => {
+    expect(await parse('start --json')).toEqual(run(undefined, 'start', '--json'));
   });
 
-  test('rejects a config together with --url', () => {
-    expect(() => parse('config1 get k --url 3001')).toThrow(/both a config \(config1\) and --url/);
+  test('rejects a config together with --url', async () => {
+    await expect(parse('config1 get k --url 3001')).rejects.toThrow(/both a config \(config1\) and --url/);
   });
 
-  test('rejects a config for a standalone command', () => {
-    expect(parse('simulate --peers 3')).toEqual(run(undefined, 'simulate', '--peers', '3'));
-    expect(() => parse('nonexist simulate --peers 3')).toThrow(
+  test('rejects a config for a standalone command', async () => {
+    expect(await parse('simulate --peers 3')).toEqual(run(undefined, 'simulate', '--peers', '3'));
+    await expect(parse('nonexist simulate --peers 3')).rejects.toThrow(
       expect.objectContaining({
         code: 'ARGUMENT_INVALID',
         message: 'simulate does not take a config (got "nonexist")',
         hint: 'rumeur simulate --peers 3',
       }),
     );
-    expect(parse('config1 simulate --help')).toEqual({ kind: 'help', command: 'simulate' });
+    expect(await parse('config1 simulate --help')).toEqual({ kind: 'help', command: 'simulate' });
   });
 });
 
@@ -113,8 +115,8 @@ describe('help, version and usage errors', () => {
     ['config1 strat', { kind: 'unknown', word: 'strat' }],
     ['help strat', { kind: 'unknown', word: 'strat' }],
     ['config1', { kind: 'incomplete', word: 'config1' }],
-  ])('%j', (line, expected) => {
-    expect(parse(line)).toEqual(expected);
+  ])('%j', async (line, expected) => {
+    expect(await parse(line)).toEqual(expected);
   });
 
   test.each([

@@ -59,7 +59,10 @@ describe('help', () => {
       for (const [argument] of command.usage.arguments) expect(help).toContain(argument);
       for (const example of command.usage.examples) expect(help).toContain(`  rumeur ${example}`);
       const [firstExample = ''] = command.usage.examples;
-      expect(parseArgv(firstExample.split(' '), undefined)).toMatchObject({ kind: 'run', command: name });
+      expect(await parseArgv(firstExample.split(' '), undefined)).toMatchObject({
+        kind: 'run',
+        command: name,
+      });
     }
   });
 });
