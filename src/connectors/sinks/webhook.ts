@@ -3,7 +3,6 @@
  * attempts, so only a request with a single record can have a stable `webhook-id`.
  */
 import { createHmac } from 'node:crypto';
-import { setMaxListeners } from 'node:events';
 import { request as requestHttp, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -97,7 +96,6 @@ export class WebhookSink implements Sink {
     const secrets = await sinkSession.readSecret(this.#options.secretFile);
     const keys = secrets.split(/\s+/).map(parseSecret);
     const tls = await readTlsOptions(url, this.#options);
-    setMaxListeners(0, sinkSession.signal);
     // Another runner may have sent other states of the keys in the meantime.
     const formerFence = this.#endpoint?.sinkSession.fence;
     if (sinkSession.fence?.token !== formerFence?.token) {
@@ -165,28 +163,26 @@ export class WebhookSink implements Sink {
       'webhook-timestamp': seconds,
       'webhook-signature': keys.map(sign).join(' '),
     };
-    // `AbortSignal.any` would leak: in Node.js 26.0, a long-lived signal keeps an entry for each derived one.
-    const request = new AbortController();
-    const abort = (): void => request.abort();
-    const timer = setTimeout(abort, Math.min(this.#options.requestTimeoutMs, sinkSession.timeoutMs));
-    sinkSession.signal.addEventListener('abort', abort);
+    // `AbortSignal.timeout` cannot be cancelled, so it would keep a timer for each finished request.
+    const timeout = new AbortController();
+    const timeoutMs = Math.min(this.#options.requestTimeoutMs, sinkSession.timeoutMs);
+    const timer = setTimeout(() => timeout.abort(), timeoutMs);
+    const signal = AbortSignal.any([sinkSession.signal, timeout.signal]);
     try {
-      sinkSession.signal.throwIfAborted();
-      const { signal } = request;
+      signal.throwIfAborted();
       const response = await send(url, { ...tls, method: 'POST', headers, signal }, body);
       return checkResponse(url, response);
     } catch (thrown) {
       const { name, code = name } = thrown as NodeJS.ErrnoException;
-      const reason = request.signal.aborted ? 'no response in time' : code;
+      const reason = signal.aborted ? 'no response in time' : code;
       const error = new RumeurError('TARGET_FAILED', `the request to ${url.origin} failed: ${reason}`, {
         hint: 'check the URL, and that the receiver is running and responds within "requestTimeoutMs"',
       });
       // A single record can make the receiver hang or crash.
-      const mayBeRecordFault = request.signal.aborted || RESET_CODES.includes(code);
+      const mayBeRecordFault = signal.aborted || RESET_CODES.includes(code);
       return { error: explainTlsError(thrown, url.origin) ?? error, isReceiverFault: !mayBeRecordFault };
     } finally {
       clearTimeout(timer);
-      sinkSession.signal.removeEventListener('abort', abort);
     }
   }
 }

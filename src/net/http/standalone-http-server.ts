@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo, Socket } from 'node:net';
 import { type ErrorBody, toRumeurError } from '../../model/base/errors.ts';
 import { type ListenAddress, HttpMux, type HttpMuxOptions, isPeerRequest } from './http-mux.ts';
-import { createOriginCheck, MAX_HEADERS, type OriginCheckOptions } from './origin-check.ts';
+import { createOriginCheck, type OriginCheckOptions } from './origin-check.ts';
 import { listenError } from './listen-error.ts';
 import { normalizeTarget } from './request-target.ts';
 import { requireBodyProgress } from './require-body-progress.ts';
@@ -73,9 +73,6 @@ export class StandaloneHttpServer extends HttpMux {
         return this.acceptsUpgrade(request);
       },
     });
-    // Node.js 26.0 silently drops headers beyond this count. Allow one more than the limit, so that the origin
-    // check can detect and reject a request with too many.
-    this.#server.maxHeadersCount = MAX_HEADERS + 1;
     if (options.connectionFilter) this.#installFilter(options.connectionFilter);
     else this.#server.on('connection', (socket) => this.#track(socket));
     this.#server.on('request', (request, response) => this.#receive(request, response));

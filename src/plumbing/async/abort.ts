@@ -16,7 +16,10 @@ interface AbortCallbacks {
   readonly listener: () => void;
 }
 
-/** All callbacks of a signal share one listener, because Node.js warns about more than ten listeners. */
+/**
+ * All callbacks of a signal share one listener. Node.js scans the listeners of a signal to add one, so a burst of
+ * calls with one signal would take quadratic time.
+ */
 const ABORT_CALLBACKS = new WeakMap<AbortSignal, AbortCallbacks>();
 
 /** Calls `onAbort` when the signal is aborted. Returns a function that cancels the callback. */

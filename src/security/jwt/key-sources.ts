@@ -84,18 +84,17 @@ async function download(url: string, closed: AbortSignal): Promise<string> {
   const request = new AbortController();
   const abort = (): void => request.abort(new Error(`no response within ${STALL_MS} ms`));
   const timer = setTimeout(abort, STALL_MS);
-  closed.addEventListener('abort', abort);
+  const signal = AbortSignal.any([closed, request.signal]);
   try {
-    const response = await sendRequest(new URL(url), request.signal);
+    const response = await sendRequest(new URL(url), signal);
     // A redirect could lead to an unencrypted URL.
     if (response.statusCode !== HTTP_STATUS.ok) throw new Error(`HTTP ${response.statusCode}`);
     return await readBody(response, () => timer.refresh());
   } catch (thrown) {
-    const { message } = toRumeurError(request.signal.reason ?? thrown);
+    const { message } = toRumeurError(signal.reason ?? thrown);
     throw new Error(`cannot fetch security.jwt.jwksUrl: ${message}`, { cause: thrown });
   } finally {
     clearTimeout(timer);
-    closed.removeEventListener('abort', abort);
     // Discards an unread body.
     request.abort();
   }

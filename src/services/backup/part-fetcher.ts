@@ -3,7 +3,6 @@
  * buckets, which is called a part. This peer validates each part like any backup, and appends its entries.
  */
 import { Buffer } from 'node:buffer';
-import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenBackup, readBackup } from '../../backup/format/read-backup.ts';
 import { RumeurError } from '../../model/base/errors.ts';
@@ -37,7 +36,6 @@ export class PartFetcher implements BackupParts {
     this.#engine = caller.services.engine;
     this.#backupStreams = caller.services.backupStreams;
     const { signal } = this.#closed;
-    setMaxListeners(0, signal);
     this.#caller = { ...caller, disconnectSignal: () => signal };
   }
 

@@ -175,8 +175,9 @@ describe('StandaloneHttpServer', () => {
       Origin: 'http://evil.example',
     };
     const withHiddenOrigin = await request(port, '/', { Connection: 'close', ...hidden });
-    // On Node.js 26.0 the origin check refuses the request. Later versions refuse it themselves, with 431.
-    expect([403, 431]).toContain(withHiddenOrigin.status);
+    expect(withHiddenOrigin.status).toBe(403);
+    const overNodeLimit = `GET / HTTP/1.1\r\nHost: localhost\r\n${'a:1\r\n'.repeat(2500)}\r\n`;
+    expect(await exchange(port, overNodeLimit)).toMatch(/^HTTP\/1\.1 431 /);
     expect((await request(port, BUNDLE, local)).status).toBe(200);
   });
 
