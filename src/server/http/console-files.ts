@@ -20,14 +20,8 @@ const FILES: ReadonlyMap<string, string> = new Map([
   ['/console/worker.js', 'text/javascript'],
   ['/console/style.css', 'text/css'],
 ]);
-/** The weight with which a client refuses an encoding: `;q=0` or `;q=0.0`, at the end of a list item. */
-const ZERO_WEIGHT = String.raw`;\s*q=0(\.0*)?(,|$)`;
 /** The smallest comes first. Browsers accept Brotli only over HTTPS and from localhost. */
 const ENCODINGS = ['br', 'gzip'] as const;
-
-/** Whether `Accept-Encoding` names the encoding, without a zero weight. */
-const accepts = (header: string, encoding: string): boolean =>
-  new RegExp(String.raw`\b${encoding}\b(?!${ZERO_WEIGHT})`).test(header);
 
 /** Strangers can read the page, so its login command must contain no path. Nor does it then need escaping. */
 const PLAIN_WORDS = /^[\p{L}\p{N}_. -]+$/u;
@@ -98,11 +92,11 @@ export class ConsoleFiles {
     }
   }
 
-  async #send(path: string, { headers }: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #send(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
       const file = await this.#load(path);
-      const encoding = ENCODINGS.find((name) => accepts(headers['accept-encoding'] ?? '', name));
-      const isCached = matchesEtag(headers['if-none-match'], file.etag);
+      const encoding = await chooseEncoding(request);
+      const isCached = matchesEtag(request.headers['if-none-match'], file.etag);
       const status = isCached ? HTTP_STATUS.notModified : HTTP_STATUS.ok;
       response.writeHead(status, {
         ...this.#headers,
@@ -126,6 +120,13 @@ export class ConsoleFiles {
     this.#files.set(path, file);
     return file;
   }
+}
+
+async function chooseEncoding(request: IncomingMessage): Promise<(typeof ENCODINGS)[number] | undefined> {
+  // The package loads a table of all media types, which would slow the start of every peer.
+  const { default: accepts } = await import('accepts');
+  // Given the whole list, it would follow the order of the header, in which browsers put gzip first.
+  return ENCODINGS.find((name) => accepts(request).encoding(name));
 }
 
 async function read(path: string): Promise<CachedFile> {

@@ -1,4 +1,5 @@
 import { isAscii } from 'node:buffer';
+import { MIMEType } from 'node:util';
 import { RumeurError } from '../../model/base/errors.ts';
 import { HTTP_STATUS } from '../../model/base/http-status.ts';
 import { quote } from '../../plumbing/did-you-mean.ts';
@@ -43,9 +44,22 @@ export function checkQueryEncoding(url: string): void {
   }
 }
 
+/** @throws RumeurError `ARGUMENT_INVALID`, with the status 415 */
+export function parseContentType(headers: Headers): MIMEType | undefined {
+  const header = headers['content-type'];
+  if (header === undefined) return undefined;
+  try {
+    return new MIMEType(String(header));
+  } catch {
+    throw new UnsupportedRequest(
+      HTTP_STATUS.unsupportedMediaType,
+      'Content-Type is not a media type',
+      'send application/json, text/plain or application/octet-stream',
+    );
+  }
+}
+
 const SEND_UNCOMPRESSED = 'send the body uncompressed';
-/** Captures the value of the `charset` parameter of a media type. */
-const CHARSET_PARAMETER = /;\s*charset="?([^";\s]+)/i;
 
 /**
  * Checks that a request body holds a complete, uncompressed value, and that its text can be read as UTF-8.
@@ -79,10 +93,10 @@ export function checkBody(headers: Headers, body: Uint8Array): void {
       'send the whole value',
     );
   }
-  const type = read('content-type');
-  const charset = CHARSET_PARAMETER.exec(type)?.[1];
-  if (charset === undefined) return;
-  const isBinary = /^application\/octet-stream\b/i.test(type);
+  const type = parseContentType(headers);
+  const charset = type?.params.get('charset');
+  if (!charset) return;
+  const isBinary = type?.essence === 'application/octet-stream';
   if (isBinary || readsAsUtf8(charset, body)) return;
   throw new UnsupportedRequest(
     HTTP_STATUS.unsupportedMediaType,

@@ -14,7 +14,7 @@ import {
 } from '../../contract/parameter-builders.ts';
 import { parseWithinHeap } from '../../services/dispatcher.ts';
 import { parseConditions } from './etag.ts';
-import { checkBody } from './request-encoding-checks.ts';
+import { checkBody, parseContentType } from './request-encoding-checks.ts';
 import type { RouteMatch } from './route-matching.ts';
 
 /** The parts of an HTTP request that operations use. */
@@ -237,12 +237,12 @@ function readBodyText({ body }: RequestParts): string {
 
 /** Returns the body as bytes or as JSON text. A `text/plain` body becomes a JSON string. */
 function readBodyValue(request: RequestParts): string | Uint8Array {
-  const type = String(request.headers['content-type'] ?? '');
-  if (/^application\/octet-stream\b/i.test(type)) {
+  const type = parseContentType(request.headers)?.essence;
+  if (type === 'application/octet-stream') {
     return (request.body as Uint8Array | undefined) ?? new Uint8Array();
   }
   const text = readBodyText(request);
-  return /^text\/plain\b/i.test(type) ? JSON.stringify(text) : text;
+  return type === 'text/plain' ? JSON.stringify(text) : text;
 }
 
 /** Parses the changes of a batch. Each value stays JSON text, so that numbers keep their precision. */

@@ -121,6 +121,9 @@ describe('a body', () => {
     ['text/plain; charset=ISO-8859-1', 'été', 415],
     ['text/plain; charset=utf-16le', Buffer.from('ab', 'utf16le'), 415],
     ['text/plain; charset=unknown', 'a', 415],
+    ['text/plain; note="a;charset=utf-16le"', 'été', 'été'],
+    ['text/plain; note="a;charset=utf-8"; charset=ISO-8859-1', 'été', 415],
+    ['text/plain\xa0; charset=utf-8', 'a', 415],
     ['application/octet-stream; charset=binary', 'a', expect.objectContaining({ length: 1 })],
   ])('of type %s with %j results in %j', async (type, body, expected) => {
     const { status } = await send('PUT', '/key/text', body, { 'content-type': type });
