@@ -11,7 +11,10 @@ import type { DnsPeers } from '../config/dns-peers.ts';
 import { parsePeerUrl } from '../model/base/addresses.ts';
 import { MAX_ADDRESSES } from '../protocol/limits.ts';
 import { formatAuthority } from '../model/base/host-formats.ts';
-import { applySearchList, NO_RECORDS, QUERY_OPTIONS } from '../plumbing/host-lookup.ts';
+import { QUERY_OPTIONS } from '../plumbing/host-lookup.ts';
+
+/** The error codes with which a server states that a name has no such records. */
+const NO_RECORDS: ReadonlySet<unknown> = new Set(['ENOTFOUND', 'ENODATA']);
 
 /**
  * Returns the sorted URLs. The list is empty if the name does not exist.
@@ -57,4 +60,26 @@ export async function resolvePeers({ host, port }: DnsPeers, signal: AbortSignal
   }
   if (failures.length > 0) throw failures[0];
   return [];
+}
+
+/** Captures the rest of a `search` or `domain` line, up to a comment. */
+const SEARCH_LINE = /^(?:search|domain)[ \t]([^#;\n]*)/gm;
+const DOMAIN_NAME = /[\w-][\w.-]*/g;
+/** Captures the number in `options ndots:5`. */
+const NDOTS_OPTION = /^options\b.*\bndots:(\d+)/gm;
+
+function findLastCapture(text: string, pattern: RegExp): string | undefined {
+  const lastMatch = [...text.matchAll(pattern)].at(-1);
+  return lastMatch?.[1];
+}
+
+/** Returns the names to query, in order, by the `search`, `domain` and `ndots` rules of resolv.conf(5). */
+export function applySearchList(host: string, resolvConf: string): string[] {
+  if (host.endsWith('.')) return [host];
+  const searchList = findLastCapture(resolvConf, SEARCH_LINE) ?? '';
+  const domains = searchList.match(DOMAIN_NAME) ?? [];
+  const ndots = Number(findLastCapture(resolvConf, NDOTS_OPTION) ?? 1);
+  const qualified = domains.map((domain) => `${host}.${domain}`);
+  const dots = host.split('.').length - 1;
+  return dots >= ndots ? [host, ...qualified] : [...qualified, host];
 }

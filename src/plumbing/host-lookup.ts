@@ -3,7 +3,8 @@
  *
  * Node.js runs two calls of `getaddrinfo` at a time for the whole process, and cannot cancel them. Lookups that
  * may hang therefore run one at a time, which leaves a thread for the application. A name skips that queue if
- * the hosts file or a DNS query shows that it will not hang. The addresses always come from `getaddrinfo`.
+ * a DNS query shows that it will not hang, so that a dead endpoint does not hide a healthy one. The addresses
+ * always come from `getaddrinfo`.
  *
  * This module imports only types from Node.js, so that it builds for any target.
  */
@@ -14,8 +15,6 @@ import { MAX_RTT_MS } from '../model/base/supported-links.ts';
 const ADDRESS_TIMEOUT_MS = 1.5 * MAX_RTT_MS;
 
 export const QUERY_OPTIONS = { timeout: 2000, tries: 2 };
-/** The error codes with which a server states that a name has no such records. */
-export const NO_RECORDS: ReadonlySet<unknown> = new Set(['ENOTFOUND', 'ENODATA']);
 /** The error codes of a query to which no server has responded. */
 const NO_ANSWER: ReadonlySet<unknown> = new Set(['ETIMEOUT', 'ECANCELLED']);
 
@@ -76,49 +75,14 @@ function startNext(): void {
   running.start();
 }
 
-/** Whether the hosts file or DNS has an address for the name. These queries block no thread. */
+/** Whether the name is `localhost`, or DNS has an address for it as it is written. The queries block no thread. */
 async function resolvesQuickly(host: string, signal: AbortSignal): Promise<boolean> {
-  const { process } = globalThis;
-  // Windows has neither file.
-  const read = (path: string): Promise<string> =>
-    process
-      .getBuiltinModule('fs/promises')
-      .readFile(path, 'utf8')
-      .catch(() => '');
-  const [hosts, resolvConf] = await Promise.all([read('/etc/hosts'), read('/etc/resolv.conf')]);
-  const listed = hosts.toLowerCase().replace(/#.*/g, '').split(/\s+/);
-  if (host === 'localhost' || listed.includes(host)) return true;
-  const { Resolver } = process.getBuiltinModule('dns/promises');
+  if (host === 'localhost') return true;
+  const { Resolver } = globalThis.process.getBuiltinModule('dns/promises');
   const resolver = new Resolver(QUERY_OPTIONS);
   signal.addEventListener('abort', () => resolver.cancel());
-  for (const name of applySearchList(host, resolvConf)) {
-    if (signal.aborted) return false;
-    const answers = await Promise.allSettled([resolver.resolve4(name), resolver.resolve6(name)]);
-    const failures = answers.filter((answer) => answer.status === 'rejected');
-    if (failures.some(({ reason }) => NO_ANSWER.has((reason as { code?: string }).code))) return false;
-    if (failures.length < answers.length) return true;
-  }
-  return false;
-}
-
-/** Captures the rest of a `search` or `domain` line, up to a comment. */
-const SEARCH_LINE = /^(?:search|domain)[ \t]([^#;\n]*)/gm;
-const DOMAIN_NAME = /[\w-][\w.-]*/g;
-/** Captures the number in `options ndots:5`. */
-const NDOTS_OPTION = /^options\b.*\bndots:(\d+)/gm;
-
-function findLastCapture(text: string, pattern: RegExp): string | undefined {
-  const lastMatch = [...text.matchAll(pattern)].at(-1);
-  return lastMatch?.[1];
-}
-
-/** Returns the names to query, in order, by the `search`, `domain` and `ndots` rules of resolv.conf(5). */
-export function applySearchList(host: string, resolvConf: string): string[] {
-  if (host.endsWith('.')) return [host];
-  const searchList = findLastCapture(resolvConf, SEARCH_LINE) ?? '';
-  const domains = searchList.match(DOMAIN_NAME) ?? [];
-  const ndots = Number(findLastCapture(resolvConf, NDOTS_OPTION) ?? 1);
-  const qualified = domains.map((domain) => `${host}.${domain}`);
-  const dots = host.split('.').length - 1;
-  return dots >= ndots ? [host, ...qualified] : [...qualified, host];
+  const answers = await Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]);
+  const failures = answers.filter((answer) => answer.status === 'rejected');
+  if (failures.some(({ reason }) => NO_ANSWER.has((reason as { code?: string }).code))) return false;
+  return failures.length < answers.length;
 }

@@ -6,7 +6,7 @@ import type { PeerSessionId } from '../../../src/model/base/ids.ts';
 import { Random } from '../../../src/model/base/random.ts';
 import type { Quorum } from '../../../src/model/quorum.ts';
 import { AddressBook } from '../../../src/protocol/address-book.ts';
-import { applySearchList } from '../../../src/plumbing/host-lookup.ts';
+import { applySearchList } from '../../../src/net/resolve-dns-peers.ts';
 import { id, listNeighbours, peerId, TestReplica } from '../../unit/replica/builders.ts';
 
 const ONE = 'http://10.0.0.1:1';
