@@ -7,7 +7,8 @@ interface ListNode<V> {
 
 /**
  * A map that knows its least recently used key, so that the caller can evict by bytes. `quick-lru` evicts only
- * by count. The order is a linked list, because reinserting one hot key into a large `Map` takes linear time in V8.
+ * by count, and `lru-cache` would add 6 kB to the compressed browser client. The order is a linked list, because
+ * reinserting one hot key into a large `Map` takes linear time in V8.
  */
 export class RecencyMap<V> {
   readonly #nodes = new Map<string, ListNode<V>>();
