@@ -92,7 +92,8 @@ export class CliSession {
    * @throws RumeurError `CONFIG_INVALID`; `ARGUMENT_INVALID` if neither provides a config
    */
   async config(addDefaults?: (fields: unknown) => unknown): Promise<Config> {
-    const { configFromEnv, EnvironmentOverrides, loadConfig } = await import('./config-on-demand.ts');
+    const { configFromEnv, loadConfig } = await import('../src/config/load-config.ts');
+    const { EnvironmentOverrides } = await import('../src/config/environment.ts');
     const { env } = process;
     let file = this.#config;
     if (this.options.url === undefined) file ??= findDefaultConfig();

@@ -167,7 +167,7 @@ function readListenConfig(path: string): ListenConfig | undefined {
 }
 
 async function loadFullConfig(path: string): Promise<Config> {
-  const { loadConfig } = await import('./config-on-demand.ts');
+  const { loadConfig } = await import('../src/config/load-config.ts');
   return loadConfig(path, undefined, process.env);
 }
 

@@ -45,12 +45,18 @@ export const command: CommandModule = {
     if (allowInconsistent && action !== 'create') {
       throw usageError('backup', '--allow-inconsistent applies only to create');
     }
-    const { createBackup, printBackups, verifySource } = await import('../backup/actions.ts');
-    if (action === 'create') return createBackup(cliSession, location, { withKeys, allowInconsistent });
-    if (action === 'verify') return verifySource(cliSession, location);
+    if (action === 'create') {
+      const { createBackup } = await import('../backup/create.ts');
+      return createBackup(cliSession, location, { withKeys, allowInconsistent });
+    }
+    if (action === 'verify') {
+      const { verifySource } = await import('../backup/verify.ts');
+      return verifySource(cliSession, location);
+    }
     if (action !== 'list') {
       throw usageError('backup', 'expected create, verify or list, followed by a location');
     }
+    const { printBackups } = await import('../backup/print-backups.ts');
     await printBackups(cliSession, location);
     return undefined;
   },

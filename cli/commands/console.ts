@@ -22,7 +22,7 @@ export const command: CommandModule = {
     if (ttlMs === null) return undefined;
     printDiagnostic(`(open it in a browser; it logs you in once, within ${ttlMs / MINUTE_MS} minutes)`);
     if (target.secureConfig) {
-      const { findRemoteUrl } = await import('../start/secure-on-demand.ts');
+      const { findRemoteUrl } = await import('../security/startup-banner.ts');
       const remoteUrl = await findRemoteUrl(target.secureConfig, target.secureConfig.port);
       if (isLoopbackUrl(remoteUrl)) return undefined;
       printDiagnostic(

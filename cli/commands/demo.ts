@@ -100,16 +100,20 @@ async function runDemo(context: CommandContext): Promise<number> {
     return findFreePorts(count, firstPort);
   };
   const dataFolder = getTextOption(context, 'data');
-  const demos = await import('../demo/on-demand.ts');
   const cluster = new DemoCluster(dataFolder);
 
-  if (configs) return demos.runPeersFromConfigs(cluster, configs);
+  if (configs) {
+    const { runPeersFromConfigs } = await import('../demo/run-peers-from-configs.ts');
+    return runPeersFromConfigs(cluster, configs);
+  }
   if (scenario === 'leader') {
-    return demos.runInteractiveLeaderDemo(cluster, await findPorts(LEADER_DEMO.peers, LEADER_DEMO.firstPort));
+    const { runInteractiveLeaderDemo } = await import('../demo/interactive-leader-demo.ts');
+    return runInteractiveLeaderDemo(cluster, await findPorts(LEADER_DEMO.peers, LEADER_DEMO.firstPort));
   }
   if (scenario === 'recovery') {
     const { peers, firstPort, allRecords, defaultSeconds, maxSeconds } = RECOVERY_DEMO;
-    return demos.runRecoveryScenario(cluster, {
+    const { runRecoveryScenario } = await import('../demo/recovery/scenario.ts');
+    return runRecoveryScenario(cluster, {
       maxRecords: parseSetting('records', { fallback: allRecords, min: 1, max: allRecords }),
       syncTimeoutMs: 1000 * parseSetting('within', { fallback: defaultSeconds, min: 1, max: maxSeconds }),
       ports: await findPorts(peers, firstPort),
@@ -118,5 +122,6 @@ async function runDemo(context: CommandContext): Promise<number> {
   const peerCount = parseSetting('n', { fallback: PLAYGROUND.defaultPeers, min: 1, max: MAX_DEMO_PEERS });
   const ports = await findPorts(peerCount, PLAYGROUND.firstPort);
   const hasOperations = scenario === 'operations';
-  return demos.runPlayground(cluster, { ports, json: context.cliSession.json, dataFolder, hasOperations });
+  const { runPlayground } = await import('../demo/playground/run-playground.ts');
+  return runPlayground(cluster, { ports, json: context.cliSession.json, dataFolder, hasOperations });
 }

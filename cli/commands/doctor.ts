@@ -18,7 +18,8 @@ export const command: CommandModule = {
   },
 
   async run({ cliSession }) {
-    const { diagnose, gatherFacts } = await import('../doctor/on-demand.ts');
+    const { gatherFacts } = await import('../doctor/gather-facts.ts');
+    const { diagnose } = await import('../doctor/diagnose.ts');
     const notice = setTimeout(() => printDiagnostic('waiting for the peers and their disks...'), 1_000);
     const facts = await gatherFacts(cliSession).finally(() => clearTimeout(notice));
     const findings = diagnose(facts);
