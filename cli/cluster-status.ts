@@ -13,14 +13,14 @@ import type { ClusterStatus, LinkSummary } from '../src/contract/schemas/diagnos
 import { LAG_THRESHOLD_MS } from '../src/contract/limits.ts';
 import type { Connection } from '../src/client/connection.ts';
 import { formatName } from './output.ts';
-import { pc } from './format/colors.ts';
+import { colors } from './format/colors.ts';
 import { formatTable } from './format/table.ts';
 import type { OptionsOf } from '../src/contract/operations/operation-map.ts';
 import { chooseShownUrl } from '../src/model/base/address-checks.ts';
 
 /** In a larger cluster, the table omits the peers that are in sync. */
 const MAX_HEALTHY_ROWS = 16;
-const SEVERITY_COLORS = { error: pc.red, warning: pc.yellow };
+const SEVERITY_COLORS = { error: colors.red, warning: colors.yellow };
 
 /**
  * Fetches the status of all peers. If a peer is missing writes that may simply be in transit, waits one

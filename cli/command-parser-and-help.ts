@@ -3,6 +3,7 @@ import { RumeurError } from '../src/model/base/errors.ts';
 import type { CommandModule, CommandUsage } from './command.ts';
 import { listCommands, COMMAND_GROUPS, COMMANDS, STANDALONE, type CommandName } from './command-registry.ts';
 import type { GlobalOptions } from './cli-session.ts';
+import { colors } from './format/colors.ts';
 import { PROGRAM_NAME } from './program-name.ts';
 import type { OptionsOf } from '../src/contract/operations/operation-map.ts';
 import { isUrl } from '../src/model/base/address-checks.ts';
@@ -150,13 +151,12 @@ const TERM_WIDTH = 29;
 
 /** Lists the commands by group, each on one line with its aliases, arguments and summary. */
 async function formatOverview(texts: HelpTexts): Promise<string> {
-  const { pc } = await import('./format/colors.ts');
   const lines = [
-    `${pc.bold('Usage:')} ${PROGRAM_NAME} <config> <command> [arguments] | --version`,
+    `${colors.bold('Usage:')} ${PROGRAM_NAME} <config> <command> [arguments] | --version`,
     'A peer-to-peer gossip database over Socket.IO.',
   ];
   for (const [group, heading] of Object.entries(COMMAND_GROUPS)) {
-    lines.push('', pc.bold(`${heading}:`));
+    lines.push('', colors.bold(`${heading}:`));
     const commands = listCommands().filter(([, entry]) => entry.group === group);
     for (const [name, { aliases, shortSummary, load }] of commands) {
       const { command } = await load();
@@ -174,12 +174,11 @@ async function formatOverview(texts: HelpTexts): Promise<string> {
  * Renders the help as a string. Commander's `helpInformation` would omit the text added by `addHelpText`, so
  * this captures the output of `outputHelp` instead.
  */
-async function renderHelp(command: Command): Promise<string> {
-  const { pc } = await import('./format/colors.ts');
+function renderHelp(command: Command): string {
   let text = '';
   command
     .configureOutput({ writeOut: (part) => (text += part) })
-    .configureHelp({ styleTitle: (title) => pc.bold(title) })
+    .configureHelp({ styleTitle: colors.bold })
     .outputHelp();
   return text;
 }

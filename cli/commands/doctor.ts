@@ -1,7 +1,7 @@
 import type { CommandModule } from '../command.ts';
 import { CHECKS, type Finding } from '../doctor/findings.ts';
 import { EXIT } from '../exit-codes.ts';
-import { pc } from '../format/colors.ts';
+import { colors } from '../format/colors.ts';
 import { escapeControlCharacters, printResult, printDiagnostic } from '../output.ts';
 import { formatList, pluralize } from '../../src/reporting/format.ts';
 
@@ -38,7 +38,7 @@ export const command: CommandModule = {
 
 /** Indents the later lines of a finding by two columns more than the name of its check. */
 const CONTINUATION_INDENT = ' '.repeat(11);
-const COLORS = { error: pc.red, warning: pc.yellow, skipped: pc.dim };
+const COLORS = { error: colors.red, warning: colors.yellow, skipped: colors.dim };
 /** If more peers have a finding with the same code, only the first finding is printed in full. */
 const MAX_REPEATS = 3;
 const MAX_NAMED_REPEATS = 12;
@@ -59,7 +59,7 @@ function foldRepeats(findings: readonly Finding[]): Finding[] {
 export function formatFindings(findings: readonly Finding[]): string {
   const lines = CHECKS.flatMap((name) => {
     const own = findings.filter(({ check }) => check === name);
-    if (own.length === 0) return `${pc.green('ok')}       ${name}\n`;
+    if (own.length === 0) return `${colors.green('ok')}       ${name}\n`;
     return foldRepeats(own).map(({ severity, code, message, fix }) => {
       const text = fix === undefined ? message : `${message} (${code})\nfix: ${fix}`;
       const indented = escapeControlCharacters(text).replaceAll('\n', `\n${CONTINUATION_INDENT}`);

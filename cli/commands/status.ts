@@ -1,4 +1,4 @@
-import { pc } from '../format/colors.ts';
+import { colors } from '../format/colors.ts';
 import { listConnectorProblems } from '../../src/reporting/health/connector-checks.ts';
 import { getSeverity } from '../../src/reporting/health/health-finding.ts';
 import { formatLabels } from '../../src/model/placement/selectors.ts';
@@ -70,7 +70,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
   const { id, name, version, cluster, storage, durability, uptimeMs } = status;
   const url = status.fingerprint === undefined ? status.url : status.url.replace(/^http:/, 'https:');
   const lines = [
-    `${pc.bold(formatName(name))}  ${url}  ${id}`,
+    `${colors.bold(formatName(name))}  ${url}  ${id}`,
     `cluster ${formatName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${formatDuration(uptimeMs)}`,
   ];
   if (status.labels) lines.push(formatName(`labels ${formatLabels(status.labels).join(' ')}`));
@@ -85,7 +85,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatProblems(status),
     formatSyncSummary(status),
   );
-  if (status.notReady) lines.push(pc.yellow(formatName(status.notReady.reason)));
+  if (status.notReady) lines.push(colors.yellow(formatName(status.notReady.reason)));
   const buckets = Object.entries(status.buckets).map(([bucket, info]) => [
     bucket,
     info.policy,
@@ -141,9 +141,9 @@ function formatProblems(status: Status): string[] {
   const errors = writeErrors.filter(({ code }) => !isReportedSeparately(code)).map(formatFailure);
   return [
     ...new Set([...errors, ...bucketWarnings.map(formatWarning)]),
-    ...limitWarnings.map(({ message, hint }) => pc.yellow(formatName(`${message}; ${hint}`))),
-    ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),
-    ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
+    ...limitWarnings.map(({ message, hint }) => colors.yellow(formatName(`${message}; ${hint}`))),
+    ...refusedPeers.map(({ code, reason }) => colors.red(formatName(`${code}: ${reason}`))),
+    ...replacedMembers.map((member) => colors.yellow(formatName(describeReplacedMember(member)))),
   ];
 }
 
@@ -155,7 +155,7 @@ function formatAbsentPeers({ peers }: Status): string[] {
 }
 
 function formatBucketState({ inSync }: BucketStatus): string {
-  return inSync ? pc.green('in sync') : pc.yellow('catching up');
+  return inSync ? colors.green('in sync') : colors.yellow('catching up');
 }
 
 /** Returns one line for each DNS entry of `peers`. */
@@ -164,7 +164,9 @@ function formatDns({ dns = [] }: Status, now: number): string[] {
     const count = `${addresses.length} ${addresses.length === 1 ? 'address' : 'addresses'}`;
     const answer =
       resolvedAt === null ? 'no answer yet' : `${count}, ${formatDuration(now - resolvedAt)} ago`;
-    return error === undefined ? `${name}: ${answer}` : pc.yellow(formatName(`${name}: ${answer}; ${error}`));
+    return error === undefined
+      ? `${name}: ${answer}`
+      : colors.yellow(formatName(`${name}: ${answer}; ${error}`));
   });
 }
 
@@ -173,9 +175,9 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
   const lines: string[] = [];
   if (failure) {
     const { code, message, since } = failure;
-    lines.push(pc.red(`read-only for ${formatDuration(now - since)}, ${code}: ${message}`));
+    lines.push(colors.red(`read-only for ${formatDuration(now - since)}, ${code}: ${message}`));
   } else if (readOnly) {
-    lines.push(pc.red('read-only: see the log'));
+    lines.push(colors.red('read-only: see the log'));
   }
   if (!disk) return lines;
   const { fileBytes, liveBytes, freeBytes } = disk;
@@ -184,14 +186,14 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
   );
   if (disk.lostAt !== undefined) {
     const age = formatDuration(now - disk.lostAt);
-    lines.push(pc.red(`the data directory was deleted ${age} ago, and the peer started empty`));
+    lines.push(colors.red(`the data directory was deleted ${age} ago, and the peer started empty`));
   }
   if (disk.salvaged !== undefined) {
     const { restored, unreadable } = disk.salvaged;
     const verb = restored === 1 ? 'was' : 'were';
     const found = `the store was corrupt: ${pluralize(restored, 'unreplicated write')} ${verb} restored`;
     const lost = `${pluralize(unreadable, 'section')} could not be read`;
-    lines.push(pc.yellow(unreadable === 0 ? found : `${found}, ${lost}`));
+    lines.push(colors.yellow(unreadable === 0 ? found : `${found}, ${lost}`));
   }
   return lines;
 }
@@ -202,22 +204,22 @@ function formatBackup({ backup, uptimeMs }: Status): string[] {
   const { everyMs, ageMs, lastError } = backup;
   const last = ageMs === null ? 'none has succeeded yet' : `last good one ${formatDuration(ageMs)} ago`;
   const line = `backup every ${formatDuration(everyMs)}, ${last}`;
-  const lines = [isBackupOverdue(backup, uptimeMs) ? pc.red(`${line}, overdue`) : line];
+  const lines = [isBackupOverdue(backup, uptimeMs) ? colors.red(`${line}, overdue`) : line];
   if (lastError) {
     const failure = `backup failed ${formatDuration(lastError.ageMs)} ago, ${lastError.message}`;
-    lines.push(pc.red(formatName(failure)));
+    lines.push(colors.red(formatName(failure)));
   }
   return lines;
 }
 
 /** Returns a line for each connector, and one for each of their problems. */
 function formatConnectors({ connectors = [] }: Status): string[] {
-  if (connectors === null) return [pc.yellow('connectors: this peer cannot read their state')];
+  if (connectors === null) return [colors.yellow('connectors: this peer cannot read their state')];
   const states = connectors.map(({ name, state, runner }) =>
     formatName(`connector ${name}: ${state} at ${runner}`),
   );
   const problems = listConnectorProblems({ connectors }).map(({ code, sentence, detail, hint }) => {
-    const paint = getSeverity(code) === 'warning' ? pc.yellow : pc.red;
+    const paint = getSeverity(code) === 'warning' ? colors.yellow : colors.red;
     const problem = formatName(`${sentence}. ${detail}`);
     return `${paint(problem)}\n  ${formatName(hint)}`;
   });
@@ -229,7 +231,7 @@ function formatMemory({ memory }: Status): string[] {
   if (!memory || memory.state === 'ok') return [];
   const { state, usedBytes, limitBytes } = memory;
   const text = `heap ${formatSize(usedBytes)}, limit ${formatSize(limitBytes)}: ${MEMORY_EFFECTS[state]}; ${MEMORY_HINT}`;
-  return [state === 'warning' ? pc.yellow(text) : pc.red(text)];
+  return [state === 'warning' ? colors.yellow(text) : colors.red(text)];
 }
 
 /**

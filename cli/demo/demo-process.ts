@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { pc } from '../format/colors.ts';
+import { colors } from '../format/colors.ts';
 import { PACKAGE_ROOT } from '../target-peer.ts';
 import {
   parseReadyLine,
@@ -96,9 +96,9 @@ export class DemoProcess {
 }
 
 const LEVELS: Readonly<Record<number, string>> = {
-  40: pc.yellow('WARN '),
-  50: pc.red('ERROR '),
-  60: pc.red('FATAL '),
+  40: colors.yellow('WARN '),
+  50: colors.red('ERROR '),
+  60: colors.red('FATAL '),
 };
 
 /** Reduces a JSON log line to its level and message. Returns any other line unchanged. */

@@ -1,6 +1,6 @@
 import { toRumeurError } from '../../src/model/base/errors.ts';
 import { openConnection } from '../connection.ts';
-import { pc } from '../format/colors.ts';
+import { colors } from '../format/colors.ts';
 import { formatError, printDiagnostic } from '../output.ts';
 import { PROGRAM_NAME } from '../program-name.ts';
 import { findConfig } from '../target-peer.ts';
@@ -9,7 +9,7 @@ import { formatLogLine } from './demo-process.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const FOLDER_OR_EXTENSION = /^.*[/\\]|\.json$/gi;
-const COLORS = [pc.cyan, pc.magenta, pc.yellow, pc.green, pc.blue, pc.red];
+const COLORS = [colors.cyan, colors.magenta, colors.yellow, colors.green, colors.blue, colors.red];
 
 /**
  * Runs one peer per config file, all in one terminal. Each output line is prefixed with the name of the
@@ -22,7 +22,7 @@ export function runPeersFromConfigs(cluster: DemoCluster, configs: readonly stri
   const width = Math.max(...names.map((name) => name.length));
   const peers = configs.map((config, i) => {
     const name = names[i] ?? config;
-    const color = COLORS[i % COLORS.length] ?? pc.cyan;
+    const color = COLORS[i % COLORS.length] ?? colors.cyan;
     const prefix = color(`${name.padEnd(width)} |`);
     return cluster.add(name, {
       args: [findConfig(config), 'start'],
@@ -63,7 +63,7 @@ function formatInstructions(names: readonly string[]): string {
   const isAlone = names.length === 1;
   const state = isAlone ? `${names[0]} is running` : `all ${names.length} peers are connected`;
   return `
-${pc.bold(`${state}.`)} In another terminal, type for example:
+${colors.bold(`${state}.`)} In another terminal, type for example:
   ${PROGRAM_NAME} ${names[0]} set city Lyon
   ${PROGRAM_NAME} ${names.at(-1)} get city
   ${PROGRAM_NAME} ${names.at(-1)} getPeers

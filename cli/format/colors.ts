@@ -1,8 +1,23 @@
 import { isatty } from 'node:tty';
-import picocolors from 'picocolors';
+import { styleText } from 'node:util';
 
-/**
- * Colours for stdout. They are enabled only if stdout is a terminal and NO_COLOR is not set. The picocolors
- * default is not used, because it also enables colours in CI logs.
- */
-export const pc = picocolors.createColors(isatty(1) && picocolors.isColorSupported);
+const { NO_COLOR, FORCE_COLOR, TERM } = process.env;
+const isWanted = !NO_COLOR && (Boolean(FORCE_COLOR) || TERM !== 'dumb');
+/** The check of `styleText` is not used, because FORCE_COLOR would then colour the output that scripts read. */
+const hasColors = isatty(1) && isWanted;
+
+function createStyle(format: Parameters<typeof styleText>[0]): (text: string) => string {
+  return (text) => (hasColors ? styleText(format, text, { validateStream: false }) : text);
+}
+
+/** Styles for stdout. They apply only if it is a terminal. */
+export const colors = {
+  bold: createStyle('bold'),
+  dim: createStyle('dim'),
+  red: createStyle('red'),
+  yellow: createStyle('yellow'),
+  green: createStyle('green'),
+  cyan: createStyle('cyan'),
+  blue: createStyle('blue'),
+  magenta: createStyle('magenta'),
+};

@@ -1,6 +1,6 @@
 import { formatNumber } from '../../src/reporting/format.ts';
 import type { LatencyStats, Percentiles } from '../../src/contract/schemas/status.ts';
-import { pc } from './colors.ts';
+import { colors } from './colors.ts';
 import { formatDuration } from './units.ts';
 import { type TableCell, formatTable } from './table.ts';
 import { MINUTE_MS } from '../../src/model/base/time-units.ts';
@@ -35,7 +35,7 @@ const formatCount = (times: Percentiles): string => formatNumber(times.count);
 function formatRate(rate: number): TableCell {
   const basisPoints = Math.floor(rate * BASIS_POINTS);
   const text = `${basisPoints / 100}%`;
-  return { styled: rate === 1 ? pc.green(text) : pc.yellow(text) };
+  return { styled: rate === 1 ? colors.green(text) : colors.yellow(text) };
 }
 
 const formatPercentiles = ({ p50Ms, p95Ms, p99Ms }: Percentiles): string[] =>

@@ -4,7 +4,7 @@ import type {
   QuorumRecoveryResult,
   VoterInfo,
 } from '../../src/model/consensus/leadership.ts';
-import { pc } from './colors.ts';
+import { colors } from './colors.ts';
 import { formatName } from '../output.ts';
 import { formatTable } from './table.ts';
 import { formatDuration } from './units.ts';
@@ -29,10 +29,11 @@ export function formatLeader({
 }: Leadership): string {
   const withoutLeader = presumedLeader
     ? `leader unknown, no link to ${formatName(presumedLeader.name)}, which was elected`
-    : pc.red('no leader');
+    : colors.red('no leader');
   const leaderName = leader ? `${formatName(leader.name)} leads` : withoutLeader;
   const linked = `${voters.filter((voter) => voter.linked).length} of ${voters.length} voters are linked`;
-  const tolerance = failureTolerance < 0 ? pc.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
+  const tolerance =
+    failureTolerance < 0 ? colors.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
   const backlog = uncommitted > 0 ? `; uncommitted writes: ${uncommitted}` : '';
   const lines = [`${leaderName} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${backlog}`];
   if (nextVoters) {
@@ -40,7 +41,7 @@ export function formatLeader({
     lines.push(`the voters are changing to ${formatNames(names)}`);
   }
   if (transactions) lines.push(formatTransactions(transactions));
-  if (warning !== undefined) lines.push(pc.yellow(formatName(warning)));
+  if (warning !== undefined) lines.push(colors.yellow(formatName(warning)));
   return lines.join('\n  ');
 }
 

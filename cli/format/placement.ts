@@ -12,19 +12,21 @@ import { RumeurError } from '../../src/model/base/errors.ts';
 import { createConflictError } from '../../src/model/placement/conflict-error.ts';
 import { toQualifiedName } from '../../src/model/placement/stored-names.ts';
 import { formatName } from '../output.ts';
-import { pc } from './colors.ts';
+import { colors } from './colors.ts';
 import { formatTable } from './table.ts';
 
 /** Formats a write error of a bucket. A conflict or a missing copy also makes reads fail. */
 export function formatFailure(error: WriteError): string {
   const affectsReads = error.code === 'BUCKET_CONFLICT' || error.code === 'BUCKET_UNAVAILABLE';
   const subject = affectsReads ? 'reads and writes' : 'writes';
-  return pc.red(formatName(`${subject} fail, ${formatWriteError(error)}`));
+  return colors.red(formatName(`${subject} fail, ${formatWriteError(error)}`));
 }
 
 export function formatWarning(warning: BucketWarning): string {
   const error = toWriteError(warning);
-  return error ? formatFailure(error) : pc.yellow(formatName(`warning: ${warning.message}; ${warning.hint}`));
+  return error
+    ? formatFailure(error)
+    : colors.yellow(formatName(`warning: ${warning.message}; ${warning.hint}`));
 }
 
 /** Returns a line for each bucket that has selectors or shards. */
@@ -33,7 +35,7 @@ export function formatPlacementLines({ placement = {} }: Status): string[] {
     const here = summary.shards === null ? '' : `; this peer holds ${summary.copies.here}`;
     const line = formatName(`bucket ${bucket}: ${describePlacement(summary)}${here}`);
     const progress = describeProgress(summary);
-    return progress === undefined ? line : pc.yellow(`${line}; ${progress}`);
+    return progress === undefined ? line : colors.yellow(`${line}; ${progress}`);
   });
 }
 
@@ -42,7 +44,7 @@ export function formatBucketDetails(details: BucketDetails): string {
   const origin = (at: number | null): string =>
     at === null ? 'declared in config files' : `created ${new Date(at).toISOString()}`;
   const lines = [
-    `${pc.bold(name)}  ${toQualifiedName(details)}`,
+    `${colors.bold(name)}  ${toQualifiedName(details)}`,
     formatName(`policy ${policy}, ${describePlacement(details)}`),
     revision > 1 ? `${origin(createdAt)}, revision ${revision}` : origin(createdAt),
     ...conflicts.map(

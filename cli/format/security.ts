@@ -1,6 +1,6 @@
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.ts';
 import { isRefusal } from '../../src/model/links/link-failure.ts';
-import { pc } from './colors.ts';
+import { colors } from './colors.ts';
 import { formatDuration } from './units.ts';
 import { formatName } from '../output.ts';
 import { DAY_MS } from '../../src/model/base/time-units.ts';
@@ -19,21 +19,23 @@ export function formatSecurityStatus(status: Status, members: readonly PeerInfo[
   const { fingerprint, insecure, certificateExpiresAt = Infinity } = status;
   const lines = fingerprint === undefined ? [] : [`fingerprint ${fingerprint}`];
   if (insecure) {
-    lines.push(pc.red('insecure: anyone who can reach the port can read and write all data, unencrypted'));
+    lines.push(
+      colors.red('insecure: anyone who can reach the port can read and write all data, unencrypted'),
+    );
   }
   const plain = members.filter(isUnencrypted).map(({ name, id }) => formatName(name ?? id ?? '-'));
-  if (plain.length > 0) lines.push(pc.yellow(`links not encrypted: ${plain.join(', ')}`));
+  if (plain.length > 0) lines.push(colors.yellow(`links not encrypted: ${plain.join(', ')}`));
   for (const { name, url, failure } of members) {
     if (failure && isRefusal(failure)) {
       const peer = formatName(name ?? url ?? '-');
-      lines.push(pc.red(`no link with ${peer}: ${formatName(failure.message)}`));
+      lines.push(colors.red(`no link with ${peer}: ${formatName(failure.message)}`));
     }
   }
   const leftMs = certificateExpiresAt - now;
   if (leftMs < EXPIRY_WARNING_MS) {
     const when =
       leftMs > 0 ? `expires in ${formatDuration(leftMs)}` : `expired ${formatDuration(-leftMs)} ago`;
-    lines.push(pc.yellow(`the certificate ${when}: replace tls.certFile (no restart needed)`));
+    lines.push(colors.yellow(`the certificate ${when}: replace tls.certFile (no restart needed)`));
   }
   return lines;
 }

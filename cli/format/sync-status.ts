@@ -1,6 +1,6 @@
 import type { BucketLag, PeerSync, Status } from '../../src/contract/schemas/status.ts';
 import { CATALOG_BUCKET, TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.ts';
-import { pc } from './colors.ts';
+import { colors } from './colors.ts';
 import { formatDuration } from './units.ts';
 import { type TableCell, formatPeerState, formatTable } from './table.ts';
 import { formatNumber, pluralize } from '../../src/reporting/format.ts';
@@ -12,7 +12,7 @@ export function formatSyncSummary(status: Status): string {
   if (known === 0) return 'alone: no other peer is known';
   const connected = peers.filter(({ state }) => state === 'connected').length;
   const problem = notReady ? 'not ready' : 'not in sync';
-  const verdict = inSync ? pc.green('in sync') : pc.yellow(problem);
+  const verdict = inSync ? colors.green('in sync') : colors.yellow(problem);
   const others = known === 1 ? 'peer' : 'peers';
   if (connected === 0) return `${verdict}, none of ${known} known ${others} connected`;
   return `${verdict}, ${connected} of ${known} other ${others} connected${formatLinkTarget(connected, activeView)}`;
@@ -100,7 +100,7 @@ export function formatLagLines({ peers }: Status, now: number): string[] {
       return `${name}, ${label}: ${formatLag(peer, lag)}${formatAge(peer, lag, now)}`;
     });
     const mismatches = Object.entries(peer.refused ?? {}).map(([bucket, why]) =>
-      pc.yellow(`${name}, bucket ${bucket}: not replicated, ${why}`),
+      colors.yellow(`${name}, bucket ${bucket}: not replicated, ${why}`),
     );
     return [...lags, ...formatUnresponsive(name, peer), ...mismatches];
   });

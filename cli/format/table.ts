@@ -1,5 +1,5 @@
 import Table from 'cli-table3';
-import { pc } from './colors.ts';
+import { colors } from './colors.ts';
 import type { PeerState } from '../../src/contract/schemas/status.ts';
 import { formatName } from '../output.ts';
 
@@ -15,7 +15,7 @@ const BORDERLESS = Object.fromEntries(
  */
 export function formatTable(head: readonly string[], rows: readonly (readonly TableCell[])[]): string {
   const columns = new Table({
-    head: head.map((title) => pc.bold(title)),
+    head: head.map((title) => colors.bold(title)),
     chars: { ...BORDERLESS, middle: '  ' },
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
   });
@@ -30,7 +30,7 @@ export type TableCell = string | { readonly styled: string };
 const formatCell = (cell: TableCell): string => (typeof cell === 'string' ? formatName(cell) : cell.styled);
 
 export function formatPeerState(state: PeerState): TableCell {
-  if (state === 'connected' || state === 'alive') return { styled: pc.green(state) };
-  if (state === 'down') return { styled: pc.red(state) };
-  return { styled: pc.yellow(state) };
+  if (state === 'connected' || state === 'alive') return { styled: colors.green(state) };
+  if (state === 'down') return { styled: colors.red(state) };
+  return { styled: colors.yellow(state) };
 }

@@ -1,6 +1,6 @@
 import type { ExperimentResult } from '../../simulator/experiment/options.ts';
 import { TREE_WARM_UP_WRITES } from '../../simulator/experiment/measurement-window.ts';
-import { pc } from '../format/colors.ts';
+import { colors } from '../format/colors.ts';
 import { formatTable } from '../format/table.ts';
 import { MINUTE_MS } from '../../src/model/base/time-units.ts';
 
@@ -52,7 +52,7 @@ export function formatReport(result: ExperimentResult): string {
   const tableLines = formatTable(['', ''], rows).split('\n').slice(1);
   const lines = [title, ...tableLines];
   if (spread.length > 0) {
-    lines.push(pc.bold('share of peers that had received a write, by time since the write'));
+    lines.push(colors.bold('share of peers that had received a write, by time since the write'));
   }
   for (const { afterMs, share } of spread) lines.push(formatBar(afterMs, share));
   return `${lines.join('\n')}\n`;

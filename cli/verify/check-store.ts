@@ -3,7 +3,7 @@ import { RumeurError } from '../../src/model/base/errors.ts';
 import { type BucketName, isSystemBucket } from '../../src/model/base/ids.ts';
 import { parseStoredName, toQualifiedName } from '../../src/model/placement/stored-names.ts';
 import { type StoreReport, verifyStore } from '../../src/storage/offline-maintenance.ts';
-import { pc } from '../format/colors.ts';
+import { colors } from '../format/colors.ts';
 import type { CliSession } from '../cli-session.ts';
 import { formatTable } from '../format/table.ts';
 import { TransferProgress } from '../import-export/progress.ts';
@@ -70,7 +70,7 @@ export function formatStoreReport({ buckets, problems }: StoreReport): string {
   const found = problems.map(({ file, at }) => `${file}: corrupt at byte ${at}`);
   const parts: string[] = [];
   if (rows.length > 0) parts.push(formatTable(['bucket', 'keys', 'entries', 'tombstones'], rows).trimEnd());
-  if (problems.length > 0) parts.push(pc.red(found.join('\n')), advice);
-  else parts.push(pc.green('the store is intact'));
+  if (problems.length > 0) parts.push(colors.red(found.join('\n')), advice);
+  else parts.push(colors.green('the store is intact'));
   return `${parts.join('\n\n')}\n`;
 }

@@ -2,7 +2,7 @@ import { formatNumber } from '../../src/reporting/format.ts';
 import type { BucketComparison, DifferentWrite } from '../../src/contract/schemas/status.ts';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
 import type { Connection } from '../../src/client/connection.ts';
-import { pc } from '../format/colors.ts';
+import { colors } from '../format/colors.ts';
 import { formatName, printDiagnostic } from '../output.ts';
 import type { CliSession } from '../cli-session.ts';
 import { type TableCell, formatTable } from '../format/table.ts';
@@ -123,10 +123,11 @@ function formatVerdict(comparisons: readonly BucketComparison[]): string {
   const equal = comparisons.filter(({ result }) => result === 'equal').length;
   const all = comparisons.length;
   const skipped = all - equal - different;
-  if (skipped === 0) return different === 0 ? pc.green('nothing differs') : pc.yellow('something differs');
-  if (skipped === all) return pc.yellow(`none of ${all} could be compared`);
+  if (skipped === 0)
+    return different === 0 ? colors.green('nothing differs') : colors.yellow('something differs');
+  if (skipped === all) return colors.yellow(`none of ${all} could be compared`);
   const found = different === 0 ? 'nothing differs, but' : 'something differs, and';
-  return pc.yellow(`${found} ${skipped} of ${all} could not be compared`);
+  return colors.yellow(`${found} ${skipped} of ${all} could not be compared`);
 }
 
 function describeSkippedShards(comparisons: readonly BucketComparison[]): string[] {
@@ -150,8 +151,8 @@ function formatPeer({ url, name, peer, comparedAt }: BucketComparison): string {
 const formatCount = (value: number | null): string => (value === null ? '-' : formatNumber(value));
 
 function formatResult(result: BucketComparison['result']): TableCell {
-  if (result === 'equal') return { styled: pc.green(result) };
-  return { styled: result === 'lagging' ? pc.yellow(result) : pc.red(result) };
+  if (result === 'equal') return { styled: colors.green(result) };
+  return { styled: result === 'lagging' ? colors.yellow(result) : colors.red(result) };
 }
 
 function formatRemarks(comparison: BucketComparison): string[] {

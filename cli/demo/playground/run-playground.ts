@@ -1,6 +1,6 @@
 import { configFromEnv } from '../../../src/config/load-config.ts';
 import { RumeurError } from '../../../src/model/base/errors.ts';
-import { pc } from '../../format/colors.ts';
+import { colors } from '../../format/colors.ts';
 import { print } from '../../output.ts';
 import { PROGRAM_NAME } from '../../program-name.ts';
 import type { DemoCluster } from '../demo-cluster.ts';
@@ -67,7 +67,7 @@ function formatInstructions(
   const dataNote = dataFolder === undefined ? ' and removes its data' : `; its data stays in ${dataFolder}`;
   return `${subject} running. Open
 
-  ${pc.bold(url)}
+  ${colors.bold(url)}
 
 or type in another terminal:
 

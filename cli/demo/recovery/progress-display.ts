@@ -1,6 +1,6 @@
 import { MultiBar, type SingleBar } from 'cli-progress';
 import { formatNumber } from '../../../src/reporting/format.ts';
-import { pc } from '../../format/colors.ts';
+import { colors } from '../../format/colors.ts';
 import { writeOutput } from '../../output.ts';
 
 const FORMAT = '{name} {bar} {percentage}%  {keys} keys  {note}';
@@ -33,7 +33,7 @@ export class ProgressDisplay {
   /** Prints a step with the elapsed time. */
   log(text: string): void {
     const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1).padStart(5);
-    this.print(`${pc.dim(`[${seconds} s]`)} ${text}`);
+    this.print(`${colors.dim(`[${seconds} s]`)} ${text}`);
   }
 
   print(text: string): void {

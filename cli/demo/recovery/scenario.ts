@@ -4,7 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { formatNumber } from '../../../src/reporting/format.ts';
 import { RumeurError } from '../../../src/model/base/errors.ts';
 import { openConnection } from '../../connection.ts';
-import { pc } from '../../format/colors.ts';
+import { colors } from '../../format/colors.ts';
 import { BulkLoader } from '../../bulk-load/bulk-loader.ts';
 import { createImportPipeline, ImportWriter } from '../../import-export/import-writer.ts';
 import { DEFAULT_BUCKET } from '../../../src/model/base/ids.ts';
@@ -117,7 +117,7 @@ class RecoveryScenario {
     const keys = formatNumber(await monitor.add(restarted));
     display.log(`peer3 restarted from its own disk with ${keys} keys`);
     await monitor.waitForKeys(entries.length - deleted.length, ['peer1', 'peer2', 'peer3', 'peer4']);
-    display.log(pc.green('all four peers hold the same data'));
+    display.log(colors.green('all four peers hold the same data'));
     await this.#verify(restarted, deleted);
 
     this.#endDisplay();
@@ -177,7 +177,7 @@ class RecoveryScenario {
     await process.stop('SIGKILL');
     client.close();
     this.#display.log(
-      pc.red(`kill -9 ${name} after ${formatNumber(written)} cities; the other peers continue`),
+      colors.red(`kill -9 ${name} after ${formatNumber(written)} cities; the other peers continue`),
     );
   }
 
