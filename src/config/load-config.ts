@@ -7,12 +7,11 @@ import { isRecord } from '../model/base/is-json.ts';
 import { parseConfig, type Config, type ConfigInput } from './config.ts';
 import { EnvironmentOverrides, type EnvironmentVariables } from './environment.ts';
 import { checkPath } from './check-path.ts';
+import { parseConfigText } from './parse-config-text.ts';
 import { toPeerName } from './to-peer-name.ts';
 
 /** No real config is this large. The limit avoids loading a data file that was passed by mistake. */
 export const MAX_CONFIG_BYTES = 1_048_576;
-/** The form in which `lossless-json` reports a syntax error. */
-const SYNTAX_ERROR_MESSAGE = /^(?<problem>.*) at position (?<position>\d+)$/s;
 
 /**
  * Loads a config from a file or an object, and makes its paths absolute.
@@ -39,7 +38,7 @@ export async function loadConfig(
     });
   }
   const path = resolvePath(cwd, from, 'the path of the config');
-  const input = await parseJson(await readText(path), from);
+  const input = parseConfigText(await readText(path), from);
   const environment = new EnvironmentOverrides(variables, { isOnlySource: false });
   const config = parseConfig(addDefaults(input), from, toPeerName(path), environment);
   return resolvePaths(config, isInstalled(path) ? cwd : dirname(path));
@@ -107,7 +106,7 @@ const isInstalled = (path: string): boolean => path.split(sep).includes('node_mo
  */
 export async function loadConnectors(file: string): Promise<Config['connectors']> {
   const path = resolve(file);
-  const input = await parseJson(await readText(path), file);
+  const input = parseConfigText(await readText(path), file);
   const { connectors } = Object(input) as { connectors?: unknown };
   const config = parseConfig({ port: 0, connectors }, file);
   return config.connectors && resolveConnectors(config.connectors, dirname(path));
@@ -193,42 +192,3 @@ const REASONS: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
   EPERM: 'permission denied',
 };
-
-async function parseJson(text: string, source: string): Promise<unknown> {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch (cause) {
-    const { message, position } = await locateSyntaxError(text, cause);
-    const before = text.slice(0, position).split('\n');
-    const column = (before.at(-1)?.length ?? 0) + 1;
-    throw new RumeurError(
-      'CONFIG_INVALID',
-      `${source}: line ${before.length}, column ${column}: ${message}`,
-      {
-        // The cause is omitted, because it quotes the file, which may contain a password.
-        hint: 'a config must be plain JSON: use double quotes, and remove comments and trailing commas',
-      },
-    );
-  }
-}
-
-/**
- * Finds the position of a syntax error, which `JSON.parse` often does not report. It does so by parsing the
- * text again with `lossless-json`, which is loaded on demand.
- */
-async function locateSyntaxError(
-  text: string,
-  cause: unknown,
-): Promise<{ message: string; position: number }> {
-  const { parse } = await import('lossless-json');
-  try {
-    parse(text);
-  } catch (thrown) {
-    const report = thrown instanceof Error ? thrown.message : '';
-    const { problem, position } = SYNTAX_ERROR_MESSAGE.exec(report)?.groups ?? {};
-    if (problem !== undefined) {
-      return { message: problem.replaceAll('\n', '\\n'), position: Number(position) };
-    }
-  }
-  return { message: cause instanceof Error ? cause.message : String(cause), position: 0 };
-}

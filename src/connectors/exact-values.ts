@@ -2,12 +2,12 @@
  * Keeps values exact between a bucket and a target. A bucket stores JSON text, whose numbers can have more
  * digits than a JavaScript number. The runner therefore reads that text, and the built-in sinks pass it on.
  */
-import { compareNumber, LosslessNumber, parse } from 'lossless-json';
 import { bytesFromJson, isBinaryText } from '../model/base/stored-value.ts';
 import type { Bucket, Database } from '../contract/database.ts';
 import { encodeValue } from '../contract/key-value-validation.ts';
 import { type BucketSchema, STORED_CODEC } from '../contract/value-codec.ts';
-import type { ExactJson, ExactNumber, SinkRecord } from '../contract/connectors/sink.ts';
+import type { ExactJson, SinkRecord } from '../contract/connectors/sink.ts';
+import { isPreserved, LongNumber } from './long-number.ts';
 
 /** The limits on the result of a transform, which do not depend on the config of the peer. */
 const RESULT_LIMITS = { valueBytes: 2 ** 23, valueDepth: 1024 };
@@ -22,11 +22,6 @@ const STORED_TEXT: BucketSchema = {
   '~standard': { version: 1, vendor: 'rumeur', validate: (value) => ({ value }) },
 };
 
-class LongNumber extends LosslessNumber implements ExactNumber {
-  /** As an own property, it also makes `structuredClone` throw instead of returning a plain object. */
-  readonly toJSON = (): string => this.toString();
-}
-
 /** Returns a bucket whose values are the stored text. */
 export const openStoredText = (db: Database, bucket: string): Bucket<string> =>
   db.bucket(bucket, { schema: STORED_TEXT }) as Bucket<string>;
@@ -35,14 +30,15 @@ export const openStoredText = (db: Database, bucket: string): Bucket<string> =>
 export function decodeExact(stored: string): ExactJson | Uint8Array {
   if (isBinaryText(stored)) return bytesFromJson(stored);
   if (!LONG_NUMBER.test(stored)) return JSON.parse(stored) as ExactJson;
-  return parse(stored, null, { parseNumber, onDuplicateKey: ({ newValue }) => newValue }) as ExactJson;
+  return JSON.parse(stored, reviveLongNumber) as ExactJson;
 }
 
-function parseNumber(text: string): number | ExactNumber {
-  const number = Number(text);
-  if (!LONG_NUMBER.test(text)) return number;
-  const isPreserved = Number.isFinite(number) && compareNumber(String(number), text) === 0;
-  return isPreserved ? number : new LongNumber(text);
+/** A reviver receives the source text of each primitive value. */
+function reviveLongNumber(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
+  if (typeof value !== 'number') return value;
+  const text = context?.source ?? '';
+  const isRounded = LONG_NUMBER.test(text) && !isPreserved(value, text);
+  return isRounded ? new LongNumber(text) : value;
 }
 
 /** Returns the stored text of a value. @throws `VALUE_INVALID`, `TOO_LARGE` */

@@ -73,6 +73,24 @@ test.each([0.1 + 0.2, 2 ** 53, 1e20, 1e21, Number.MAX_VALUE, Number.MIN_VALUE])(
   },
 );
 
+test.each(['1.0000000000000000000', '-0.0000000000000000e999', '0.000000000000000000012', '10E+099'])(
+  'the long spelling %s stays a plain number',
+  (text) => {
+    expect(decodeExact(text)).toBe(Number(text));
+  },
+);
+
+test('the last of two equal names keeps its own digits', () => {
+  const value = decodeExact('{"id":9007199254740992,"id":9007199254740993}');
+  expect(encodeExact(value)).toBe('{"id":9007199254740993}');
+});
+
+test('a long fraction converts to the nearest number, unless that is out of range', () => {
+  expect(Number(decodeExact('0.10000000000000000001'))).toBe(0.1);
+  expect(() => Number(decodeExact('1e400'))).toThrow('1e400');
+  expect(() => Number(decodeExact('1e-400'))).toThrow('1e-400');
+});
+
 test('a long number is not rounded by accident', () => {
   const id = decodeExact('9007199254740993');
   expect(encodeExact(id)).toBe('9007199254740993');

@@ -74,10 +74,20 @@ describe('loadConfig errors', () => {
     ['// ports\n{ "port": 1 }', 'line 1, column 1'],
     ["{ 'port': 1 }", 'line 1, column 3'],
     ['{ "port": 1 } x', 'line 1, column 15'],
+    ['{ "port":', 'line 1, column 10'],
+    ['{ "peers": [1,\n ] }', 'line 2, column 2'],
+    ['{ "port": 1,\r\n  "name": \'a\' }', 'line 2, column 11'],
+    ['{ "name": "x at position 3", "port": x }', 'line 1, column 38'],
+    ['undefined', 'line 1, column 1'],
     ['{ "port": 1', 'line 1, column 12'],
     ['{ "name": "a\nb", "port": 1 }', 'line 1, column 13'],
   ])('locates the syntax error of %j at %s', async (text, position) => {
     await expectRejection(await createFile('c.json', text), new RegExp(`c\\.json: ${position}: `));
+  });
+
+  test('does not quote the text around a syntax error', async () => {
+    const file = await createFile('e.json', '{ "password": hunter2 }');
+    await expectRejection(file, /e\.json: line 1, column 15: Unexpected character "h"$/);
   });
 
   test('names the file that has an invalid field', async () => {

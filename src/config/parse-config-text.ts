@@ -1,0 +1,60 @@
+import { RumeurError } from '../model/base/errors.ts';
+
+/** Most syntax errors of V8 have this form. */
+const WITH_POSITION = /^(?<problem>.*?)(?: in JSON)? at position (?<position>\d+)/s;
+/** The error for an unexpected character has no position. It quotes the text around that character instead. */
+const WITH_QUOTE = /is not valid JSON$/;
+
+/**
+ * Parses the text of a config file. The error never quotes the text, which may contain a password.
+ * @throws RumeurError `CONFIG_INVALID`, with the line and the column
+ */
+export function parseConfigText(text: string, source: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (thrown) {
+    throw new RumeurError('CONFIG_INVALID', `${source}: ${describeProblem(text, thrown as SyntaxError)}`, {
+      hint: 'a config must be plain JSON: use double quotes, and remove comments and trailing commas',
+    });
+  }
+}
+
+function describeProblem(text: string, { message }: SyntaxError): string {
+  if (WITH_QUOTE.test(message)) {
+    const position = findUnexpectedCharacter(text);
+    return `${formatPlace(text, position)}: Unexpected character ${JSON.stringify(text[position])}`;
+  }
+  if (message === 'Unexpected end of JSON input') return `${formatPlace(text, text.length)}: ${message}`;
+  const { problem, position } = WITH_POSITION.exec(message)?.groups ?? {};
+  // Bun reports no position.
+  if (problem === undefined) return 'not valid JSON';
+  return `${formatPlace(text, Number(position))}: ${problem}`;
+}
+
+/** Bisects the text: a prefix causes the same kind of error only if it includes the character. */
+function findUnexpectedCharacter(text: string): number {
+  let first = 0;
+  let last = text.length - 1;
+  while (first < last) {
+    const middle = Math.floor((first + last) / 2);
+    if (hasUnexpectedCharacter(text.slice(0, middle + 1))) last = middle;
+    else first = middle + 1;
+  }
+  return first;
+}
+
+function hasUnexpectedCharacter(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return false;
+  } catch (thrown) {
+    return WITH_QUOTE.test((thrown as SyntaxError).message);
+  }
+}
+
+function formatPlace(text: string, position: number): string {
+  const before = text.slice(0, position);
+  const line = before.split('\n').length;
+  const column = position - before.lastIndexOf('\n');
+  return `line ${line}, column ${column}`;
+}
