@@ -67,7 +67,7 @@ function formatInstructions(
   const dataNote = dataFolder === undefined ? ' and removes its data' : `; its data stays in ${dataFolder}`;
   return `${subject} running. Open
 
-  ${colors.bold(url)}
+  ${colors.bold(url ?? '')}
 
 or type in another terminal:
 
