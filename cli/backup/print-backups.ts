@@ -1,7 +1,7 @@
 import { isFromFuture } from '../../src/backup/targets/backup-name.ts';
 import { listBackups } from '../../src/backup/targets/locations.ts';
+import { formatSize } from '../../src/reporting/format.ts';
 import { formatTable } from '../format/table.ts';
-import { formatSize } from '../format/units.ts';
 import { formatName, print, printDiagnostic } from '../output.ts';
 import type { CliSession } from '../cli-session.ts';
 

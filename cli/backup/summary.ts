@@ -1,4 +1,4 @@
-import { formatNumber } from '../../src/reporting/format.ts';
+import { formatNumber, formatSize } from '../../src/reporting/format.ts';
 import {
   type BackupHeader,
   INCONSISTENT_WARNING,
@@ -8,7 +8,6 @@ import {
 import type { BackupSummary } from '../../src/backup/format/read-backup.ts';
 import { EXIT } from '../exit-codes.ts';
 import { formatTable } from '../format/table.ts';
-import { formatSize } from '../format/units.ts';
 import { TerminalLine } from '../import-export/progress.ts';
 import { escapeControlCharacters, print, printDiagnostic } from '../output.ts';
 import type { CliSession } from '../cli-session.ts';

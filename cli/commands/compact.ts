@@ -1,9 +1,9 @@
 import { getCopyRule } from '../../src/config/copy-rule.ts';
 import { newId } from '../../src/runtime/new-id.ts';
 import { compactStore } from '../../src/storage/offline-maintenance.ts';
+import { formatSize } from '../../src/reporting/format.ts';
 import type { CommandModule } from '../command.ts';
 import { printResult } from '../output.ts';
-import { formatSize } from '../format/units.ts';
 import { requireDataDir } from '../verify/check-store.ts';
 
 export const command: CommandModule = {

@@ -10,9 +10,9 @@ import {
 } from '../command.ts';
 import { formatValidity } from '../format/security.ts';
 import { formatTable } from '../format/table.ts';
-import { formatDuration } from '../format/units.ts';
 import { printDiagnostic, printResult } from '../output.ts';
 import { isLoopbackUrl } from '../../src/model/base/address-checks.ts';
+import { formatDuration } from '../../src/reporting/format.ts';
 
 export const command: CommandModule = {
   usage: {

@@ -6,7 +6,7 @@ import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.ts';
 import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.ts';
 import { type CommandModule, usageError } from '../command.ts';
-import { formatDuration, formatKeyCount, formatSize } from '../format/units.ts';
+import { formatKeyCount } from '../format/units.ts';
 import { formatGossipStats } from '../format/gossip-stats.ts';
 import { formatFix } from '../format/link-failure.ts';
 import { formatLeader } from '../format/leader-status.ts';
@@ -16,7 +16,13 @@ import { printResult, formatName } from '../output.ts';
 import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.ts';
 import { formatTable } from '../format/table.ts';
 import { formatSecurityStatus } from '../format/security.ts';
-import { formatNumber, pluralize } from '../../src/reporting/format.ts';
+import {
+  formatDuration,
+  formatElapsed,
+  formatNumber,
+  formatSize,
+  pluralize,
+} from '../../src/reporting/format.ts';
 import { chooseShownUrl } from '../../src/model/base/address-checks.ts';
 import { describeAbsentPeer } from '../../src/model/base/absent-peer-hints.ts';
 
@@ -71,7 +77,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
   const url = status.fingerprint === undefined ? status.url : status.url.replace(/^http:/, 'https:');
   const lines = [
     `${colors.bold(formatName(name))}  ${url}  ${id}`,
-    `cluster ${formatName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${formatDuration(uptimeMs)}`,
+    `cluster ${formatName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${formatElapsed(uptimeMs)}`,
   ];
   if (status.labels) lines.push(formatName(`labels ${formatLabels(status.labels).join(' ')}`));
   if (status.restoredBackup) lines.push(`rebuilt from backup ${formatName(status.restoredBackup)}`);
@@ -162,8 +168,7 @@ function formatBucketState({ inSync }: BucketStatus): string {
 function formatDns({ dns = [] }: Status, now: number): string[] {
   return dns.map(({ name, addresses, resolvedAt, error }) => {
     const count = `${addresses.length} ${addresses.length === 1 ? 'address' : 'addresses'}`;
-    const answer =
-      resolvedAt === null ? 'no answer yet' : `${count}, ${formatDuration(now - resolvedAt)} ago`;
+    const answer = resolvedAt === null ? 'no answer yet' : `${count}, ${formatElapsed(now - resolvedAt)} ago`;
     return error === undefined
       ? `${name}: ${answer}`
       : colors.yellow(formatName(`${name}: ${answer}; ${error}`));
@@ -175,7 +180,7 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
   const lines: string[] = [];
   if (failure) {
     const { code, message, since } = failure;
-    lines.push(colors.red(`read-only for ${formatDuration(now - since)}, ${code}: ${message}`));
+    lines.push(colors.red(`read-only for ${formatElapsed(now - since)}, ${code}: ${message}`));
   } else if (readOnly) {
     lines.push(colors.red('read-only: see the log'));
   }
@@ -185,7 +190,7 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
     `disk ${formatSize(fileBytes)}, live ${formatSize(liveBytes)}, reclaimable ${formatSize(freeBytes)}`,
   );
   if (disk.lostAt !== undefined) {
-    const age = formatDuration(now - disk.lostAt);
+    const age = formatElapsed(now - disk.lostAt);
     lines.push(colors.red(`the data directory was deleted ${age} ago, and the peer started empty`));
   }
   if (disk.salvaged !== undefined) {
@@ -202,11 +207,11 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
 function formatBackup({ backup, uptimeMs }: Status): string[] {
   if (!backup) return [];
   const { everyMs, ageMs, lastError } = backup;
-  const last = ageMs === null ? 'none has succeeded yet' : `last good one ${formatDuration(ageMs)} ago`;
+  const last = ageMs === null ? 'none has succeeded yet' : `last good one ${formatElapsed(ageMs)} ago`;
   const line = `backup every ${formatDuration(everyMs)}, ${last}`;
   const lines = [isBackupOverdue(backup, uptimeMs) ? colors.red(`${line}, overdue`) : line];
   if (lastError) {
-    const failure = `backup failed ${formatDuration(lastError.ageMs)} ago, ${lastError.message}`;
+    const failure = `backup failed ${formatElapsed(lastError.ageMs)} ago, ${lastError.message}`;
     lines.push(colors.red(formatName(failure)));
   }
   return lines;
@@ -246,7 +251,7 @@ function formatTombstones({ id, buckets }: Status, now: number): string[] {
     const deleted = `bucket ${bucket}: ${formatNumber(tombstones)} ${subject} kept`;
     const waiting = gcBlockedBy.map(({ peer, name, since }) => {
       if (peer === id) return ` until this peer's next periodic report`;
-      return ` until ${formatName(name)} (${peer}) confirms ${pronoun}, last report ${formatDuration(now - since)} ago`;
+      return ` until ${formatName(name)} (${peer}) confirms ${pronoun}, last report ${formatElapsed(now - since)} ago`;
     });
     return [deleted + waiting.join(',\n  and')];
   });

@@ -1,5 +1,5 @@
 /** The checks of `doctor`. Each is a pure function from facts to findings. */
-import { formatList } from '../../src/reporting/format.ts';
+import { formatDuration, formatElapsed, formatList, formatSize } from '../../src/reporting/format.ts';
 import { listBucketWarnings } from '../../src/reporting/health/bucket-checks.ts';
 import { listConnectorProblems } from '../../src/reporting/health/connector-checks.ts';
 import { runHealthCheck } from '../../src/reporting/health/health-checks.ts';
@@ -20,7 +20,6 @@ import {
 import type { DiskCheckup } from '../../src/services/diagnostics/measure-disk.ts';
 import { formatFix } from '../format/link-failure.ts';
 import { EXPIRY_WARNING_MS } from '../format/security.ts';
-import { formatDuration, formatSize } from '../format/units.ts';
 import { buildLocalUrl } from '../target-peer.ts';
 import { CHECKS, type CheckName, type Finding, type ProblemCode, report, skip } from './findings.ts';
 import type { DnsEntry, Facts, RunningFacts } from './gather-facts.ts';
@@ -224,7 +223,7 @@ function* checkBackups({ backup, uptimeMs }: Status): Iterable<Finding> {
     'correct the cause that the `backup-failed` events in the log name, and test with `rumeur <config> backup create <target>`';
   if (lastError) yield report('BACKUP_FAILED', `the last backup failed: ${lastError.message}`, fix);
   const age =
-    ageMs === null ? 'no backup has succeeded yet' : `the last good backup is ${formatDuration(ageMs)} old`;
+    ageMs === null ? 'no backup has succeeded yet' : `the last good backup is ${formatElapsed(ageMs)} old`;
   if (isBackupOverdue(backup, uptimeMs)) yield report('BACKUP_OVERDUE', age, fix);
   else if (ageMs === null) yield skip('backups', age);
 }
@@ -365,7 +364,7 @@ function* checkExpiry(
   const leftMs = (expiresAt ?? Infinity) - now;
   const fix = `renew the certificate and replace ${setting}; the peer loads it without a restart`;
   if (leftMs <= 0) {
-    yield report('CERTIFICATE_EXPIRED', `${subject} expired ${formatDuration(-leftMs)} ago`, fix);
+    yield report('CERTIFICATE_EXPIRED', `${subject} expired ${formatElapsed(-leftMs)} ago`, fix);
   } else if (leftMs < EXPIRY_WARNING_MS) {
     yield report('CERTIFICATE_EXPIRING', `${subject} expires in ${formatDuration(leftMs)}`, fix);
   }

@@ -1,14 +1,4 @@
-import { formatNumber, pluralize } from '../../src/reporting/format.ts';
-
-function formatBytes(bytes: number): string {
-  if (bytes < 1024) return `${bytes} B`;
-  let size = bytes / 1024;
-  for (const unit of ['KiB', 'MiB', 'GiB']) {
-    if (size < 1024) return `${size.toFixed(1)} ${unit}`;
-    size /= 1024;
-  }
-  return `${size.toFixed(1)} TiB`;
-}
+import { formatNumber, formatSize, pluralize } from '../../src/reporting/format.ts';
 
 /**
  * Formats a peer's gossip traffic counters. "Redundancy" is a ratio of received push messages: the number of
@@ -23,12 +13,12 @@ export function formatGossipStats(counters: Readonly<Record<string, number>>): s
   const formatCounter = (name: string): string => formatNumber(getCounter(name));
   const grafts = `${formatCounter('graftsSent')} sent, ${formatCounter('graftsReceived')} received`;
   const prunes = `${formatCounter('prunesSent')} sent, ${formatCounter('prunesReceived')} received`;
-  const sent = formatBytes(getCounter('bytesSent'));
-  const received = formatBytes(getCounter('bytesReceived'));
+  const sent = formatSize(getCounter('bytesSent'));
+  const received = formatSize(getCounter('bytesReceived'));
   return [
     ...lines,
     `broadcast tree: grafts (links added) ${grafts}; prunes (links removed) ${prunes}`,
-    `${sent} sent; ${received} received, ${formatBytes(usefulBytes)} of it new writes`,
+    `${sent} sent; ${received} received, ${formatSize(usefulBytes)} of it new writes`,
   ];
 }
 

@@ -1,9 +1,8 @@
-import { formatNumber } from '../../src/reporting/format.ts';
+import { formatDuration, formatNumber } from '../../src/reporting/format.ts';
 import type { LatencyStats, Percentiles } from '../../src/contract/schemas/status.ts';
 import { colors } from './colors.ts';
-import { formatDuration } from './units.ts';
 import { type TableCell, formatTable } from './table.ts';
-import { MINUTE_MS } from '../../src/model/base/time-units.ts';
+import { MINUTE_MS, SECOND_MS } from '../../src/model/base/time-units.ts';
 
 /** A basis point is a hundredth of a percent. */
 const BASIS_POINTS = 10_000;
@@ -43,6 +42,6 @@ const formatPercentiles = ({ p50Ms, p95Ms, p99Ms }: Percentiles): string[] =>
 
 function formatTime(ms: number | null): string {
   if (ms === null) return '-';
-  if (ms < 1000) return `${ms} ms`;
-  return ms < MINUTE_MS ? `${ms / 1000} s` : formatDuration(ms);
+  // A local call takes a fraction of a millisecond.
+  return ms < SECOND_MS ? `${ms} ms` : formatDuration(ms);
 }

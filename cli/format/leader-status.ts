@@ -4,15 +4,15 @@ import type {
   QuorumRecoveryResult,
   VoterInfo,
 } from '../../src/model/consensus/leadership.ts';
+import { formatElapsed } from '../../src/reporting/format.ts';
 import { colors } from './colors.ts';
 import { formatName } from '../output.ts';
 import { formatTable } from './table.ts';
-import { formatDuration } from './units.ts';
 
 const formatNames = (names: readonly string[]): string => names.map(formatName).join(', ');
 
 const formatTransactions = ({ pending, lockedKeys, oldestMs }: PendingTransactionSummary): string =>
-  `pending transactions: ${pending}, locked keys: ${lockedKeys}; the oldest started ${formatDuration(oldestMs)} ago`;
+  `pending transactions: ${pending}, locked keys: ${lockedKeys}; the oldest started ${formatElapsed(oldestMs)} ago`;
 
 /** Formats one line about the leader, followed by any pending voter change or warning. */
 export function formatLeader({

@@ -1,9 +1,9 @@
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.ts';
 import { isRefusal } from '../../src/model/links/link-failure.ts';
 import { colors } from './colors.ts';
-import { formatDuration } from './units.ts';
 import { formatName } from '../output.ts';
 import { DAY_MS } from '../../src/model/base/time-units.ts';
+import { formatDuration, formatElapsed } from '../../src/reporting/format.ts';
 
 /** Warn when the certificate expires within two weeks. Automatic renewal normally replaces it before then. */
 export const EXPIRY_WARNING_MS = 14 * DAY_MS;
@@ -34,7 +34,7 @@ export function formatSecurityStatus(status: Status, members: readonly PeerInfo[
   const leftMs = certificateExpiresAt - now;
   if (leftMs < EXPIRY_WARNING_MS) {
     const when =
-      leftMs > 0 ? `expires in ${formatDuration(leftMs)}` : `expired ${formatDuration(-leftMs)} ago`;
+      leftMs > 0 ? `expires in ${formatDuration(leftMs)}` : `expired ${formatElapsed(-leftMs)} ago`;
     lines.push(colors.yellow(`the certificate ${when}: replace tls.certFile (no restart needed)`));
   }
   return lines;

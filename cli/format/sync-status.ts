@@ -1,9 +1,8 @@
 import type { BucketLag, PeerSync, Status } from '../../src/contract/schemas/status.ts';
 import { CATALOG_BUCKET, TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.ts';
 import { colors } from './colors.ts';
-import { formatDuration } from './units.ts';
 import { type TableCell, formatPeerState, formatTable } from './table.ts';
-import { formatNumber, pluralize } from '../../src/reporting/format.ts';
+import { formatElapsed, formatNumber, pluralize } from '../../src/reporting/format.ts';
 
 /** Formats whether the peers are in sync, and how many are connected. */
 export function formatSyncSummary(status: Status): string {
@@ -115,11 +114,11 @@ function formatLag({ asOf }: PeerSync, { behind, ahead }: BucketLag): string {
 
 function formatAge({ asOf }: PeerSync, { since }: BucketLag, now: number): string {
   if (asOf) {
-    const ago = `${formatDuration(now - asOf.at)} ago`;
+    const ago = `${formatElapsed(now - asOf.at)} ago`;
     return asOf.by === 'link' ? `; its link closed ${ago}` : `; it announced its state ${ago}`;
   }
   // The lag may have begun before the current link, or before the comparison that found it.
-  return since === null ? '' : `, for at least ${formatDuration(now - since)}`;
+  return since === null ? '' : `, for at least ${formatElapsed(now - since)}`;
 }
 
 function formatUnresponsive(name: string, { unconfirmed = 0, asOf }: PeerSync): string[] {

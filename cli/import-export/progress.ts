@@ -1,4 +1,6 @@
 import { SingleBar } from 'cli-progress';
+import { SECOND_MS } from '../../src/model/base/time-units.ts';
+import { formatElapsed } from '../../src/reporting/format.ts';
 
 export interface ProgressOptions {
   /** The name of the command. */
@@ -116,12 +118,5 @@ export class TerminalLine {
   }
 }
 
-/** Formats a duration, for example `45 s`, `2 min 5 s` or `3 h 20 min`. */
-export function formatSeconds(seconds: number): string {
-  const whole = Math.ceil(seconds);
-  if (whole < 60) return `${whole} s`;
-  const minutes = Math.floor(whole / 60);
-  if (minutes < 60) return `${minutes} min ${whole % 60} s`;
-  const hours = Math.floor(minutes / 60);
-  return `${hours} h ${minutes % 60} min`;
-}
+/** Rounds up, so that unfinished work always has time left. */
+export const formatSeconds = (seconds: number): string => formatElapsed(Math.ceil(seconds) * SECOND_MS);

@@ -3,6 +3,7 @@ import { TREE_WARM_UP_WRITES } from '../../simulator/experiment/measurement-wind
 import { colors } from '../format/colors.ts';
 import { formatTable } from '../format/table.ts';
 import { MINUTE_MS } from '../../src/model/base/time-units.ts';
+import { formatSize } from '../../src/reporting/format.ts';
 
 /** The width of a full bar, in columns. */
 const WIDTH = 40;
@@ -41,11 +42,8 @@ export function formatReport(result: ExperimentResult): string {
     ...formatWarmRows(result),
     ['messages', formatMessages(result)],
     ['tree', `${grafts} grafts, ${prunes} prunes`],
-    ['sent', `${formatKibibytes(bytes)}, ${compareWithMinimum(bytes, minBytes)}`],
-    [
-      'sent per peer',
-      `${formatKibibytes(bytesPerPeer.mean)} on average, ${formatKibibytes(bytesPerPeer.max)} at most`,
-    ],
+    ['sent', `${formatSize(bytes)}, ${compareWithMinimum(bytes, minBytes)}`],
+    ['sent per peer', `${formatSize(bytesPerPeer.mean)} on average, ${formatSize(bytesPerPeer.max)} at most`],
   ];
   const title = `${formatGraph(result)}, ${writes} writes; ${faults.join(', ')}; seed ${seed}\n`;
   // The first line of the table is its empty header.
@@ -106,8 +104,6 @@ function formatTime(millis: number): string {
   if (millis < 1000) return `${Math.round(millis)} ms`;
   return millis < MINUTE_MS ? `${(millis / 1000).toFixed(1)} s` : `${(millis / MINUTE_MS).toFixed(1)} min`;
 }
-
-const formatKibibytes = (bytes: number): string => `${(bytes / 1024).toFixed(1)} KiB`;
 
 const compareWithMinimum = (bytes: number, minBytes: number): string =>
   minBytes === 0 ? 'with 0 bytes as the minimum' : `${(bytes / minBytes).toFixed(1)} times the minimum`;

@@ -19,20 +19,27 @@ export function formatList(names: readonly string[], maxItems = 4): string {
 /** Seconds and minutes count up to this number, because rounding 1.4 minutes to 1 would lose too much. */
 const MAX_UNIT_COUNT = 90;
 
+function chooseTimeUnit(ms: number): { readonly unitMs: number; readonly unit: string } {
+  if (ms < MAX_UNIT_COUNT * SECOND_MS) return { unitMs: SECOND_MS, unit: 's' };
+  if (ms < MAX_UNIT_COUNT * MINUTE_MS) return { unitMs: MINUTE_MS, unit: 'min' };
+  if (ms < 2 * DAY_MS) return { unitMs: HOUR_MS, unit: 'h' };
+  return { unitMs: DAY_MS, unit: 'days' };
+}
+
+/** Formats a duration with at least two significant digits, for example "1.5 h" or "45 s". */
 export function formatDuration(ms: number): string {
   if (ms > 0 && Math.round(ms) === 0) return '<1 ms';
   if (ms < SECOND_MS) return `${Math.round(ms)} ms`;
-  if (ms < 10 * SECOND_MS) return `${formatNumber(ms / SECOND_MS)} s`;
-  if (ms < MAX_UNIT_COUNT * SECOND_MS) return `${Math.round(ms / SECOND_MS)} s`;
-  if (ms < MAX_UNIT_COUNT * MINUTE_MS) return `${Math.round(ms / MINUTE_MS)} min`;
-  if (ms < 2 * DAY_MS) return `${Math.round(ms / HOUR_MS)} h`;
-  return pluralize(Math.round(ms / DAY_MS), 'day');
+  const { unitMs, unit } = chooseTimeUnit(ms);
+  const count = ms / unitMs;
+  return `${formatNumber(count < 10 ? count : Math.round(count))} ${unit}`;
 }
 
-/** Formats an elapsed time in whole seconds, so that the display changes slowly enough to read. */
+/** Formats a running time in whole units from 1 s, so that the display changes slowly enough to read. */
 export function formatElapsed(ms: number): string {
-  const seconds = Math.max(1, Math.floor(ms / SECOND_MS));
-  return formatDuration(seconds * SECOND_MS);
+  const wholeMs = Math.max(1, Math.floor(ms / SECOND_MS)) * SECOND_MS;
+  const { unitMs } = chooseTimeUnit(wholeMs);
+  return formatDuration(Math.round(wholeMs / unitMs) * unitMs);
 }
 
 export function formatSize(bytes: number): string {

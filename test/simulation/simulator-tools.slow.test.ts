@@ -97,7 +97,7 @@ describe('rumeur simulate', () => {
     );
     expect(text).toMatch(/█ 100\.0%/);
     expect(text).toContain(`${result.grafts} grafts, ${result.prunes} prunes`);
-    expect(text).toMatch(/\d KiB, \d+\.\d times the minimum/);
+    expect(text).toMatch(/\d [kM]B, \d+\.\d times the minimum/);
   });
 
   test.each([

@@ -1,4 +1,4 @@
-import { formatNumber } from '../../../src/reporting/format.ts';
+import { formatNumber, formatSize } from '../../../src/reporting/format.ts';
 import type { Status } from '../../../src/contract/schemas/status.ts';
 import type { Connection } from '../../../src/client/connection.ts';
 import { formatTable } from '../../format/table.ts';
@@ -101,8 +101,8 @@ export class SyncMonitor {
         formatNumber(sample.keys),
         sample.hash,
         time,
-        formatBytes(pulled),
-        formatBytes(pushed),
+        formatSize(pulled),
+        formatSize(pushed),
         role,
       ];
     });
@@ -124,9 +124,4 @@ In sync after: time since the last write, or since the peer's last start if that
       if (isAlive(peer)) throw error;
     }
   }
-}
-
-function formatBytes(size: number): string {
-  if (size >= 1e6) return `${(size / 1e6).toFixed(1)} MB`;
-  return size >= 1000 ? `${(size / 1000).toFixed(1)} kB` : `${size} B`;
 }

@@ -29,7 +29,7 @@ test('compact frees disk space of a stopped peer and keeps all its data', async 
   const { before, after } = JSON.parse(stdout) as Record<string, { fileBytes: number }>;
   expect(before?.fileBytes).toBeGreaterThan(2_000_000);
   expect(after?.fileBytes).toBeLessThan(500_000);
-  expect((await peer.cli('compact')).stdout).toMatch(/^OK \d.* KiB before, .* KiB now\n$/);
+  expect((await peer.cli('compact')).stdout).toMatch(/^OK \d.* kB before, .* kB now\n$/);
   await peer.start();
   expect(peer.id).toBe(id);
   expect(await peer.get('k99')).toBe('small');

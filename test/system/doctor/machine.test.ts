@@ -51,7 +51,7 @@ testWithDisk(
     const [one, two] = await configurePair(cluster, {}, { dataDir: join(disk.path, 'data') });
     await startAll([one, two]);
     const report = await waitForCodes(one, 'DISK_LOW');
-    expect(getFinding(report, 'DISK_LOW')?.message).toMatch(/^two has .* MiB/);
+    expect(getFinding(report, 'DISK_LOW')?.message).toMatch(/^two has .* MB/);
     disk.fill(0);
     await eventually('a write fails', async () => !(await two.call('set', 'k', 'x'.repeat(20_000))).ok);
     await eventually('doctor reports the full disk', async () =>

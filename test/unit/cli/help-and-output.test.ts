@@ -6,7 +6,6 @@ import {
   formatExplanation,
 } from '../../../cli/commands/explain.ts';
 import { formatStatus } from '../../../cli/commands/status.ts';
-import { formatDuration } from '../../../cli/format/units.ts';
 import { formatChangeJson, formatChange } from '../../../cli/commands/watch.ts';
 import { formatLogLine } from '../../../cli/demo/demo-process.ts';
 import { buildHelp, parseCommand } from '../../../cli/command-parser-and-help.ts';
@@ -252,14 +251,14 @@ test('formats a status as text', () => {
   for (const part of [
     'not in sync, 1 of 1',
     'read-only for 2 min, DISK_FULL: no room',
-    'disk 1.5 MiB, live 1023 bytes, reclaimable 28 KiB',
+    'disk 1.6 MB, live 1 kB, reclaimable 28.7 kB',
     '1,234',
-    '1,234  99.99%     0.2 ms  4.5 s  1 min 1 s',
+    '1,234  99.99%     0.2 ms  4.5 s  61 s',
     '2 writes',
-    'up 1 min 1 s',
+    'up 61 s',
     'you, bucket default: 2 writes missing here, for at least 5 s',
     'you, bucket orders: not replicated, it is missing from the remote config',
-    'bucket default: 5 tombstones are kept until two (you) confirms them, last report 1 min ago',
+    'bucket default: 5 tombstones are kept until two (you) confirms them, last report 60 s ago',
     'and until three (her) confirms them, last report 30 s ago',
   ]) {
     expect(text).toContain(part);
@@ -284,7 +283,7 @@ test('formats a status as text', () => {
     `received 1,000 writes by push and 2,000 by anti-entropy; 100 duplicates, redundancy 0.10
 2.5 hops on average, 7 at most
 broadcast tree: grafts (links added) 3 sent, 0 received; prunes (links removed) 12 sent, 0 received
-0 B sent; 3.0 MiB received, 1.0 MiB of it new writes
+0 B sent; 3.1 MB received, 1 MB of it new writes
 `,
   );
 });
@@ -357,16 +356,8 @@ describe('explain output', () => {
   });
 });
 
-test('formats durations', () => {
-  expect([0, 999, 1000, 61_000, 3_600_000, 90_061_000].map(formatDuration)).toEqual([
-    '0 s',
-    '0 s',
-    '1 s',
-    '1 min 1 s',
-    '1 h',
-    '1 d 1 h',
-  ]);
-  expect([0.2, 59, 61, 3700].map(formatSeconds)).toEqual(['1 s', '59 s', '1 min 1 s', '1 h 1 min']);
+test('rounds the time of a transfer up', () => {
+  expect([0.2, 59, 61, 3700].map(formatSeconds)).toEqual(['1 s', '59 s', '61 s', '62 min']);
 });
 
 test('detects the format of a file', () => {

@@ -172,7 +172,7 @@ describe('formatGossipStats', () => {
     expect(formatGossipStats(counters)).toEqual([
       'sent 1,200 writes by push and 1 by anti-entropy',
       'broadcast tree: grafts (links added) 0 sent, 0 received; prunes (links removed) 0 sent, 1 received',
-      '2.0 KiB sent; 100 B received, 0 B of it new writes',
+      '2 kB sent; 100 B received, 0 B of it new writes',
     ]);
     expect(formatGossipStats({ bytesSent: 100, bytesReceived: 100 })).toEqual([]);
   });
