@@ -9,7 +9,7 @@
  *    invalidates only the keys that it returns.
  */
 import { waitAtMost } from '../../plumbing/async/abort.ts';
-import { type FeedFollower, followFeed, isTemporaryFailure } from '../../contract/follow-feed.ts';
+import { type FeedFollower, followFeed, isTemporaryFailure } from '../follow-feed.ts';
 import type { CallContext, Invoker, StreamSource } from '../../contract/invoker.ts';
 import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
