@@ -86,7 +86,7 @@ export class RetrySchedule {
     if (this.isEmpty) return false;
     const now = performance.now();
     if (now < this.#pausedUntil) return false;
-    return [...this.#retries.values()].some(({ dueAt }) => dueAt <= now);
+    return this.#retries.values().some(({ dueAt }) => dueAt <= now);
   }
 
   add(key: RecordKey): void {

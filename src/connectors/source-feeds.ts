@@ -95,7 +95,7 @@ export class SourceFeeds {
   get hasStarted(): boolean {
     const { waiting } = this.#context.monitor;
     if (!this.#hasListed) return false;
-    return [...this.#followed].every((bucket) => this.readable.has(bucket) || waiting.has(bucket));
+    return this.#followed.values().every((bucket) => this.readable.has(bucket) || waiting.has(bucket));
   }
 
   get isEmpty(): boolean {

@@ -16,7 +16,7 @@ const NEARBY_RTT_MS = 25;
  */
 export async function resignLeadership(engine: Engine, consensus: ConsensusService): Promise<void> {
   const leadsNoBucket = (): boolean =>
-    [...consensus.buckets.values()].every(({ state }) => state.leadership.role !== 'leader');
+    consensus.buckets.values().every(({ state }) => state.leadership.role !== 'leader');
   if (engine.failure || engine.inspector.linkCount === 0 || leadsNoBucket()) return;
   const deadline = performance.now() + MAX_RESIGN_WAIT_MS;
   engine.enqueue({ kind: 'resign' });

@@ -44,13 +44,13 @@ export class OriginChannel implements Channel {
 
   get isOverdue(): boolean {
     const now = performance.now();
-    return [...this.#pending.values()].some(({ deadline }) => deadline <= now);
+    return this.#pending.values().some(({ deadline }) => deadline <= now);
   }
 
   /** Whether the holder would have kept the link open if it had received any of the pending calls. */
   get hasOnlyRecentCalls(): boolean {
     const now = performance.now();
-    return [...this.#pending.values()].every(({ sentAt }) => now - sentAt < CALL_PROTECTION_MS);
+    return this.#pending.values().every(({ sentAt }) => now - sentAt < CALL_PROTECTION_MS);
   }
 
   async call<R extends Reply>(
