@@ -130,13 +130,11 @@ export class RecordBuilder {
     const calls = states.map(async (state, i) => {
       results[i] = await applyTransform(transform, state);
     });
-    let cancel: (() => void) | undefined;
-    const aborted = new Promise<void>((resolve) => {
-      cancel = whenAborted(this.#signal, resolve);
-    });
-    const finishedOrAborted = Promise.race([Promise.allSettled(calls), aborted]);
+    const aborted = Promise.withResolvers<void>();
+    const cancel = whenAborted(this.#signal, aborted.resolve);
+    const finishedOrAborted = Promise.race([Promise.allSettled(calls), aborted.promise]);
     await waitAtMost(finishedOrAborted, transformTimeoutMs);
-    cancel?.();
+    cancel();
     this.#signal.throwIfAborted();
     return states.map(
       (state, i) =>

@@ -53,7 +53,7 @@ export class SocketIoTransport implements Transport {
   /** Incoming links that have not delivered a message yet. */
   readonly #silent = new IdleConnections<PeerLink>();
   #stopped: Promise<void> | undefined;
-  #whenIdle: (() => void) | undefined;
+  #idle: PromiseWithResolvers<void> | undefined;
 
   constructor(options: SocketIoTransportOptions, events: TransportEvents) {
     this.#events = events;
@@ -126,18 +126,16 @@ export class SocketIoTransport implements Transport {
 
   async #stop(): Promise<void> {
     this.#mounts?.unmount(PEERS_PATH);
-    const idle = new Promise<void>((resolve) => {
-      this.#whenIdle = resolve;
-    });
+    this.#idle = Promise.withResolvers();
     for (const cancel of this.#dials.values()) cancel(createDialFailure('stopped'));
     for (const link of this.#links.values()) link.close(CLOSE_REASONS.stopped);
     this.#checkIdle();
-    await idle;
+    await this.#idle.promise;
     await this.#server?.close();
   }
 
   #checkIdle(): void {
-    if (this.#links.size === 0 && this.#dials.size === 0) this.#whenIdle?.();
+    if (this.#links.size === 0 && this.#dials.size === 0) this.#idle?.resolve();
   }
 
   #open(

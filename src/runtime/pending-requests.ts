@@ -52,7 +52,7 @@ interface PendingRequest {
 export class WriteGroup {
   /** The outcomes, indexed by the position of the write in the group. */
   readonly outcomes: WriteOutcome[] = [];
-  readonly settled: Promise<readonly WriteOutcome[]>;
+  readonly settled: PromiseWithResolvers<readonly WriteOutcome[]> = Promise.withResolvers();
   writes = 0;
   bytes = 0;
   /**
@@ -65,15 +65,6 @@ export class WriteGroup {
   /** The ops that `#writtenKeys` lacks. Only a read adds them, so that writes alone do not pay for the set. */
   readonly unindexed: (readonly RawLocalOp[])[] = [];
   #writtenKeys: Set<string> | undefined;
-  resolve: () => void = () => undefined;
-  reject: (error: RumeurError) => void = () => undefined;
-
-  constructor() {
-    this.settled = new Promise((resolve, reject) => {
-      this.resolve = () => resolve(this.outcomes);
-      this.reject = reject;
-    });
-  }
 
   writesAny(keys: readonly string[]): boolean {
     this.#writtenKeys ??= new Set();
@@ -174,7 +165,7 @@ export class PendingRequests {
     group.bytes += bytes;
     this.#writes++;
     this.#bytes += bytes;
-    return group.settled.then((all) => {
+    return group.settled.promise.then((all) => {
       const outcome = all[index] as WriteOutcome;
       if (outcome instanceof RumeurError) throw outcome;
       return map(outcome);
@@ -212,7 +203,7 @@ export class PendingRequests {
   /** Resolves the promise of a write group once its writes have reached the configured durability. */
   settle(group: WriteGroup): void {
     const wasPending = this.#take(group);
-    if (wasPending) group.resolve();
+    if (wasPending) group.settled.resolve(group.outcomes);
   }
 
   reply({ request, outcome }: ReplicaReply): void {
@@ -232,7 +223,7 @@ export class PendingRequests {
     for (const group of this.#groups) {
       const isApplied = group.outcomes.length > 0;
       if (which === 'unanswered' && isApplied) continue;
-      group.reject(error);
+      group.settled.reject(error);
       group.notifyReaders();
       if (isApplied) this.#take(group);
     }

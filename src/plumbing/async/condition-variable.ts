@@ -1,19 +1,15 @@
 /** Lets callers wait until a state may have changed. It allocates nothing while none waits. */
 export class ConditionVariable {
-  #next: Promise<void> | undefined;
-  #resolve: (() => void) | undefined;
+  #next: PromiseWithResolvers<void> | undefined;
 
   /** Resolves at the next `notify`. */
   wait(): Promise<void> {
-    this.#next ??= new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
-    return this.#next;
+    this.#next ??= Promise.withResolvers();
+    return this.#next.promise;
   }
 
   notify(): void {
-    this.#resolve?.();
-    this.#resolve = undefined;
+    this.#next?.resolve();
     this.#next = undefined;
   }
 }

@@ -62,7 +62,7 @@ export class DiskFileSystem implements FileSystem {
   #removed: readonly string[] = [];
   /** Removed files that the system refused to delete. */
   readonly #leftovers = new Set<string>();
-  #whenIdle: (() => void) | undefined;
+  #idle: PromiseWithResolvers<void> | undefined;
   #isClosed = false;
 
   constructor(directory: string) {
@@ -221,7 +221,7 @@ export class DiskFileSystem implements FileSystem {
   }
 
   #notifyIfIdle(): void {
-    if (this.busySince === undefined) this.#whenIdle?.();
+    if (this.busySince === undefined) this.#idle?.resolve();
   }
 
   remove(names: readonly string[]): void {
@@ -291,10 +291,9 @@ export class DiskFileSystem implements FileSystem {
    * to another file that reuses the descriptor.
    */
   async close(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#whenIdle = resolve;
-      this.#notifyIfIdle();
-    });
+    this.#idle = Promise.withResolvers();
+    this.#notifyIfIdle();
+    await this.#idle.promise;
     // A salvage would count the zeros as an unreadable range.
     this.#tryTrim();
     this.#isClosed = true;
