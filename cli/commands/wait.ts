@@ -1,7 +1,7 @@
 import type { NotReady, Status } from '../../src/contract/schemas/status.ts';
 import type { RumeurError } from '../../src/model/base/errors.ts';
 import { pollUntil } from '../../src/plumbing/async/poll-until.ts';
-import { createWaitError, explainSyncFailure } from '../../src/contract/wait-errors.ts';
+import { createWaitError, explainSyncFailure } from '../../src/reporting/wait-errors.ts';
 import type { Connection } from '../../src/client/connection.ts';
 import type { CommandModule } from '../command.ts';
 import { printDiagnostic, printResult } from '../output.ts';

@@ -3,12 +3,7 @@
  * changes only when the feed has caught up, and is outside an atomic batch and a backlog. See `toFeedItems`.
  */
 import { getAbortSignal, whenAborted } from '../plumbing/async/abort.ts';
-import {
-  type ChangePage,
-  type FeedFollower,
-  followFeed,
-  isTemporaryFailure,
-} from '../contract/follow-feed.ts';
+import { type ChangePage, type FeedFollower, followFeed, isTemporaryFailure } from './follow-feed.ts';
 import { checkOptionNames } from '../contract/key-value-validation.ts';
 import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import type { ItemOf } from '../contract/operations/operation-map.ts';

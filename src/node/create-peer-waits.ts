@@ -6,7 +6,7 @@ import { sleep, unlessAborted, waitAtMost, whenAborted } from '../plumbing/async
 import type { NotReady } from '../contract/schemas/status.ts';
 import { pickOptions } from '../contract/shared-options.ts';
 import type { PeerWaits, WaitOptions } from '../contract/types/peer-waits.ts';
-import { createWaitError, explainSyncFailure, type Obstacle } from '../contract/wait-errors.ts';
+import { createWaitError, explainSyncFailure, type Obstacle } from '../reporting/wait-errors.ts';
 import { RumeurError } from '../model/base/errors.ts';
 import { validateOptions } from '../services/dispatcher.ts';
 

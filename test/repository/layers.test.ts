@@ -36,7 +36,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   client: ['model', 'plumbing', 'contract'],
   // Offline pages are a leaf, which uses only the public client, one hook and the class of long integers.
   local: ['client/connect', 'client/connect-browser', 'contract/identify', 'contract/long-integer'],
-  integrations: ['model', 'plumbing', 'contract'],
+  integrations: ['model', 'plumbing', 'contract', 'client/follow-feed'],
   // The `rumeur` sink uses the public client as its driver.
   connectors: [
     'model',
@@ -58,6 +58,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   services: [
     ...['model', 'protocol', 'config', 'net', 'security', 'plumbing', 'contract', 'backup'],
     'reporting/snapshot',
+    'reporting/wait-errors',
     'runtime/engine',
     // The following files contain only data types and pure helpers. None of them gives access to the replica.
     'replica/anti-entropy/delta-source',
@@ -84,7 +85,11 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'services/dispatcher',
     'services/auth',
   ],
-  node: [...ENGINE_LAYERS, 'plumbing', 'contract', 'backup', 'client', 'connectors', 'services', 'server'],
+  node: [
+    ...ENGINE_LAYERS,
+    ...['plumbing', 'contract', 'backup', 'client', 'connectors', 'services', 'server'],
+    'reporting/wait-errors',
+  ],
 };
 /** The pure layers, which must not use I/O, timers, promises, clocks, randomness or the environment. */
 const PURE = ['model', 'protocol', 'replica'];

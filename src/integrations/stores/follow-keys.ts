@@ -2,7 +2,7 @@
  * Reports which keys of a store change, to a listener that has no way to handle an error. A live view does not fit,
  * because it would keep every value in memory.
  */
-import { type FeedFollower, followFeed } from '../../contract/follow-feed.ts';
+import { type FeedFollower, followFeed } from '../../client/follow-feed.ts';
 import type { FeedItem } from '../../contract/types/options.ts';
 import type { ItemStore } from './item-store.ts';
 

@@ -9,7 +9,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Config } from '../../config/config.ts';
 import type { DnsStatus, NotReady } from '../../contract/schemas/status.ts';
-import { describeWait } from '../../contract/wait-errors.ts';
+import { describeWait } from '../../reporting/wait-errors.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
 import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';

@@ -1,7 +1,7 @@
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.ts';
 import type { Readiness } from '../../contract/types/health.ts';
 import type { NotReady } from '../../contract/schemas/status.ts';
-import { describeWait } from '../../contract/wait-errors.ts';
+import { describeWait } from '../../reporting/wait-errors.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import { toUserName } from '../../model/placement/stored-names.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';

@@ -1,5 +1,5 @@
 import type { NotReady } from '../../contract/schemas/status.ts';
-import { NOT_READY_HINT } from '../../contract/wait-errors.ts';
+import { NOT_READY_HINT } from '../../reporting/wait-errors.ts';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
 import type { EngineListener } from '../../runtime/engine.ts';
 import { MAX_UNREACHABLE_WAIT_MS } from './catch-up-state.ts';

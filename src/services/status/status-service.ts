@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NotReady, Status } from '../../contract/schemas/status.ts';
 import type { Readiness } from '../../contract/types/health.ts';
-import { createWaitError } from '../../contract/wait-errors.ts';
+import { createWaitError } from '../../reporting/wait-errors.ts';
 import { buildStatus } from '../../reporting/snapshot/build-status.ts';
 import type { StatusSnapshot } from '../../reporting/snapshot/status-snapshot.ts';
 import { HealthChecker, type HealthDependencies } from './health-checker.ts';

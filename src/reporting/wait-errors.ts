@@ -1,6 +1,6 @@
 /** Explains why a wait has run out, for `whenReady`, `whenSynced` and the command `wait`. */
 import { RumeurError } from '../model/base/errors.ts';
-import type { NotReady, Status, SyncCheck } from './schemas/status.ts';
+import type { NotReady, Status, SyncCheck } from '../contract/schemas/status.ts';
 
 /** A reason names at most this many peers. */
 const MAX_NAMED_PEERS = 8;

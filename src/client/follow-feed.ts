@@ -6,7 +6,7 @@
 import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
 import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { isOutage, resumeStream } from '../plumbing/async/resume-stream.ts';
-import type { StreamOptions, StreamStatus } from './types/options.ts';
+import type { StreamOptions, StreamStatus } from '../contract/types/options.ts';
 
 /** The fields of a `FeedItem` that mark a position. */
 interface Position {
