@@ -1,5 +1,5 @@
 # From the root of the repository: docker build --file deploy/Dockerfile --tag rumeur .
-# The base image needs Node.js 26 or later, npm and a POSIX shell.
+# The base image needs Node.js 26.7 or later, npm and a POSIX shell.
 ARG BASE_IMAGE=node:26-slim
 
 FROM $BASE_IMAGE AS build
@@ -7,7 +7,7 @@ WORKDIR /rumeur
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit
 COPY . .
-RUN npm run bundle && rm dist/bin/*.map
+RUN npm run bundle
 # The S3 driver becomes a production dependency, so that its locked version stays in the image.
 RUN npm pkg set 'dependencies.@aws-sdk/client-s3=*' \
     && npm pkg delete devDependencies.@aws-sdk/client-s3 peerDependencies.@aws-sdk/client-s3 \
@@ -15,8 +15,8 @@ RUN npm pkg set 'dependencies.@aws-sdk/client-s3=*' \
 
 FROM $BASE_IMAGE
 COPY --from=build /rumeur/node_modules /rumeur/node_modules
-COPY --from=build /rumeur/dist/bin /rumeur/dist/bin
-COPY --from=build /rumeur/dist/console/*.br /rumeur/dist/console/LICENSES.txt /rumeur/dist/console/
+COPY --from=build /rumeur/dist/lib /rumeur/dist/lib
+COPY --from=build /rumeur/dist/console /rumeur/dist/console
 COPY cli.js package.json LICENSE /rumeur/
 RUN chmod +x /rumeur/cli.js && ln -s /rumeur/cli.js /usr/local/bin/rumeur \
     && mkdir /data && chown 1000:1000 /data

@@ -3,7 +3,7 @@
 import { enableCompileCache } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { COMPILE_CACHE_ENV } from '../test/tools/compile-cache.ts';
-import { installAndBundle } from './setup.mjs';
+import { installAndBuild } from './setup.ts';
 
 type Program = readonly [file: string, summary: string];
 
@@ -60,11 +60,11 @@ const PROGRAMS: Record<string, Record<string, Program>> = {
   },
   generate: {
     'api-docs': ['node_modules/typedoc/bin/typedoc', 'the API reference, in docs/api'],
-    reference: ['scripts/reference.mjs', 'the generated sections of docs/reference'],
-    'config-schema': ['scripts/config-schema.mjs', 'docs/config.schema.json and the type ConfigInput'],
+    reference: ['scripts/reference.ts', 'the generated sections of docs/reference'],
+    'config-schema': ['scripts/config-schema.ts', 'docs/config.schema.json and the type ConfigInput'],
     golden: ['test/compatibility/regenerate.ts', 'the golden files of the unreleased formats'],
-    pictures: ['scripts/pictures.mjs', 'the screenshots in docs/console'],
-    sbom: ['scripts/supply-chain/sbom.mjs', 'the software bill of materials, in CycloneDX on stdout'],
+    pictures: ['scripts/pictures.ts', 'the screenshots in docs/console'],
+    sbom: ['scripts/supply-chain/sbom.ts', 'the software bill of materials, in CycloneDX on stdout'],
   },
 };
 
@@ -85,7 +85,7 @@ if (path === undefined) {
 }
 if (!isNamed && args.some((word) => word === '--help' || word === '-h')) console.log(usage);
 
-installAndBundle({ needsAllPackages: true });
+installAndBuild();
 enableCompileCache(COMPILE_CACHE_ENV.NODE_COMPILE_CACHE);
 // The processes of a benchmark start as those of users do.
 if (script !== 'bench') Object.assign(process.env, COMPILE_CACHE_ENV);

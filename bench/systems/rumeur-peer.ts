@@ -9,10 +9,11 @@ import type { BenchPeer, BenchPeerSettings } from './bench-peer.ts';
 export const THIS_CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 
 type Subpath = '.' | './client' | './express-session' | './rate-limit' | './socket.io' | './tls';
-type PackageExports = Record<
-  Subpath,
-  { readonly import: string; readonly node?: { readonly import: string } }
->;
+/** A file, or the target of each condition. */
+type ExportTarget = string | { readonly [condition: string]: ExportTarget };
+type PackageExports = Record<Subpath, ExportTarget>;
+
+const IMPORT_CONDITIONS = ['node', 'import', 'default'];
 
 /** Returns the checkout whose build a variant of Rumeur runs. */
 export const findCheckout = ({
@@ -27,10 +28,17 @@ function readExports(checkout: string): PackageExports {
   return manifest.exports;
 }
 
+/** Selects the first condition that matches, as Node.js does. */
+function selectFile(target: ExportTarget): string {
+  if (typeof target === 'string') return target;
+  const match = Object.entries(target).find(([condition]) => IMPORT_CONDITIONS.includes(condition));
+  if (!match) throw new Error(`Node.js cannot import ${JSON.stringify(target)}`);
+  return selectFile(match[1]);
+}
+
 /** Returns the file that Node.js loads from a checkout for `import 'rumeur'`, or for one of its subpaths. */
 export function findLibraryEntry(checkout: string, subpath: Subpath = '.'): string {
-  const conditions = readExports(checkout)[subpath];
-  return join(checkout, conditions.node?.import ?? conditions.import);
+  return join(checkout, selectFile(readExports(checkout)[subpath]));
 }
 
 /** Imports the library as an application does, so that two builds are loaded in the same way. */

@@ -2,7 +2,7 @@ import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 
 /**
  * Returns the handler for `import(name).catch(rejectMissingDriver(name))`, which throws `CONFIG_INVALID`.
- * Load every optional dependency in that exact form, with a literal name. scripts/optional-imports.mjs
+ * Load every optional dependency in that exact form, with a literal name. scripts/build/optional-imports.ts
  * rewrites it, so that a user's bundler accepts a package that is not installed.
  */
 export const rejectMissingDriver =

@@ -28,8 +28,8 @@ export async function buildPatched(folder: string, patches: readonly Patch[]): P
   const { dependencies } = readJson(join(REPOSITORY, 'package.json')) as { dependencies: object };
   await build({
     absWorkingDir: REPOSITORY,
-    entryPoints: ['cli/main.ts'],
-    outdir: join(folder, 'dist/bin'),
+    entryPoints: { cli: 'cli/main.ts' },
+    outdir: join(folder, 'dist/lib'),
     bundle: true,
     splitting: true,
     format: 'esm',

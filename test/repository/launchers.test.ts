@@ -1,36 +1,24 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { transformSync } from 'esbuild';
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, realpathSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { ROOT } from '../tools/markdown.ts';
 
-const LAUNCHERS = ['cli.js', 'scripts/start.mjs', 'scripts/test.mjs'];
-const MODULES = ['scripts/check-node.mjs', 'scripts/build-stamps.mjs', 'scripts/setup.mjs'];
+const LAUNCHERS = ['cli.js', 'scripts/start.mjs'];
 
-/** A folder with the real launchers, and no dependencies. */
-let clone: string;
+/** A package with the real launchers, and a command line that prints where Node.js caches its code. */
+let folder: string;
 
 const readSource = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
-const runNode = (...args: string[]) => spawnSync(process.execPath, args, { cwd: clone, encoding: 'utf8' });
+const env = { ...process.env, NODE_COMPILE_CACHE: undefined };
+const runNode = (...args: string[]) =>
+  spawnSync(process.execPath, args, { cwd: folder, env, encoding: 'utf8' });
 
 function write(path: string, text: string): void {
-  mkdirSync(dirname(join(clone, path)), { recursive: true });
-  writeFileSync(join(clone, path), text);
-}
-
-function writeAfterBuild(path: string, text: string): void {
-  const later = new Date(Date.now() + 60_000);
-  write(path, text);
-  utimesSync(join(clone, path), later, later);
-}
-
-function fakeBuild(): void {
-  write('node_modules/.keep', '');
-  write('dist/bin/main.js', "export const main = () => console.log('done');");
-  write('stamp.js', "import { BUNDLES, writeStamp } from './scripts/build-stamps.mjs'; writeStamp(BUNDLES);");
-  expect(runNode('stamp.js').status).toBe(0);
+  mkdirSync(dirname(join(folder, path)), { recursive: true });
+  writeFileSync(join(folder, path), text);
 }
 
 function runAsVersion(version: string, file: string) {
@@ -39,67 +27,53 @@ function runAsVersion(version: string, file: string) {
 }
 
 beforeEach(() => {
-  clone = mkdtempSync(join(tmpdir(), 'rumeur-launchers-'));
-  for (const path of [...LAUNCHERS, ...MODULES]) write(path, readSource(path));
+  folder = realpathSync(mkdtempSync(join(tmpdir(), 'rumeur-launchers-')));
+  for (const path of LAUNCHERS) write(path, readSource(path));
   write('package.json', '{ "type": "module" }');
-  write('src/node/peer.ts', 'original');
-  write('cli/commands/get.ts', 'original');
+  write(
+    'dist/lib/cli.js',
+    `import { getCompileCacheDir } from 'node:module';
+    export const main = () => console.log(getCompileCacheDir());`,
+  );
 });
-afterEach(() => rmSync(clone, { recursive: true }));
+afterEach(() => rmSync(folder, { recursive: true }));
 
 describe('the version of Node.js', () => {
   test.each(LAUNCHERS)('%s refuses an old one in one sentence, before the setup starts', (launcher) => {
-    for (const version of ['18.20.8', '20.19.0', '24.21.0', '25.9.0']) {
+    write('scripts/setup.ts', "console.error('The setup starts');");
+    for (const version of ['18.20.8', '25.9.0', '26.6.0']) {
       const { status, stderr } = runAsVersion(version, launcher);
-      expect(stderr).toMatch(/^Rumeur needs Node\.js 26 or later, but .*\n$/);
+      expect(stderr).toMatch(/^Rumeur needs Node\.js 26\.7 or later, but .*\n$/);
       expect(status).toBe(1);
     }
-    expect(existsSync(join(clone, 'dist'))).toBe(false);
   });
 
-  test.each(['cli.js', 'scripts/check-node.mjs'])('%s accepts the range of package.json', (file) => {
-    fakeBuild();
-    expect(readSource('package.json')).toContain('"node": ">=26"');
-    for (const version of ['26.0.0', '27.0.0']) {
-      expect(runAsVersion(version, file).status).toBe(0);
+  test('cli.js accepts the range of package.json', () => {
+    expect(readSource('package.json')).toContain('"node": ">=26.7"');
+    for (const version of ['26.7.0', '26.10.0', '27.0.0']) {
+      expect(runAsVersion(version, 'cli.js').status).toBe(0);
     }
   });
 
-  test.each([...LAUNCHERS, 'scripts/check-node.mjs'])('Node.js 12 can load %s', (file) => {
+  test.each(LAUNCHERS)('Node.js 12 can load %s', (file) => {
     const source = readSource(file);
     expect(transformSync(source, { target: 'node12.22' }).code).toBe(transformSync(source).code);
     expect(source).not.toMatch(/ from '\./);
   });
 });
 
-test('the build avoids cpSync, which some Node.js versions break on Windows in a path with an accent', () => {
-  expect(readSource('scripts/build-package.mjs')).not.toContain('cpSync(');
-});
-
-describe('cli.js in a built clone', () => {
-  beforeEach(fakeBuild);
-
-  test.each([
-    ['start', 'src/node/peer.ts'],
-    ['get', 'cli/commands/get.ts'],
-  ])('runs %s with a warning after an edit of %s', (command, source) => {
-    expect(runNode('cli.js', command).stderr).toBe('');
-    writeAfterBuild(source, 'edited');
-    expect(runNode('cli.js', command)).toMatchObject({
-      status: 0,
-      stdout: 'done\n',
-      stderr: expect.stringMatching(/^The build is stale.*npm run bundle.*\n$/),
-    });
+describe('cli.js', () => {
+  test('caches compiled code in the package, where no other user can plant any', () => {
+    expect(runNode('cli.js').stdout).toContain(join(folder, 'dist/.compile-cache'));
   });
 
-  test('does not warn about an edited test, or about a source that only has a later time', () => {
-    writeAfterBuild('src/node/peer.ts', 'original');
-    writeAfterBuild('test/tools/ports.ts', 'edited');
-    expect(runNode('cli.js', 'start').stderr).toBe('');
+  test('runs without a cache if it cannot create the folder', () => {
+    write('dist/.compile-cache', 'a file');
+    expect(runNode('cli.js')).toMatchObject({ status: 0, stdout: 'undefined\n', stderr: '' });
   });
 
   test('fails if the command never finishes', () => {
-    write('dist/bin/main.js', 'export const main = () => new Promise(() => {});');
+    write('dist/lib/cli.js', 'export const main = () => new Promise(() => {});');
     expect(runNode('cli.js', 'get').status).not.toBe(0);
   });
 });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const MAIN = fileURLToPath(new URL('../../scripts/supply-chain/main.mjs', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../scripts/supply-chain/main.ts', import.meta.url));
 const VALID_ENTRY = { version: '1.0.0', license: 'MIT', integrity: `sha512-${'A'.repeat(86)}==` };
 
 export interface Project {

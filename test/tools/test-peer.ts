@@ -63,7 +63,7 @@ async function runInThread(args: readonly string[], { input = '', env }: CliOpti
 }
 
 function newThread(): Worker {
-  const program = new URL('dist/bin/main.js', pathToFileURL(CLI)).href;
+  const program = new URL('dist/lib/cli.js', pathToFileURL(CLI)).href;
   return new Worker(COMMAND_THREAD, { workerData: { cli: CLI, program } });
 }
 

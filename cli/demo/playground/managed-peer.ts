@@ -33,7 +33,7 @@ export class ManagedPeer {
     this.#config = config;
     this.#controller = controller;
     this.#process = cluster.add(name, {
-      program: 'dist/bin/playground-peer.js',
+      program: 'dist/lib/playground-peer.js',
       args: [name],
       ipc: 'json',
       onLog(line) {

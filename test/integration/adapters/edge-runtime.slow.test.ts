@@ -8,7 +8,7 @@ const LIST_MISSING_EXPORTS = `
   for (const entry of Object.values(manifest.exports)) {
     if (entry['edge-light'] === undefined) continue;
     const edge = await import(entry['edge-light']);
-    const node = await import(entry.import);
+    const node = await import(entry.default);
     for (const name of Object.keys(node)) {
       if (!(name in edge)) console.log(name);
     }

@@ -49,7 +49,7 @@ describe('calls in one process', () => {
   test('share across copies of the package, and each copy gets its own error class', async () => {
     host.configure({ limits: { clients: 1 } });
     const copy = join(host.dataDir, 'copy');
-    cpSync(join(ROOT, 'dist'), join(copy, 'dist'), { recursive: true });
+    cpSync(join(ROOT, 'dist/lib'), join(copy, 'dist/lib'), { recursive: true });
     cpSync(join(ROOT, 'package.json'), join(copy, 'package.json'));
     symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'), 'junction');
     const program = `

@@ -24,7 +24,7 @@ test(
   async () => {
     rmSync(join(ROOT, 'docs/.vitepress/cache'), { recursive: true, force: true });
     const [port] = await findFreePorts(1);
-    const args = ['scripts/docs.mjs', '--host', '127.0.0.1', '--port', String(port)];
+    const args = ['scripts/docs.ts', '--host', '127.0.0.1', '--port', String(port)];
     server = spawn(process.execPath, args, { cwd: ROOT, detached: true });
     let output = '';
     server.stdout?.on('data', (text: Buffer) => (output += text.toString()));

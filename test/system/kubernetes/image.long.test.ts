@@ -112,7 +112,7 @@ function startContainer(hostname: string, variables: readonly string[]) {
 test('the image contains only the program and its production dependencies', () => {
   const list = (path: string): string[] => readdirSync(join(root, path)).sort();
   expect(list('rumeur')).toEqual(['LICENSE', 'cli.js', 'dist', 'node_modules', 'package.json']);
-  expect(list('rumeur/dist')).toEqual(['bin', 'console']);
+  expect(list('rumeur/dist')).toEqual(['console', 'lib']);
   expect(list('rumeur/node_modules')).not.toContain('jest');
   expect(list('rumeur/node_modules/@aws-sdk')).toContain('client-s3');
   expect(list('data')).toEqual([]);

@@ -8,7 +8,12 @@ import { NODE } from '../../tools/test-peer.ts';
 import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.ts';
 
 const RUN_TIMEOUT_MS = 120_000;
-const JEST = ['node_modules/jest/bin/jest.js', '--testTimeout=30000', '--runInBand'];
+const JEST = [
+  '--experimental-vm-modules',
+  'node_modules/jest/bin/jest.js',
+  '--testTimeout=30000',
+  '--runInBand',
+];
 const VITEST = ['node_modules/vitest/vitest.mjs', 'run', '--testTimeout=30000'];
 /** The file for each code block of the guide, in order. */
 const GUIDE_FILES = ['guide.spec.mjs', 'guide-two-peers.mjs'];

@@ -145,8 +145,8 @@ test('`connector run` delivers from a secure peer, and `remove` forgets the conn
   expect((await peer.cli('connector', 'list', '--json')).stdout).toBe('[]\n');
 });
 
-test("the CommonJS bundle loads a user's ES modules", async () => {
-  const bundle = join(ROOT, 'dist/index.cjs');
+test("a peer that CommonJS requires loads a user's ES modules", async () => {
+  const bundle = join(ROOT, 'dist/lib/index.js');
   const program = `require(${JSON.stringify(bundle)}).Peer
     .open({ port: 0, storage: 'memory', connectors: { file: ${JSON.stringify(FILE)} } }).then((peer) => peer.set('a', 3));`;
   const child = spawn(NODE, ['-e', program], { cwd: cluster.folder, stdio: 'ignore' });

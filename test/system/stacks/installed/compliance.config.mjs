@@ -8,8 +8,8 @@ export default {
   ...base,
   rootDir: '../../../..',
   moduleNameMapper: {
-    '^(\\.\\./)+src/index\\.js$': join(LIB, 'index.js'),
-    '^(\\.\\./)+src/client/connect\\.js$': join(LIB, 'client.js'),
+    '^(\\.\\./)+src/index\\.ts$': join(LIB, 'index.js'),
+    '^(\\.\\./)+src/client/connect\\.ts$': join(LIB, 'client.js'),
     // A suite that loads a peer or a client from the sources must fail.
     '/src/(node|client)/': 'import-from-the-entry-points-instead',
     ...base.moduleNameMapper,

@@ -2,16 +2,16 @@
 //
 // An export throws when it is called, not when it is imported: Next.js also compiles instrumentation.js
 // for the Edge runtime, even if the application uses Rumeur only behind a runtime check.
-import { RumeurError } from '../src/model/base/errors.ts';
+import { RumeurError } from '../../src/model/base/errors.ts';
 
-export { sessionFromCookie } from '../src/client/sessions/session-cookie.ts';
-export { VERSION } from '../src/model/base/package-version.ts';
-export { escapeSubject } from '../src/model/security/escape-subject.ts';
+export { sessionFromCookie } from '../../src/client/sessions/session-cookie.ts';
+export { VERSION } from '../../src/model/base/package-version.ts';
+export { escapeSubject } from '../../src/model/security/escape-subject.ts';
 export { RumeurError };
 
 const HINT = "use the Node.js runtime: replace middleware.js with proxy.js, and remove `runtime = 'edge'`";
 
-function refuse(name) {
+function refuse(name: string): () => never {
   // Unlike an arrow function, this one also runs with `new`.
   return function () {
     // Next.js does not always print the hint, so the message repeats it.

@@ -1,11 +1,13 @@
 // Bundles console/ into dist/console. The bundles contain their dependencies, so users need not install them.
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
-import { brotliCompressSync, constants } from 'node:zlib';
-import { build } from 'esbuild';
-import { writeNotices } from './supply-chain/bundled.mjs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { brotliCompress, constants } from 'node:zlib';
+import { build, type BuildOptions, type Metafile, type Plugin } from 'esbuild';
+import { ROOT } from '../setup.ts';
+import { formatNotices, listBundledPackages } from '../supply-chain/bundled.ts';
+import { type Files, removeOtherFiles, writeFiles } from './write-files.ts';
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url));
+const CONSOLE = join(ROOT, 'dist/console');
 /** The Node.js modules that node-shims.ts replaces. Importing any other module or name fails the build. */
 const SHIMMED_MODULES = ['buffer', 'crypto', 'net', 'timers/promises', 'zlib'];
 
@@ -13,7 +15,7 @@ const SHIMMED_MODULES = ['buffer', 'crypto', 'net', 'timers/promises', 'zlib'];
  * The console passes its own WebSocket transport to Engine.IO. This plugin empties Engine.IO's table of
  * default transports, so that the bundler can drop HTTP long-polling and WebTransport.
  */
-const withoutDefaultTransports = {
+const withoutDefaultTransports: Plugin = {
   name: 'without-default-transports',
   setup(bundler) {
     bundler.onLoad({ filter: /engine\.io-client.*transports[\\/]index\.js$/ }, () => ({
@@ -31,7 +33,7 @@ const withoutDefaultTransports = {
 };
 
 /** The console polls and opens no stream. The bundler cannot see that, because classes refer to these modules. */
-const withoutStreams = {
+const withoutStreams: Plugin = {
   name: 'without-streams',
   setup(bundler) {
     bundler.onLoad({ filter: /client[\\/]cluster[\\/]resuming-stream\.ts$/ }, () => ({
@@ -49,41 +51,48 @@ const CLASSIC_JSX = { jsxFactory: 'h', jsxFragment: 'Fragment', inject: ['preact
 /** The highest level, 11, takes twice as long and saves only 2%. */
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 10 } };
 
-/** Writes the compressed bundles, and returns the esbuild metafile that lists their inputs. */
-async function bundle(options) {
+/** Adds the compressed bundles to `files`, and returns the esbuild metafile that lists their inputs. */
+async function bundle(files: Files, options: BuildOptions): Promise<Metafile> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,
-    outdir: 'dist/console',
+    outdir: CONSOLE,
     bundle: true,
     minify: true,
     // The page declares UTF-8, so other characters need no escapes.
     charset: 'utf8',
     format: 'esm',
     target: 'es2023',
-    write: false,
-    metafile: true,
     logLevel: 'warning',
     ...options,
+    write: false,
+    metafile: true,
   });
   for (const { path, contents } of outputFiles) {
-    writeFileSync(`${path}.br`, brotliCompressSync(contents, BROTLI));
+    files.set(`${path}.br`, await promisify(brotliCompress)(contents, BROTLI));
   }
   return metafile;
 }
 
-mkdirSync(`${ROOT}dist/console`, { recursive: true });
-const metafiles = await Promise.all([
-  bundle({
-    entryPoints: ['console/main.tsx', 'console/style.css'],
-    plugins: [withoutDefaultTransports, withoutStreams],
-    ...CLASSIC_JSX,
-  }),
-  bundle({ entryPoints: ['src/reporting/space/measure-space.ts'] }),
-  bundle({
-    entryPoints: { worker: 'console/simulate/worker/main.ts' },
-    alias: Object.fromEntries(
-      SHIMMED_MODULES.map((name) => [`node:${name}`, './console/simulate/worker/node-shims.ts']),
-    ),
-  }),
-]);
-export const consolePackages = writeNotices(ROOT, 'dist/console/LICENSES.txt', metafiles);
+/** Returns the folders of the packages that the bundles contain. */
+export async function bundleConsole(): Promise<string[]> {
+  const files: Files = new Map();
+  const metafiles = await Promise.all([
+    bundle(files, {
+      entryPoints: ['console/main.tsx', 'console/style.css'],
+      plugins: [withoutDefaultTransports, withoutStreams],
+      ...CLASSIC_JSX,
+    }),
+    bundle(files, { entryPoints: ['src/reporting/space/measure-space.ts'] }),
+    bundle(files, {
+      entryPoints: { worker: 'console/simulate/worker/main.ts' },
+      alias: Object.fromEntries(
+        SHIMMED_MODULES.map((name) => [`node:${name}`, './console/simulate/worker/node-shims.ts']),
+      ),
+    }),
+  ]);
+  const packages = listBundledPackages(metafiles);
+  files.set(join(CONSOLE, 'LICENSES.txt'), formatNotices(packages));
+  writeFiles(files);
+  removeOtherFiles(CONSOLE, files);
+  return packages;
+}

@@ -1,0 +1,24 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+
+/** The content of each file of a build, by its absolute path. */
+export type Files = Map<string, string | Uint8Array>;
+
+/** Replaces the files that differ, each in one step, because running programs may load them at any time. */
+export function writeFiles(files: Files): void {
+  for (const [path, content] of files) {
+    const isUnchanged = existsSync(path) && readFileSync(path).equals(Buffer.from(content));
+    if (isUnchanged) continue;
+    mkdirSync(dirname(path), { recursive: true });
+    const draft = `${path}.${process.pid}.tmp`;
+    writeFileSync(draft, content);
+    renameSync(draft, path);
+  }
+}
+
+export function removeOtherFiles(folder: string, files: Files): void {
+  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    if (entry.isFile() && !files.has(path)) rmSync(path);
+  }
+}
