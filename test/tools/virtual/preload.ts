@@ -1,0 +1,17 @@
+/**
+ * Loads before each test file. A named import copies a function out of its module, so the functions that virtual
+ * time replaces must be shims before any module imports them. Outside virtual time, a shim changes nothing.
+ */
+import { type AnyFunction, getShim } from './patches.ts';
+
+const IMPORTED_BY_NAME = {
+  'timers/promises': ['setTimeout', 'setImmediate', 'setInterval'],
+  crypto: ['randomBytes', 'randomFillSync', 'randomInt', 'randomUUID'],
+};
+
+for (const [id, names] of Object.entries(IMPORTED_BY_NAME)) {
+  // An import would make Jest copy the functions before they are shims.
+  const exported = process.getBuiltinModule(id) as Record<string, AnyFunction>;
+  for (const name of names) exported[name] = getShim(exported[name] as AnyFunction).proxy;
+}
+process.getBuiltinModule('module').syncBuiltinESMExports();

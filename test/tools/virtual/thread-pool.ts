@@ -1,0 +1,175 @@
+/**
+ * Turns each call that Node.js gives to its thread pool into a task of the clock. The calls then complete one at a
+ * time, in the order in which they were made. The patches are below node:fs and node:zlib, so spies on those work.
+ */
+import { constants } from 'node:fs';
+import { createBrotliCompress, createBrotliDecompress, createGzip } from 'node:zlib';
+import { type Clock, currentOwner } from './clock.ts';
+import { type AnyFunction, getBinding, type Patches } from './patches.ts';
+
+type NativeClass = (new () => object) & { prototype: object };
+
+interface FileBinding {
+  readonly kUsePromises: symbol;
+  readonly FSReqCallback: NativeClass;
+  readonly FileHandle: NativeClass;
+  readonly ReadFileJob: NativeClass;
+  readonly WriteFileJob: NativeClass;
+}
+
+interface Request {
+  oncomplete: AnyFunction;
+}
+
+const FILE_CALLS =
+  `access chmod chown close copyFile fchmod fchown fdatasync fstat fsync ftruncate futimes link lstat
+  mkdir mkdtemp open openFileHandle read readBuffers readdir readlink realpath rename rmdir stat statfs symlink unlink
+  utimes writeBuffer writeBuffers writeString`.split(/\s+/);
+/** The frequent calls. Their synchronous form has the same arguments, and saves two switches of the thread. */
+const RUN_SYNCHRONOUSLY = new Set(['writeBuffers', 'fsync', 'fdatasync']);
+
+/** Returns a function that calls `release`, and then `callback`. */
+const releaseBefore = (release: () => void, callback: AnyFunction): AnyFunction =>
+  function (this: unknown, ...results: unknown[]) {
+    release();
+    callback.apply(this, results);
+  };
+
+/** Returns the call without its wait for the disk: no test in virtual time cuts the power. */
+function skipFlush(name: string, call: AnyFunction): AnyFunction {
+  if (name === 'fsync' || name === 'fdatasync') return () => undefined;
+  if (name !== 'open') return call;
+  return (path: unknown, flags: number, ...rest: unknown[]): unknown =>
+    call(path, flags & ~constants.O_DSYNC, ...rest);
+}
+
+function orderFileCall(clock: Clock, binding: FileBinding, name: string, call: AnyFunction): AnyFunction {
+  const isSynchronous = RUN_SYNCHRONOUSLY.has(name);
+  return (...args: unknown[]): unknown => {
+    const at = args.findIndex((arg) => arg === binding.kUsePromises || arg instanceof binding.FSReqCallback);
+    if (at < 0) return call(...args);
+    const start = (): unknown => call(...(isSynchronous ? args.slice(0, at) : args));
+    if (args[at] === binding.kUsePromises) return clock.holdUntil(start);
+    const request = args[at] as Request;
+    if (isSynchronous) {
+      clock.holdUntil(start).then(
+        (result) => request.oncomplete(null, result),
+        (error: unknown) => request.oncomplete(error),
+      );
+      return undefined;
+    }
+    clock.hold((release) => {
+      request.oncomplete = releaseBefore(release, request.oncomplete);
+      try {
+        start();
+      } catch (error) {
+        request.oncomplete(error);
+      }
+    });
+    return undefined;
+  };
+}
+
+/** Lets the exit of a virtual process close its files. Node.js throws if it collects an open `FileHandle`. */
+function trackFiles(name: string, call: AnyFunction): AnyFunction {
+  if (!['open', 'close', 'openFileHandle'].includes(name)) return call;
+  return (...args: unknown[]): unknown => {
+    const owner = currentOwner.getStore();
+    const result: unknown = call(...args);
+    if (name === 'close') owner?.files.delete(args[0] as number);
+    if (name === 'open' && typeof result === 'number') owner?.files.add(result);
+    if (name !== 'openFileHandle') return result;
+    return (result as Promise<{ readonly fd: number; close(): Promise<void> }>).then((handle) => {
+      owner?.closers.add(() => void (handle.fd >= 0 && handle.close()));
+      return handle;
+    });
+  };
+}
+
+function orderFiles(patches: Patches, clock: Clock): void {
+  const binding = getBinding<FileBinding>('fs');
+  for (const name of FILE_CALLS) {
+    patches.replace(binding, name, (original) => {
+      const call = trackFiles(name, skipFlush(name, original.bind(binding)));
+      return orderFileCall(clock, binding, name, call);
+    });
+  }
+  orderPromiseMethod(patches, clock, binding.FileHandle.prototype, 'close');
+  for (const { prototype } of [binding.ReadFileJob, binding.WriteFileJob]) {
+    patches.replace(
+      prototype,
+      'run',
+      (run) =>
+        function (this: { ondone: AnyFunction }, ...args: unknown[]) {
+          clock.hold((release) => {
+            this.ondone = releaseBefore(release, this.ondone);
+            run.apply(this, args);
+          });
+        },
+    );
+  }
+}
+
+function orderPromiseMethod(patches: Patches, clock: Clock, prototype: object, name: string): void {
+  patches.replace(
+    prototype,
+    name,
+    (method) =>
+      function (this: unknown, ...args: unknown[]) {
+        return clock.holdUntil(() => method.apply(this, args) as unknown);
+      },
+  );
+}
+
+interface Codec {
+  onWritten?: AnyFunction;
+  isClosed?: boolean;
+  writeSync(...args: unknown[]): void;
+}
+
+function orderCompression(patches: Patches, clock: Clock): void {
+  for (const create of [createGzip, createBrotliCompress, createBrotliDecompress]) {
+    const sample = create();
+    const prototype = Object.getPrototypeOf(Reflect.get(sample, '_handle')) as object;
+    sample.close();
+    patches.replace(
+      prototype,
+      'init',
+      (init) =>
+        function (this: Codec, ...args: unknown[]): unknown {
+          this.onWritten = args.find((arg) => typeof arg === 'function') as AnyFunction;
+          return init.apply(this, args);
+        },
+    );
+    patches.replace(
+      prototype,
+      'close',
+      (close) =>
+        function (this: Codec) {
+          this.isClosed = true;
+          close.call(this);
+        },
+    );
+    patches.replace(
+      prototype,
+      'write',
+      () =>
+        function (this: Codec, ...args: unknown[]) {
+          clock.hold((release) => {
+            release();
+            if (!this.isClosed) this.writeSync(...args);
+            this.onWritten?.();
+          });
+        },
+    );
+  }
+}
+
+export function orderThreadPool(patches: Patches, clock: Clock): void {
+  orderFiles(patches, clock);
+  orderCompression(patches, clock);
+  const subtle = Object.getPrototypeOf(crypto.subtle) as object;
+  for (const name of ['digest', 'exportKey', 'generateKey', 'importKey', 'sign', 'verify']) {
+    orderPromiseMethod(patches, clock, subtle, name);
+  }
+}
