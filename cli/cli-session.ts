@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { RumeurError } from '../src/model/base/errors.ts';
 import type { Config } from '../src/config/config.ts';
 import type { Connection } from '../src/client/connection.ts';
@@ -255,7 +254,7 @@ export class CliSession {
     options: OptionsOf<N>,
   ): Promise<ReplyOf<N>> {
     const deadline = performance.now() + this.options.timeoutMs;
-    const idempotencyKey = randomUUID();
+    const idempotencyKey = crypto.randomUUID();
     let client = await this.connect();
     const attempt = async (): Promise<ReplyOf<N>> => {
       if (!client.isOpen) client = await this.connect({ onlyUrl: client.url });

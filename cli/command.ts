@@ -1,7 +1,7 @@
 import { RumeurError } from '../src/model/base/errors.ts';
 import { PROGRAM_NAME } from './program-name.ts';
 import type { CliSession } from './cli-session.ts';
-import { parseDuration } from './format/units.ts';
+import { parseDuration } from './parse-duration.ts';
 
 /** The syntax of a command. The parser and the help are generated from it. */
 export interface CommandUsage {

@@ -1,7 +1,6 @@
 import type { CommandModule } from '../command.ts';
-import { formatKeyCount } from '../format/units.ts';
 import { printResult } from '../output.ts';
-import { formatTable } from '../format/table.ts';
+import { formatKeyCount, formatTable } from '../format/table.ts';
 
 export const command: CommandModule = {
   usage: {

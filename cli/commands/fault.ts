@@ -3,7 +3,7 @@ import type { DemoTopology, DemoLink } from '../../src/contract/schemas/diagnost
 import { RumeurError } from '../../src/model/base/errors.ts';
 import type { Connection } from '../../src/client/connection.ts';
 import { type CommandModule, usageError, getArgument, getRestArguments, getTextOption } from '../command.ts';
-import { parseDuration } from '../format/units.ts';
+import { parseDuration } from '../parse-duration.ts';
 import { printResult } from '../output.ts';
 import { LEADER_BUCKET } from '../demo/playground/topology.ts';
 import type { Fault } from '../../src/contract/demo-fault.ts';

@@ -6,7 +6,6 @@ import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.ts';
 import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.ts';
 import { type CommandModule, usageError } from '../command.ts';
-import { formatKeyCount } from '../format/units.ts';
 import { formatGossipStats } from '../format/gossip-stats.ts';
 import { formatFix } from '../format/link-failure.ts';
 import { formatLeader } from '../format/leader-status.ts';
@@ -14,7 +13,7 @@ import { formatLatencyTable } from '../format/latency.ts';
 import { formatFailure, formatPlacementLines, formatWarning } from '../format/placement.ts';
 import { printResult, formatName } from '../output.ts';
 import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.ts';
-import { formatTable } from '../format/table.ts';
+import { formatKeyCount, formatTable } from '../format/table.ts';
 import { formatSecurityStatus } from '../format/security.ts';
 import {
   formatDuration,

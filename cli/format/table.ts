@@ -1,6 +1,8 @@
 import Table from 'cli-table3';
+import type { BucketInfo, PeerState } from '../../src/contract/schemas/status.ts';
+import { countsMembers } from '../../src/model/policies/policy.ts';
+import { formatNumber, pluralize } from '../../src/reporting/format.ts';
 import { colors } from './colors.ts';
-import type { PeerState } from '../../src/contract/schemas/status.ts';
 import { formatName } from '../output.ts';
 
 const BORDERLESS = Object.fromEntries(
@@ -33,4 +35,12 @@ export function formatPeerState(state: PeerState): TableCell {
   if (state === 'connected' || state === 'alive') return { styled: colors.green(state) };
   if (state === 'down') return { styled: colors.red(state) };
   return { styled: colors.yellow(state) };
+}
+
+/** Formats a bucket's key count, for example "1,200" or "1,200 (3 in conflict)". Sets count their members. */
+export function formatKeyCount({ policy, keys, conflicts }: Partial<BucketInfo>): string {
+  if (countsMembers(policy) && keys !== undefined) return pluralize(keys, 'member');
+  const count = keys === undefined ? '-' : formatNumber(keys);
+  if (conflicts === undefined) return count;
+  return `${count} (${formatNumber(conflicts)} in conflict)`;
 }

@@ -1,7 +1,7 @@
 import type { ExperimentOptions } from '../../simulator/experiment/options.ts';
 import type { RumeurError } from '../../src/model/base/errors.ts';
 import { usageError, parseInteger } from '../command.ts';
-import { parseDuration } from '../format/units.ts';
+import { parseDuration } from '../parse-duration.ts';
 import { MINUTE_MS } from '../../src/model/base/time-units.ts';
 
 /** Options as commander returns them: strings, or `undefined`. */
