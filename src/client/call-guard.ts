@@ -26,8 +26,8 @@ import { OPERATION_TABLE } from '../contract/operations/operation-table.ts';
 import type { Lifetime } from './lifetime.ts';
 import { isRecord } from '../model/base/is-json.ts';
 import { selectDefaults } from './bucket-defaults.ts';
-import { listCallKeys } from './flow/call-keys.ts';
-import { CallOrder, type KeyAccess } from './flow/call-order.ts';
+import { listCallKeys } from '../contract/operations/call-keys.ts';
+import { CallOrder, type KeyAccess } from '../contract/operations/call-order.ts';
 
 /**
  * Wire protocol options that library users must not set, either because they change the shape of a result, or

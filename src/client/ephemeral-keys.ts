@@ -12,7 +12,7 @@ import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/oper
 import { listKeys, OPERATION_TABLE } from '../contract/operations/operation-table.ts';
 import { NEW_SESSION_TOKEN } from '../model/base/session-token.ts';
 import { EPHEMERAL_SYNC_MS } from './client-limits.ts';
-import { getBucketOption } from './flow/call-keys.ts';
+import { getBucketOption } from '../contract/operations/call-keys.ts';
 import { isRecord } from '../model/base/is-json.ts';
 
 /** Recreating a key must not wait for the client's writes, which may be lost with the former host. */

@@ -4,7 +4,7 @@ import { RumeurError } from '../model/base/errors.ts';
 import type { SessionState } from '../model/base/sessions/session-state.ts';
 import { ConditionVariable } from '../plumbing/async/condition-variable.ts';
 import { CLOSE_GRACE_MS } from './client-limits.ts';
-import type { CallOrder } from './flow/call-order.ts';
+import type { CallOrder } from '../contract/operations/call-order.ts';
 
 /** `close` counts its wait in steps, so that a pause of this process counts as one step at most. */
 const CLOSE_STEP_MS = 500;

@@ -3,7 +3,7 @@ import { checkOptionNames } from '../contract/key-value-validation.ts';
 import type { BucketOption } from '../contract/types/options.ts';
 import { RumeurError } from '../model/base/errors.ts';
 import { type CallGuard, TAKE_STEP } from './call-guard.ts';
-import { listCallKeys } from './flow/call-keys.ts';
+import { listCallKeys } from '../contract/operations/call-keys.ts';
 import type { Lifetime } from './lifetime.ts';
 
 /** A key that other callers keep overwriting must not hold a call forever. */

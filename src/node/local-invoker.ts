@@ -23,7 +23,7 @@ import { MAX_WRITE_BYTES } from '../runtime/pending-requests.ts';
 import { ConditionVariable } from '../plumbing/async/condition-variable.ts';
 import { measureArguments } from '../contract/measure-arguments.ts';
 import type { Options } from '../contract/shared-options.ts';
-import { getTextOption } from '../client/flow/call-keys.ts';
+import { getTextOption } from '../contract/operations/call-keys.ts';
 import { findPeerListener } from '../client/serving-peer.ts';
 import { timed } from '../services/meter.ts';
 import { DEFAULT_CALL_TIMEOUT_MS } from '../services/call-waits.ts';

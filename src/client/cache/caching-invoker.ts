@@ -25,7 +25,7 @@ import type { CacheStats } from '../../contract/types/cache.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 import type { CallGuard } from '../call-guard.ts';
-import { getBucketOption, getTextOption, listCallKeys } from '../flow/call-keys.ts';
+import { getBucketOption, getTextOption, listCallKeys } from '../../contract/operations/call-keys.ts';
 import type { ParsedCacheRule } from './cache-rules.ts';
 import { type CachedRow, PrefixCache } from './prefix-cache.ts';
 

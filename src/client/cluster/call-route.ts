@@ -1,8 +1,8 @@
 /** Describes where a call may go and what it must wait for. This module has no I/O, timers or clock. */
 import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.ts';
 import type { OperationName } from '../../contract/operations/operation-map.ts';
-import { getTextOption, listCallKeys, listReadOnlyKeys } from '../flow/call-keys.ts';
-import type { KeyAccess } from '../flow/call-order.ts';
+import { getTextOption, listCallKeys, listReadOnlyKeys } from '../../contract/operations/call-keys.ts';
+import type { KeyAccess } from '../../contract/operations/call-order.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 
 export interface CallRoute {

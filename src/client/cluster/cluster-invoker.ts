@@ -9,7 +9,7 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { isUnanswered } from '../connection.ts';
 import { createLostError } from '../connection-errors.ts';
 import { checkInput } from '../request-checks.ts';
-import { CallOrder, type OrderTicket } from '../flow/call-order.ts';
+import { CallOrder, type OrderTicket } from '../../contract/operations/call-order.ts';
 import { CallWindow, getRemainingMs, type QueuedCall } from '../flow/call-window.ts';
 import { type CallRoute, describeCall, isAdminCall, mustFollowStream } from './call-route.ts';
 import type { ClusterEndpoint } from './cluster-endpoint.ts';

@@ -4,8 +4,8 @@
  */
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.ts';
-import { getBucketOption, listCallKeys, listReadOnlyKeys } from './call-keys.ts';
-import { CallOrder, type KeyAccess } from './call-order.ts';
+import { getBucketOption, listCallKeys, listReadOnlyKeys } from '../../contract/operations/call-keys.ts';
+import { CallOrder, type KeyAccess } from '../../contract/operations/call-order.ts';
 import type { CallWindow, QueuedCall } from './call-window.ts';
 
 interface ScheduledCall extends QueuedCall {

@@ -6,7 +6,7 @@ import { OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
 import { Fifo } from '../../model/base/collections.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { MAX_IN_FLIGHT, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.ts';
-import { getBucketOption } from './call-keys.ts';
+import { getBucketOption } from '../../contract/operations/call-keys.ts';
 
 interface WindowSize {
   calls: number;

@@ -1,7 +1,7 @@
 import type { OperationName } from '../../contract/operations/operation-map.ts';
 import { listKeys, namesKeys, OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
 import { findShard } from '../../model/base/find-shard.ts';
-import { getBucketOption } from '../flow/call-keys.ts';
+import { getBucketOption } from '../../contract/operations/call-keys.ts';
 import type { SessionRow } from '../../model/base/session-token.ts';
 
 /** A call whose arguments and options have not been validated yet. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { MAX_WAITING_BYTES } from '../../../src/client/client-limits.ts';
-import { CallOrder, type KeyAccess } from '../../../src/client/flow/call-order.ts';
+import { CallOrder, type KeyAccess } from '../../../src/contract/operations/call-order.ts';
 import { CallWindow, type QueuedCall } from '../../../src/client/flow/call-window.ts';
 import { ConditionVariable } from '../../../src/plumbing/async/condition-variable.ts';
 

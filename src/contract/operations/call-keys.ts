@@ -1,5 +1,5 @@
-import { getItemKey, OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
-import type { OperationName } from '../../contract/operations/operation-map.ts';
+import { getItemKey, OPERATION_TABLE } from './operation-table.ts';
+import type { OperationName } from './operation-map.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 
 /** Returns a string option. The options need not be valid, because the peer validates them. */
