@@ -118,16 +118,26 @@ export function onPollingDownload(connection: Connection, listener: (bytes: numb
   };
 }
 
-type Frame = string | Uint8Array;
-type OnSent = (error?: Error) => void;
+export type Frame = string | Uint8Array;
+export type OnSent = (error?: Error) => void;
 
-/** Replaces the function that Engine.IO calls with each encoded packet. `write` gets the original one. */
+/** Replaces the function that Engine.IO calls with each encoded packet, and returns the original one. */
 export function interceptFrames(
   websocket: WebSocket,
-  write: (frame: Frame, onSent: OnSent, send: WebSocket['send']) => void,
-): void {
+  write: (frame: Frame, onSent: OnSent) => void,
+): WebSocket['send'] {
   const send = websocket.send.bind(websocket);
-  websocket.send = ((frame: Frame, onSent: OnSent) => write(frame, onSent, send)) as WebSocket['send'];
+  websocket.send = write as WebSocket['send'];
+  return send;
+}
+
+/** Engine.IO closes a WebSocket right after it has passed the last frames. `listener` can still send them. */
+export function beforeClose(websocket: WebSocket, listener: () => void): void {
+  const close = websocket.close.bind(websocket);
+  websocket.close = (code, reason) => {
+    listener();
+    close(code, reason);
+  };
 }
 
 /** Returns the frame of an Engine.IO ping. */

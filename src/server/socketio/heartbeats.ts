@@ -1,13 +1,10 @@
 /** Extra Engine.IO pings. They keep a slow transfer alive, and detect a dead owner of ephemeral keys sooner. */
-import type { Duplex } from 'node:stream';
 import type { Socket } from 'socket.io';
-import type { WebSocket } from 'ws';
 import { createProgressMeter, PROGRESS_PAYLOAD } from '../../plumbing/async/progress-meter.ts';
 import { getMaxTransferMs, MAX_RTT_MS } from '../../model/base/supported-links.ts';
+import { FRAGMENT_BYTES, traceDownloads } from './download-tracer.ts';
 import { isLibraryClient, type RequestExpiry } from './library-clients.ts';
 import {
-  encodePing,
-  interceptFrames,
   onFlush,
   onPacketReceived,
   onPoll,
@@ -23,12 +20,6 @@ type Connection = Socket['conn'];
 const PING_MS = 1_000;
 /** A client is disconnected if it sends nothing during this many consecutive ping intervals. */
 const MAX_MISSED_PINGS = 3;
-/** The slowest supported link carries this much in about one second. */
-const FRAGMENT_BYTES = 8192;
-/** A client of the `ws` package closes its connection if it has 60 pings to answer. */
-const MAX_UNANSWERED_PINGS = 56;
-/** The `ws` module of Bun sends each fragment as a message of its own. */
-const CAN_FRAGMENT = !('bun' in process.versions);
 
 /**
  * Keeps the heartbeats of an admitted client from timing out behind a transfer, at both ends.
@@ -46,7 +37,7 @@ export function followTransfers(socket: Socket, expiry?: RequestExpiry): void {
   const seesWebSocketBytes = isLibrary && socket.handshake.auth['isBrowser'] !== true;
   whenWebSocket(connection, (tcp, websocket) => {
     tcp.prependListener('data', onUpload);
-    if (!seesWebSocketBytes) traceDownloads(connection, tcp, websocket);
+    if (!seesWebSocketBytes) traceDownloads(tcp, websocket, () => resetHeartbeat(connection));
   });
 }
 
@@ -64,45 +55,6 @@ function createProgressReporter(connection: Connection, expiry?: RequestExpiry):
     sendPing(connection, expiry ? PROGRESS_PAYLOAD : undefined);
     expiry?.onProgress();
   };
-}
-
-/**
- * Serves a client that sees only whole messages. After every `FRAGMENT_BYTES`, an Engine.IO ping precedes the next
- * message, and states how many milliseconds that may take. WebSocket pings separate the fragments of a large
- * message. Every WebSocket answers those by itself (RFC 6455, section 5.4), which shows how far it has read.
- */
-function traceDownloads(connection: Connection, tcp: Duplex, websocket: WebSocket): void {
-  let bytesSincePing = 0;
-  let lastPing = 0;
-  let lastAnswered = 0;
-  websocket.on('pong', (payload) => {
-    // A pong repeats the number of its ping, and may skip earlier ones.
-    lastAnswered = Math.min(lastPing, Number(payload.toString()) || lastAnswered);
-    resetHeartbeat(connection);
-  });
-  interceptFrames(websocket, (frame, onSent, send) => {
-    const size = Buffer.byteLength(frame);
-    bytesSincePing += size;
-    if (bytesSincePing < FRAGMENT_BYTES) {
-      send(frame, onSent);
-      return;
-    }
-    bytesSincePing = 0;
-    const binary = typeof frame !== 'string';
-    let rest = binary ? frame : Buffer.from(frame);
-    tcp.cork();
-    send(encodePing(String(getMaxTransferMs(size))));
-    const allowedPings = CAN_FRAGMENT ? Math.max(0, MAX_UNANSWERED_PINGS - (lastPing - lastAnswered)) : 0;
-    const fragmentBytes = Math.max(FRAGMENT_BYTES, Math.ceil(size / (allowedPings + 1)));
-    while (rest.length > fragmentBytes) {
-      send(rest.subarray(0, fragmentBytes), { binary, fin: false });
-      lastPing++;
-      websocket.ping(String(lastPing));
-      rest = rest.subarray(fragmentBytes);
-    }
-    send(rest, { binary }, onSent);
-    tcp.uncork();
-  });
 }
 
 /**

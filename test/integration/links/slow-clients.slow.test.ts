@@ -123,3 +123,21 @@ test.concurrent(
   },
   timeoutMs,
 );
+
+test.concurrent(
+  'a Socket.IO client with an ephemeral key keeps its connection during several large replies',
+  async () => {
+    await using site = await startBehindThinLinks();
+    const [proxy] = site.proxies as [Proxy];
+    // The first value needs all the pings that may be unanswered. The second takes longer than those to an owner.
+    await site.peer.set('first', 'x'.repeat(480_000));
+    await site.peer.set('second', 'x'.repeat(1_000_000));
+    proxy.bytesPerSecond = 200_000;
+    const socket = await connectSocket(site.urls[0] as string, { transports: ['websocket'] });
+    await callForValue(socket, 'set', 'online', true, { ephemeral: true });
+    await Promise.all(['first', 'second'].map((key) => callForValue(socket, 'get', key)));
+    expect(await callForValue(socket, 'get', 'online')).toBe(true);
+    socket.close();
+  },
+  timeoutMs,
+);

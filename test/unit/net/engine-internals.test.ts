@@ -159,18 +159,33 @@ describe('the server', () => {
     await next(client, 'connect');
     const received: unknown[] = [];
     client.io.engine.on('packet', ({ type, data }) => received.push([type, data]));
-    internals.whenWebSocket(socket.conn, (_tcp, websocket) =>
-      internals.interceptFrames(websocket, (frame, onSent, send) => {
+    internals.whenWebSocket(socket.conn, (_tcp, websocket) => {
+      const send = internals.interceptFrames(websocket, (frame, onSent) => {
         send(internals.encodePing('5'));
         send(frame, onSent);
-      }),
-    );
+      });
+    });
     socket.emit('news');
     await next(client, 'news');
     expect(received).toEqual([
       ['ping', '5'],
       ['message', '2["news"]'],
     ]);
+  });
+
+  test('sends a held frame before Engine.IO closes the WebSocket', async () => {
+    const { port, accepted } = await listen();
+    const client = dial(port);
+    const socket = await accepted;
+    await next(client, 'connect');
+    internals.whenWebSocket(socket.conn, (_tcp, websocket) => {
+      const send = internals.interceptFrames(websocket, (frame, onSent) =>
+        internals.beforeClose(websocket, () => send(frame, onSent)),
+      );
+    });
+    socket.emit('news', 'last');
+    socket.conn.close();
+    expect(await next(client, 'news')).toBe('last');
   });
 
   test('refuses a client without the help of Socket.IO', async () => {
