@@ -27,7 +27,7 @@ export interface ConnectOptions {
   /** TLS settings, in Node.js only. A browser uses its own trusted certificates. */
   readonly tls?: TlsOptions | undefined;
   /**
-   * The time limit for connecting and for each call, with all its waits and retries, in milliseconds. Default
+   * The time limit for each step of connecting and for each call, with all its waits and retries, in milliseconds. Default
    * 10,000. A call's own `timeoutMs` option is added to it. There is no limit for a reply whose duration grows with
    * the amount of data, as with `clear` and `verify`.
    */

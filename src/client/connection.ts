@@ -52,7 +52,7 @@ import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { isRecord } from '../model/base/is-json.ts';
 
 export interface ConnectionOptions {
-  /** Time limit for connecting, and default time limit for each reply, in milliseconds. */
+  /** Time limit for each handshake, and default time limit for each reply, in milliseconds. */
   readonly timeoutMs: number;
   /** Passed to socket.io-client: TLS settings, transports, headers. */
   readonly socket?: Partial<ManagerOptions>;
@@ -167,10 +167,15 @@ export class Connection {
       void explained.then((error) => this.#settleOpen?.(error));
     });
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(
-        () => this.#settleOpen?.(createNoResponseError(url, timeoutMs, hints)),
-        timeoutMs,
-      );
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      const restartTimer = (): void => {
+        clearTimeout(timer);
+        if (!this.#settleOpen) return;
+        timer = setTimeout(() => this.#settleOpen?.(createNoResponseError(url, timeoutMs, hints)), timeoutMs);
+      };
+      // With long polling, each handshake needs a new connection, which takes up to four round trips.
+      this.#socket.io.on('open', restartTimer);
+      this.#socket.on('connect', restartTimer);
       this.#settleOpen = (error) => {
         clearTimeout(timer);
         this.#settleOpen = undefined;
@@ -184,6 +189,7 @@ export class Connection {
           resolve();
         }
       };
+      restartTimer();
       this.#socket.connect();
     });
   }
