@@ -26,7 +26,7 @@ import { OPERATION_TABLE } from '../contract/operations/operation-table.ts';
 import type { Lifetime } from './lifetime.ts';
 import { isRecord } from '../model/base/is-json.ts';
 import { selectDefaults } from './bucket-defaults.ts';
-import { listCallKeys } from '../contract/operations/call-keys.ts';
+import { findPrefixAccess, listCallKeys } from '../contract/operations/call-keys.ts';
 import { CallOrder, type KeyAccess } from '../contract/operations/call-order.ts';
 
 /**
@@ -145,14 +145,10 @@ export class CallGuard {
     const context = signal && { signal };
     const mayFollowTake = this.lifetime.takeOrder?.size && !(TAKE_STEP in (Object(userOptions) as object));
     const reply = mayFollowTake
-      ? this.runInTurn(
-          listCallKeys(name, args[0], options),
-          traits.subject === 'prefix' ? 'clear' : 'exclusive',
-          () => {
-            signal?.throwIfAborted();
-            return this.invoker.call(name, args, allOptions, context);
-          },
-        )
+      ? this.runInTurn(listCallKeys(name, args[0], options), findPrefixAccess(traits) ?? 'exclusive', () => {
+          signal?.throwIfAborted();
+          return this.invoker.call(name, args, allOptions, context);
+        })
       : this.invoker.call(name, args, allOptions, context);
     if (!(reply instanceof Promise) || traits.isBlocking) return reply;
     // `close` does not wait for a call that its caller has aborted.

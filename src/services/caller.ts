@@ -141,6 +141,11 @@ export interface Router {
   submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R>;
 }
 
+/** The part of `ConnectionOrder` that the stages of a call use. */
+interface CallSequencer {
+  run(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): MaybePromise<Reply>;
+}
+
 /** The client or program that calls a handler. `S` names the services that the receiving code may use. */
 export interface Caller<S extends ServiceName = never> extends ParseContext, WaitingCaller {
   readonly services: Pick<Services, S>;
@@ -152,6 +157,8 @@ export interface Caller<S extends ServiceName = never> extends ParseContext, Wai
   readonly watches?: Subscriptions;
   /** Present only for the connection of a library client. */
   readonly session?: CallerSession | undefined;
+  /** Present only for the connection of a plain Socket.IO client. */
+  readonly order?: CallSequencer | undefined;
   /** Cancels the call. Only calls to the embedded library have a signal. */
   readonly signal?: AbortSignal | undefined;
   /** Whether the reply of `get` may hold a large value as its stored bytes. */

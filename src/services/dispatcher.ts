@@ -41,6 +41,7 @@ import type { ArgsOf, Encoding, OperationName, ReplyOf } from '../contract/opera
 export { withReplayCondition } from './placement/replay-condition.ts';
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.ts';
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.ts';
+export { ConnectionOrder } from './connection-order.ts';
 export { HeldCalls } from './held-calls.ts';
 export { estimateParsedBytes, findMemoryError, parseWithinHeap } from './parse-memory.ts';
 export { ConnectionSession } from './sessions/connection-session.ts';

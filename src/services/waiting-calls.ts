@@ -1,5 +1,5 @@
 /**
- * The one place where a peer holds a call that it has admitted. A stage that cannot run a call yet passes its
+ * The one place where a peer holds a call that it has started. A stage that cannot run a call yet passes its
  * condition as a `Wait`. The call then has one place among the calls of its connection, and keeps that place if a
  * later stage makes it wait again.
  *

@@ -1,7 +1,12 @@
 /** Describes where a call may go and what it must wait for. This module has no I/O, timers or clock. */
 import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.ts';
 import type { OperationName } from '../../contract/operations/operation-map.ts';
-import { getTextOption, listCallKeys, listReadOnlyKeys } from '../../contract/operations/call-keys.ts';
+import {
+  findPrefixAccess,
+  getTextOption,
+  listCallKeys,
+  listReadOnlyKeys,
+} from '../../contract/operations/call-keys.ts';
 import type { KeyAccess } from '../../contract/operations/call-order.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 
@@ -21,7 +26,7 @@ export interface CallRoute {
   /** From `listCallKeys`. */
   readonly keys: readonly string[];
   /** From `listReadOnlyKeys`. */
-  readonly readOnlyKeys: readonly string[] | undefined;
+  readonly readOnlyKeys: readonly string[];
   readonly access: KeyAccess;
   readonly options: Readonly<Record<string, unknown>>;
 }
@@ -48,12 +53,12 @@ export function describeCall(
     bucket = firstKey ? firstKey.split(' ')[0] : defaultBucket;
   }
   const target = isPinned ? 'pinned' : findTarget(traits, options);
-  const readOnlyKeys = listReadOnlyKeys(name, args[0], options);
-  return { name, traits, target, bucket, keys, readOnlyKeys, access: getAccess(traits), options };
+  const readOnlyKeys = listReadOnlyKeys(name, args[0], options, keys);
+  const access = findPrefixAccess(traits) ?? getAccess(traits);
+  return { name, traits, target, bucket, keys, readOnlyKeys, access, options };
 }
 
-function getAccess({ subject, isWrite, effect }: OperationTraits): KeyAccess {
-  if (subject === 'prefix') return 'clear';
+function getAccess({ isWrite, effect }: OperationTraits): KeyAccess {
   if (effect === 'increment') return 'increment';
   // Two writes may go to different peers, or be retried, so they must not overlap.
   return isWrite ? 'exclusive' : 'read';

@@ -189,7 +189,7 @@ export class ClusterInvoker implements Invoker {
     const startedAt = performance.now();
     const extraMs = typeof timeoutMs === 'number' ? Math.max(0, timeoutMs) : 0;
     const deadline = startedAt + this.#timeoutMs + extraMs;
-    const readOnlyKeys = route.readOnlyKeys && listOrderKeys({ ...route, keys: route.readOnlyKeys }, session);
+    const readOnlyKeys = listOrderKeys({ keys: route.readOnlyKeys, target: route.target }, session);
     const ticket = this.#order.enter(listOrderKeys(route, session), route.access, readOnlyKeys);
     const call: PendingCall<T> = {
       name: route.name,
@@ -439,7 +439,10 @@ async function treatExpiryAsDisconnect(opened: Promise<void>, url: string): Prom
  * that is behind delays no other. Pinned calls also share one order, because ephemeral keys belong to the
  * whole client.
  */
-function listOrderKeys({ keys, target }: CallRoute, session: SessionRouting | undefined): readonly string[] {
+function listOrderKeys(
+  { keys, target }: Pick<CallRoute, 'keys' | 'target'>,
+  session: SessionRouting | undefined,
+): readonly string[] {
   if (!session) return keys;
   const own = keys.map((key) => `${session.id}:${key}`);
   return target === 'pinned' ? [...own, ...keys] : own;

@@ -4,7 +4,12 @@
  */
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations/operation-table.ts';
-import { getBucketOption, listCallKeys, listReadOnlyKeys } from '../../contract/operations/call-keys.ts';
+import {
+  findPrefixAccess,
+  getBucketOption,
+  listCallKeys,
+  listReadOnlyKeys,
+} from '../../contract/operations/call-keys.ts';
 import { CallOrder, type KeyAccess } from '../../contract/operations/call-order.ts';
 import type { CallWindow, QueuedCall } from './call-window.ts';
 
@@ -13,7 +18,6 @@ interface ScheduledCall extends QueuedCall {
 }
 
 function getAccess({ subject, isWrite }: OperationTraits): KeyAccess {
-  if (subject === 'prefix') return 'clear';
   if (subject === 'transaction') return 'exclusive';
   return isWrite ? 'write' : 'read';
 }
@@ -42,8 +46,9 @@ export class CallScheduler {
   run<T>(call: ScheduledCall, start: () => MaybePromise<T>): MaybePromise<T> {
     const keys = this.#listOrderedKeys(call);
     if (!keys) return this.#window.run(call, start);
-    const access = getAccess(OPERATION_TABLE[call.name]);
-    const readOnlyKeys = listReadOnlyKeys(call.name, call.args[0], call.options);
+    const traits = OPERATION_TABLE[call.name];
+    const access = findPrefixAccess(traits) ?? getAccess(traits);
+    const readOnlyKeys = listReadOnlyKeys(call.name, call.args[0], call.options, keys);
     const ticket = this.#order.enter(keys, access, readOnlyKeys);
     const enterWindow = (): MaybePromise<T> => this.#window.run(call, start);
     const enqueue = (resume: () => void): void => {
@@ -63,11 +68,12 @@ export class CallScheduler {
   /** Returns `undefined` if the peer keeps the call in order. */
   #listOrderedKeys({ name, args, options }: ScheduledCall): string[] | undefined {
     const bucket = getBucketOption(options);
-    const { subject } = OPERATION_TABLE[name];
-    // Such a call names no keys, but must not overtake a write that waits for an earlier call of its key.
-    if (subject === 'range' && this.#window.hasWaitingCalls) return this.#order.listWaitingKeys(`${bucket} `);
+    const { subject, isWrite, changes } = OPERATION_TABLE[name];
+    const isScan = subject === 'range' && !isWrite;
+    // A scan names no keys, but must not overtake a write that waits for an earlier call of its key.
+    if (isScan && this.#window.hasWaitingCalls) return this.#order.listWaitingKeys(`${bucket} `);
     // The peer can start a later call between two steps.
-    const hasSteps = subject === 'prefix' || subject === 'transaction';
+    const hasSteps = subject === 'prefix' || subject === 'transaction' || changes !== undefined;
     const needsOrder = hasSteps || !this.#orderedBuckets.has(bucket);
     if (!needsOrder && this.#order.size === 0) return undefined;
     const keys = listCallKeys(name, args[0], options);

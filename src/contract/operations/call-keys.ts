@@ -1,5 +1,6 @@
-import { getItemKey, OPERATION_TABLE } from './operation-table.ts';
+import { getItemKey, OPERATION_TABLE, type OperationTraits } from './operation-table.ts';
 import type { OperationName } from './operation-map.ts';
+import type { KeyAccess } from './call-order.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 
 /** Returns a string option. The options need not be valid, because the peer validates them. */
@@ -10,29 +11,65 @@ export function getTextOption(options: unknown, name: string): string | undefine
 
 export const getBucketOption = (options: unknown): string => getTextOption(options, 'bucket') ?? 'default';
 
-/** Lists the distinct keys that a call names, or the prefix of a `clear`, each after its bucket and a space. */
+/**
+ * A tag takes part in the order as a key that starts with this unpaired surrogate, which no valid key does. A write
+ * with the tag reads that key, and an `invalidate` clears it.
+ */
+const TAG_MARK = '\udc00';
+
+/**
+ * Lists the distinct keys and tags that a call names, or the prefix of a bulk delete, each after its bucket and a
+ * space. A change of a bucket has the empty prefix.
+ */
 export function listCallKeys(name: OperationName, argument: unknown, options: unknown): string[] {
-  const { subject } = OPERATION_TABLE[name];
+  const traits = OPERATION_TABLE[name];
+  const { subject } = traits;
+  if (traits.changes === 'bucket') return [`${getItemKey(argument)} `];
   const bucket = getBucketOption(options);
-  if (subject === 'prefix') return [`${bucket} ${getTextOption(options, 'prefix') ?? ''}`];
-  if (subject === 'key') return [`${bucket} ${getItemKey(argument)}`];
+  if (findPrefixAccess(traits)) {
+    const tag = getTextOption(options, 'tag');
+    const prefix = tag === undefined ? getTextOption(options, 'prefix') : TAG_MARK + tag;
+    return [`${bucket} ${prefix ?? ''}`];
+  }
+  if (subject === 'key') return [`${bucket} ${getItemKey(argument)}`, ...listTagKeys(bucket, options)];
   if (subject !== 'keyList' && subject !== 'transaction') return [];
   if (!Array.isArray(argument)) return [];
-  // An item of a transaction may name its own bucket.
-  const toKey = (item: unknown): string => `${getTextOption(item, 'bucket') ?? bucket} ${getItemKey(item)}`;
-  return [...new Set(argument.filter(getItemKey).map(toKey))];
+  const keys = argument.filter(getItemKey).flatMap((item) => {
+    // An item of a transaction may name its own bucket.
+    const itemBucket = getTextOption(item, 'bucket') ?? bucket;
+    return [`${itemBucket} ${getItemKey(item)}`, ...listTagKeys(itemBucket, item)];
+  });
+  return [...new Set([...keys, ...listTagKeys(bucket, options)])];
 }
 
-/** Lists the keys that a transaction checks but does not write. Returns `undefined` for any other call. */
+function listTagKeys(bucket: string, options: unknown): string[] {
+  const tags = isRecord(options) && options['tags'];
+  return Array.isArray(tags)
+    ? [...new Set(tags.map((tag) => `${bucket} ${TAG_MARK}${getItemKey(tag)}`))]
+    : [];
+}
+
+/** Returns the access of a call for which `listCallKeys` lists a prefix. */
+export function findPrefixAccess({ subject, changes }: OperationTraits): KeyAccess | undefined {
+  if (changes === 'bucket') return 'bucket';
+  return subject === 'prefix' || changes === 'range' ? 'clear' : undefined;
+}
+
+/**
+ * Lists the keys that a call only reads: its tags, and those that a transaction checks but does not write.
+ * @param keys from `listCallKeys`
+ */
 export function listReadOnlyKeys(
   name: OperationName,
   argument: unknown,
   options: unknown,
-): string[] | undefined {
-  if (OPERATION_TABLE[name].subject !== 'transaction' || !Array.isArray(argument)) return undefined;
-  const writes = argument.filter((item) => !isCheck(item));
-  const writtenKeys = new Set(listCallKeys(name, writes, options));
-  return listCallKeys(name, argument, options).filter((key) => !writtenKeys.has(key));
+  keys: readonly string[],
+): string[] {
+  const isTransaction = OPERATION_TABLE[name].subject === 'transaction' && Array.isArray(argument);
+  const writes = isTransaction ? argument.filter((item) => !isCheck(item)) : undefined;
+  const writtenKeys = writes && new Set(listCallKeys(name, writes, options));
+  return keys.filter((key) => isTag(key) || writtenKeys?.has(key) === false);
 }
 
+const isTag = (key: string): boolean => key[key.indexOf(' ') + 1] === TAG_MARK;
 const isCheck = (item: unknown): boolean => isRecord(item) && item['version'] !== undefined;

@@ -1,8 +1,8 @@
 /** Runs the calls of one key in the order in which they were made. This module has no I/O, timers or clock. */
 import { Fifo } from '../../model/base/collections.ts';
 
-/** Consecutive calls with the same access to a key start in order and then overlap, unless it is `exclusive`. */
-export type KeyAccess = 'read' | 'increment' | 'write' | 'clear' | 'exclusive';
+/** Consecutive calls with the same access start in order and then overlap, unless it is `exclusive` or `bucket`. */
+export type KeyAccess = 'read' | 'increment' | 'write' | 'clear' | 'bucket' | 'exclusive';
 
 /** The place of one call in the order. */
 export interface OrderTicket {
@@ -52,23 +52,26 @@ export class CallOrder {
   /**
    * Registers a call, which may start once its ticket is free. The caller must call `leave`, even if the call
    * times out while it waits.
-   * @param keys distinct keys. With the access `clear`, each one is a prefix.
+   * @param keys distinct keys. With the access `clear` or `bucket`, each one is a prefix.
    * @param readOnlyKeys those of `keys` that the call only reads, whatever its `access` is
    */
   enter(keys: readonly string[], access: KeyAccess, readOnlyKeys?: readonly string[]): OrderTicket {
     const ticket = { access, groups: [], followers: [], blockers: 0, isFree: false, onFree: undefined };
+    const readOnly = readOnlyKeys?.length ? new Set(readOnlyKeys) : undefined;
     for (const key of keys) {
-      if (access === 'clear') this.#enterPrefix(ticket, key);
-      else this.#enterKey(ticket, key, readOnlyKeys?.includes(key) ? 'read' : access);
+      if (access === 'clear' || access === 'bucket') this.#enterPrefix(ticket, key);
+      else this.#enterKey(ticket, key, readOnly?.has(key) ? 'read' : access);
     }
     ticket.isFree = ticket.blockers === 0;
     return ticket;
   }
 
   #enterPrefix(ticket: OrderTicket, prefix: string): void {
+    // The prefix also counts as a key, which orders the calls whose prefixes overlap.
+    this.#enterKey(ticket, prefix, ticket.access);
     this.#prefixes.set(ticket, prefix);
     for (const key of this.#newest.keys()) {
-      if (key.startsWith(prefix)) this.#append(ticket, key);
+      if (key !== prefix && key.startsWith(prefix)) this.#append(ticket, key);
     }
   }
 
@@ -83,7 +86,7 @@ export class CallOrder {
 
   #append(ticket: OrderTicket, key: string, access = ticket.access): void {
     let group = this.#newest.get(key);
-    if (group?.access === access && access !== 'exclusive') {
+    if (group?.access === access && access !== 'exclusive' && access !== 'bucket') {
       if (!group.last.isFree && !ticket.isFree) {
         group.last.followers.push(ticket);
         ticket.blockers++;

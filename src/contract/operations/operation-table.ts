@@ -55,6 +55,11 @@ export interface OperationTraits {
   readonly isWrite: boolean;
   readonly effect?: KeyEffect | undefined;
   /**
+   * The keys that give a write its place in the call order, if `subject` does not say: those of the `entries` in
+   * its first argument, a `range` that its options select, or the `bucket` that its first argument names.
+   */
+  readonly changes?: 'entries' | 'range' | 'bucket';
+  /**
    * Whether a JWT may make the call. Before you allow one, make sure that `SubjectStorage` counts what it stores,
    * and that all subjects together cannot fill a table that it uses.
    */
@@ -126,7 +131,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   entries: { ...read('range', JWT, 'consistency', 0), isScan: true },
   sizes: read('range', NO_JWT, NONE, 0),
   clear: { ...write('prefix', NO_JWT, 'visible', 0), isLong: true },
-  invalidate: { ...write('range', NO_JWT, NONE, 0), isLong: true },
+  invalidate: { ...write('range', NO_JWT, NONE, 0), changes: 'range', isLong: true },
 
   watch: read('feed', JWT),
   unwatch: read('connection', JWT),
@@ -145,10 +150,10 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   recoverQuorum: { ...write('peer', NO_JWT), isLong: true },
 
   buckets: read('admin', NO_JWT),
-  createBucket: { ...write('admin', NO_JWT), isLong: true },
+  createBucket: { ...write('admin', NO_JWT), changes: 'bucket', isLong: true },
   showBucket: read('admin', NO_JWT),
-  updateBucket: write('admin', NO_JWT),
-  deleteBucket: write('admin', NO_JWT),
+  updateBucket: { ...write('admin', NO_JWT), changes: 'bucket' },
+  deleteBucket: { ...write('admin', NO_JWT), changes: 'bucket' },
 
   getPeers: read('admin', NO_JWT),
   addPeer: write('peer', NO_JWT),
@@ -180,8 +185,8 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   // Each call consumes a part of the backup, so it must not be repeated.
   readBackup: write('peer', NO_JWT),
   checkRestore: { ...read('admin', NO_JWT), isLong: true },
-  restore: write('admin', NO_JWT),
-  prune: write('admin', NO_JWT),
+  restore: { ...write('admin', NO_JWT), changes: 'entries' },
+  prune: { ...write('admin', NO_JWT), changes: 'range' },
 };
 
 /** Looks up a name that has come over the network. */

@@ -9,6 +9,7 @@ import {
   type AuthContext,
   type LocalOwner,
   type ClientUsage,
+  ConnectionOrder,
   ConnectionSession,
   ConnectionWatches,
   type Operation,
@@ -87,6 +88,8 @@ export class ClientConnection implements FullCaller {
   readonly expiry: RequestExpiry | undefined;
   /** Present if the client has asked for it in its handshake. */
   readonly session: ConnectionSession | undefined;
+  /** Absent for a library client, which orders its own calls. */
+  readonly order: ConnectionOrder | undefined;
   readonly sessionWaitMs: number | undefined;
   readonly leaderWaitMs: number | undefined;
   readonly #shared: ServerState;
@@ -143,6 +146,7 @@ export class ClientConnection implements FullCaller {
     });
     const timeoutMs = readClientTimeout(socket);
     if (!isLibrary) {
+      this.order = new ConnectionOrder();
       this.leaderWaitMs = timeoutMs && Math.ceil(LEADER_WAIT_SHARE * timeoutMs);
       return;
     }
