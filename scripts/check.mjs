@@ -23,7 +23,7 @@ const CHECKS = [
   ['format', ...PRETTIER, '--check', '.'],
   ['unused', KNIP],
   // This check queries the registry unless `--local` is set, so it does not run by default.
-  ['supply-chain', 'scripts/supply-chain/main.mjs'],
+  ['supply-chain', 'scripts/supply-chain/main.ts'],
 ];
 
 /** @returns {Promise<number>} the exit code */

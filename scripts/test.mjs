@@ -2,7 +2,7 @@
 // Usage: `node scripts/test.mjs <group> [--no-system] [Jest arguments]`
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import './check-node.mjs';
+import { installAndBuild } from './setup.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [name, ...words] = process.argv.slice(2);
@@ -33,9 +33,7 @@ function run(...argv) {
   if (status !== 0) process.exit(status || 1);
 }
 
-async function runTests() {
-  // With a static import, an old Node.js would report a syntax error before the version check.
-  const { installAndBuild } = await import('./setup.mjs');
+function runTests() {
   if (group === 'core' && args.length === 0) console.error(`${CORE_ANNOUNCEMENT}\n`);
   installAndBuild();
   run(...JEST, ...args);
