@@ -11,6 +11,7 @@ import type { ConfigInput, PeerInfo, Status } from '../../src/index.ts';
 import { eventually } from './eventually.ts';
 import { connect, type Ack, call, callForValue } from './socket-client.ts';
 import { withTestCluster } from './cluster-name.ts';
+import { Clock } from './virtual/clock.ts';
 import { COMPILE_CACHE_ENV } from './compile-cache.ts';
 
 export const CLI = join(import.meta.dirname, '../../cli.js');
@@ -38,7 +39,8 @@ export function cli(args: readonly string[], options: CliOptions = {}): Promise<
   const { cwd, signal, build = CLI } = options;
   const canUseThread =
     cwd === undefined && signal === undefined && build === CLI && NODE === process.execPath;
-  return canUseThread ? runInThread(args, options) : runInProcess(args, options);
+  // In virtual time, a process is as cheap as a thread.
+  return canUseThread && !Clock.isInUse ? runInThread(args, options) : runInProcess(args, options);
 }
 
 /** Idle CLI threads, each with the timer that terminates it. */
