@@ -1,6 +1,6 @@
 /**
- * Loads before each test file. A named import copies a function out of its module, so the functions that virtual
- * time replaces must be shims before any module imports them. Outside virtual time, a shim changes nothing.
+ * A named import copies a function out of its module, so these functions are shims for good. Outside virtual time,
+ * a shim changes nothing. Jest's sandbox cannot update a copy, so there this file must load first.
  */
 import { type AnyFunction, getShim } from './patches.ts';
 

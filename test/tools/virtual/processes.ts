@@ -19,7 +19,14 @@ const FIRST_PID = 5_000_000;
 const START_MS = 50;
 const STDERR_FD = 2;
 const OWN_FIELDS = ['pid', 'argv', 'env', 'stdin', 'stdout', 'stderr'] as const;
-const EVENT_METHODS = ['on', 'once', 'off', 'removeListener', 'prependListener', 'prependOnceListener'] as const;
+const EVENT_METHODS = [
+  'on',
+  'once',
+  'off',
+  'removeListener',
+  'prependListener',
+  'prependOnceListener',
+] as const;
 
 /** What `spawn` passes to a new `ChildProcess`. */
 interface SpawnOptions {
@@ -107,7 +114,11 @@ class VirtualProcess extends Owner {
     this.state = 'exited';
     for (const close of this.closers) KERNEL.runInAsyncScope(close);
     for (const fd of this.files) fs.closeSync(fd);
-    for (const stream of [this.stdout, this.stderr]) stream.removeAllListeners('error').on('error', () => undefined).end();
+    for (const stream of [this.stdout, this.stderr])
+      stream
+        .removeAllListeners('error')
+        .on('error', () => undefined)
+        .end();
     const child = this.#child;
     const report = (): void => {
       Object.assign(child, { exitCode, signalCode });
@@ -122,7 +133,11 @@ const getCurrent = (): VirtualProcess | undefined => currentOwner.getStore() as 
 
 /** Lets the code of a virtual process see its own `process`. */
 function replaceProcess(patches: Patches): void {
-  const redirect = (target: object, name: string, call: (own: VirtualProcess, args: never[]) => unknown): void =>
+  const redirect = (
+    target: object,
+    name: string,
+    call: (own: VirtualProcess, args: never[]) => unknown,
+  ): void =>
     patches.replace(target, name, (original) => (...args: never[]): unknown => {
       const own = getCurrent();
       return own ? call(own, args) : original.apply(target, args);

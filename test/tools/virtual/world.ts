@@ -1,7 +1,9 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { processHeap } from '../../../src/runtime/js-heap.ts';
 import { Clock } from './clock.ts';
 import { Network } from './network.ts';
 import { Patches } from './patches.ts';
+import './preload.ts';
 import { Processes } from './processes.ts';
 import { Randomness } from './randomness.ts';
 import { orderThreadPool } from './thread-pool.ts';
@@ -14,7 +16,7 @@ const USED_HEAP_BYTES = 2 ** 25;
 
 /**
  * Puts everything in this thread on a virtual clock and network, until it is disposed. Tests call
- * `useVirtualTime` instead. preload.ts must have loaded first.
+ * `useVirtualTime` instead.
  */
 export class World {
   readonly clock = new Clock(Math.ceil(performance.now()));
@@ -27,6 +29,8 @@ export class World {
   constructor(seed: number, date = Math.ceil(Date.now() / MINUTE_MS) * MINUTE_MS) {
     const patches = this.#patches;
     if (Clock.isInUse) throw new Error('virtual time is already in use');
+    const hasShims = nextTurn === process.getBuiltinModule('timers/promises').setImmediate;
+    if (!hasShims) throw new Error("in Jest's sandbox, preload.ts must be one of the setupFiles");
     patches.define(Clock, 'isInUse', true);
     replaceTimers(patches, this.clock, date);
     orderThreadPool(patches, this.clock);
