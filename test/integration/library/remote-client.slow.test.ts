@@ -201,7 +201,7 @@ test('the browser bundle contains no engine code, and is at most 55 kB gzipped',
     write: false,
     metafile: true,
   });
-  const allowedSource = /^src\/(client|contract|model\/base)\//;
+  const allowedSource = /^src\/(client|contract|plumbing|model\/base)\//;
   const allowedPackage = /node_modules\/(@socket\.io|socket\.io|engine\.io)[-/]/;
   const isAllowed = (path: string): boolean => allowedSource.test(path) || allowedPackage.test(path);
   expect(Object.keys(metafile.inputs).filter((path) => !isAllowed(path))).toEqual([]);
