@@ -8,8 +8,10 @@ import { StoreBucket } from './stores/store-bucket.ts';
 
 /** Ends a namespace, as in `@keyv/redis` and in Keyv 6. */
 const SEPARATOR = '::';
-/** Marks a key that has no namespace although it contains the separator, such as an IPv6 address. */
+/** Marks a key that has no namespace although it seems to, such as the address `2001:db8::1`. */
 const NO_NAMESPACE_TAG = 'keyv:no-namespace';
+/** In a bucket without tags, a second key with this prefix is the mark. It is in a namespace of its own. */
+const MARKER_PREFIX = NO_NAMESPACE_TAG + SEPARATOR;
 
 interface KeyvEntry {
   readonly key: string;
@@ -107,16 +109,27 @@ export class RumeurKeyvStore {
 
   async #write(key: string, value: unknown, ttlMs: number | undefined): Promise<void> {
     const write = (tags?: string[]): Promise<void> => this.#items.set(this.#toKey(key), value, ttlMs, tags);
-    const needsTag = !this.#namespace && key.includes(SEPARATOR);
-    if (!needsTag) return write();
-    return write([NO_NAMESPACE_TAG]).catch((error: unknown) => {
+    if (!this.#needsMark(key)) return write();
+    try {
+      await write([NO_NAMESPACE_TAG]);
+    } catch (error) {
       if (!hasCode(error, 'UNSUPPORTED_BY_POLICY')) throw error;
-      return write();
-    });
+      await write();
+      await this.#items.set(MARKER_PREFIX + key, true, undefined);
+    }
   }
 
-  delete(key: string) {
-    return this.#items.delete(this.#toKey(key));
+  #needsMark(key: string): boolean {
+    return !this.#namespace && mayHaveNamespace(key);
+  }
+
+  async delete(key: string) {
+    const [existed, hasMarker] = await Promise.all([
+      this.#items.delete(this.#toKey(key)),
+      this.#needsMark(key) && this.#items.has(MARKER_PREFIX + key),
+    ]);
+    if (hasMarker) await this.#items.delete(MARKER_PREFIX + key);
+    return existed;
   }
 
   /** @throws `ARGUMENT_INVALID` if two namespaces share this store, because Keyv does not say which one to clear */
@@ -128,7 +141,9 @@ export class RumeurKeyvStore {
     }
     const keys = [];
     for await (const item of this.#items.scan('')) {
-      if (hasNoNamespace(item)) keys.push(item.key);
+      const markedKey = parseMarker(item.key);
+      if (markedKey !== undefined) keys.push(markedKey, item.key);
+      else if (hasNoNamespace(item)) keys.push(item.key);
     }
     await this.#items.deleteMany(keys);
   }
@@ -137,7 +152,16 @@ export class RumeurKeyvStore {
     const addedLength = toPrefix(this.#namespace).length;
     for await (const item of this.#items.scan(toPrefix(namespace))) {
       if (namespace || hasNoNamespace(item)) yield [item.key.slice(addedLength), item.value];
+      else yield* this.#readMarked(item.key);
     }
+  }
+
+  /** Yields the entry that a marker stands for, and nothing for any other key. */
+  async *#readMarked(marker: string): AsyncGenerator<unknown[]> {
+    const key = parseMarker(marker);
+    if (key === undefined) return;
+    const value = await this.#items.get(key);
+    if (value !== undefined) yield [key, value];
   }
 
   #toKey(key: string): string {
@@ -148,8 +172,14 @@ export class RumeurKeyvStore {
 
 const toPrefix = (namespace: string | undefined): string => (namespace ? namespace + SEPARATOR : '');
 
+/** A namespace has at least one character, so `::1` has none. */
+const mayHaveNamespace = (key: string): boolean => key.includes(SEPARATOR, 1);
+
 const hasNoNamespace = ({ key, tags = [] }: TaggedItem): boolean =>
-  !key.includes(SEPARATOR) || tags.includes(NO_NAMESPACE_TAG);
+  !mayHaveNamespace(key) || tags.includes(NO_NAMESPACE_TAG);
+
+const parseMarker = (key: string): string | undefined =>
+  key.startsWith(MARKER_PREFIX) ? key.slice(MARKER_PREFIX.length) : undefined;
 
 const createSharingError = (action: 'use' | 'clear'): Error =>
   invalidArgument(

@@ -6,7 +6,8 @@ import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 const fixture = new PeerFixture();
-const peer = await fixture.openWith({ storage: 'memory' });
+const buckets = { fww: { policy: 'fww' }, siblings: { policy: 'siblings' }, old: { policy: 'lww' } } as const;
+const peer = await fixture.openWith({ storage: 'memory', buckets });
 afterAll(() => fixture.close());
 const cache = new Keyv({ store: new RumeurKeyvStore(peer) });
 
@@ -23,7 +24,8 @@ test('a value with a TTL expires in the bucket', async () => {
   expect((await peer.entry('keyv:lasting'))?.expiresAt).toBeLessThan(Date.now() + 120_000);
 });
 
-const open = (namespace: string): Keyv => new Keyv({ store: new RumeurKeyvStore(peer), namespace });
+const open = (namespace: string | undefined, bucket = 'default'): Keyv =>
+  new Keyv({ store: new RumeurKeyvStore(peer, { bucket }), ...(namespace && { namespace }) });
 
 test('each namespace lists and clears only its own keys', async () => {
   const pages = open('pages');
@@ -48,6 +50,44 @@ test('a Keyv without a namespace lists and clears its keys with "::", and no oth
   await cache.clear();
   expect(await cache.hasMany(keys)).not.toContain(true);
   expect(await users.deleteMany(['ada', 'bob'])).toEqual([true, false]);
+});
+
+const AMBIGUOUS_KEYS = ['2001:db8::1', `long::${'x'.repeat(2000)}`];
+
+test.each(['fww', 'siblings'])('it also lists them in a bucket without tags: %s', async (bucket) => {
+  const plain = open(undefined, bucket);
+  const users = open('users', bucket);
+  await users.set('ada', 1);
+  for (const key of AMBIGUOUS_KEYS) await plain.set(key, 2);
+  expect(await Array.fromAsync(plain.iterator())).toEqual(AMBIGUOUS_KEYS.map((key) => [key, 2]));
+  expect(await Array.fromAsync(users.iterator())).toEqual([['ada', 1]]);
+});
+
+test('clear and delete leave nothing of them in a bucket without tags', async () => {
+  const plain = open(undefined, 'siblings');
+  const listStored = (): Promise<string[]> => peer.keys({ bucket: 'siblings' }).toArray();
+  await open('users', 'siblings').set('ada', 1);
+  for (const key of AMBIGUOUS_KEYS) await plain.set(key, 2);
+  await plain.clear();
+  expect(await listStored()).toEqual(['keyv:users::ada']);
+  await plain.set('Users::find(7)', 3);
+  await plain.delete('Users::find(7)');
+  expect(await listStored()).toEqual(['keyv:users::ada']);
+});
+
+test('an unmarked key belongs to a namespace only if its start can be one', async () => {
+  const bucket = peer.bucket('old');
+  for (const key of ['::1', '::ffff:203.0.113.7', ':::ada', 'users::ada']) {
+    await bucket.set(`keyv:${key}`, '{"value":1}');
+  }
+  const plain = open(undefined, 'old');
+  expect(await Array.fromAsync(plain.iterator())).toEqual([
+    ['::1', 1],
+    ['::ffff:203.0.113.7', 1],
+  ]);
+  await plain.clear();
+  expect(await bucket.keys().toArray()).toEqual(['keyv::::ada', 'keyv:users::ada']);
+  expect(await open(':', 'old').get('ada')).toBe(1);
 });
 
 test('a store serves only one namespace', async () => {
