@@ -11,7 +11,8 @@ import type { Config } from '../../src/config/config.ts';
 import { STOP_DEMO_HINT } from '../../src/model/base/demo-cluster.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { findOtherPeer } from '../find-other-peer.ts';
-import { buildLocalUrl } from '../target-peer.ts';
+import { findDefaultConfig } from '../find-default-config.ts';
+import { buildLocalUrl, findConfig } from '../target-peer.ts';
 
 /** Another kind of program may have the port, and never answer. */
 const PORT_PROBE_MS = 2_000;
@@ -68,7 +69,9 @@ export const command: CommandModule = {
     // `Peer.open` validates the answer.
     const ifCopied = (getTextOption(context, 'ifCopied') as CopyAnswer | undefined) ?? config.ifCopied;
     const commandLine = isSecure(config) ? await describeCommandLine(cliSession, config) : undefined;
-    const options = { restoreFrom: source === '' ? undefined : source, generation, commandLine };
+    // One file can serve several peers that get their names from the environment.
+    const configFile = process.env['RUMEUR_NAME'] ? undefined : findConfigFile(cliSession);
+    const options = { restoreFrom: source === '' ? undefined : source, generation, commandLine, configFile };
     const peer = await Peer.open({ ...config, ifCopied }, options).catch(async (error: unknown) => {
       throw await blameOtherPeer(error, config);
     });
@@ -89,6 +92,12 @@ export const command: CommandModule = {
     return undefined;
   },
 };
+
+/** Returns the absolute path of the file that `CliSession.config` loads, if any. */
+function findConfigFile({ configArgument, options }: CliSession): string | undefined {
+  const file = options.url === undefined ? (configArgument ?? findDefaultConfig()) : configArgument;
+  return file === undefined ? undefined : findConfig(file);
+}
 
 /** Replaces the hint of a failed start if another peer has the port. */
 async function blameOtherPeer(error: unknown, { name, host, port }: Config): Promise<unknown> {

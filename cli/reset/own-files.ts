@@ -34,7 +34,7 @@ const CERTAIN: readonly Signature[] = [
   [/^\d+\.log$/, RECORD_START],
   [/^\d+\.closed$/, /^\{"inode":"\d/],
   [/^inode-\d+(@\d+)?$/, /^$/],
-  [/^last-start$/, /^\S+ \d+ \d+(\.\d+)?\n$/],
+  [/^last-start$/, /^\S+ \d+ \d+(\.\d+)?( (file|program) .*)?\n$/],
   [/^decommissioned$/, /^(draining|handed-over|done)\n$/],
   [/^shared\/owner$/, /^\{"directoryId":"/],
   [/^audit\/(administration|logins|refusals|writes|reads)\.ndjson(\.\d+)?$/, /^\n?\{"time":\d+,"(who|lost)"/],

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { configError } from '../config/config-errors.ts';
 import type { Config, ConfigInput } from '../config/config.ts';
 import { loadConfig } from '../config/load-config.ts';
@@ -11,10 +12,12 @@ export interface EmbeddedConfig extends Config {
    * could use such a port. The peer still dials other peers.
    */
   readonly isDialOnly?: boolean;
+  /** The absolute path of the file that has set the peer's name. */
+  readonly configFile?: string | undefined;
 }
 
 /**
- * Like `loadConfig`, but remembers whether the config names a port.
+ * Like `loadConfig`, but remembers the config's file, and whether it names a port.
  * @throws RumeurError `CONFIG_INVALID`
  */
 export async function loadEmbeddedConfig(
@@ -28,7 +31,8 @@ export async function loadEmbeddedConfig(
     return addDefaults(fields);
   });
   const namesPort = isRecord(writtenFields) && writtenFields['port'] !== undefined;
-  return { ...config, isDialOnly: !namesPort && config.security.mode === undefined };
+  const configFile = typeof input === 'string' ? resolve(input) : undefined;
+  return { ...config, configFile, isDialOnly: !namesPort && config.security.mode === undefined };
 }
 
 /** Explains a seed that is the `url` or the `port` of a peer without a port. */

@@ -1,17 +1,22 @@
 /**
  * The default data directory is `.rumeur/<name>`, so a renamed peer would start with an empty one. Each peer
- * records where it listens, which distinguishes its former directory from those of other peers.
+ * records where it listens and the origin of its config. They distinguish its former directory from those of
+ * other peers.
  */
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Config } from '../config/config.ts';
+import { isDnsEntry } from '../config/dns-peers.ts';
 import { MAX_CONFIG_BYTES } from '../config/load-config.ts';
 import { toPeerName } from '../config/to-peer-name.ts';
+import { isLoopbackUrl } from '../model/base/address-checks.ts';
 import { RumeurError } from '../model/base/errors.ts';
 import { PRIVATE_FILE_MODE } from '../model/base/file-modes.ts';
 import { getErrorCode } from '../storage/disk-errors.ts';
 import { closeMarkerFileName, parseSegmentNumber } from '../storage/log/segment-frame-source.ts';
 import { isStoreEmpty } from '../storage/offline-maintenance.ts';
+import { type ConfigOrigin, findOrigin, matchOrigins } from './config-origin.ts';
+import type { EmbeddedConfig } from './embedded-config.ts';
 
 /** The address of a peer on the application's server, which may not listen yet. */
 const ATTACHED = 'attached';
@@ -21,6 +26,13 @@ const MAX_REPLAYED_BYTES = 2 ** 22;
 const LAST_START_FILE = 'last-start';
 /** The default name of a peer whose config is not a file. */
 export const NAME_FROM_PORT = /^peer(-\d+)?$/;
+
+/** What a stopped peer has recorded. */
+interface LastStart {
+  readonly address: string;
+  readonly isOfThisProcess: boolean;
+  readonly origin: ConfigOrigin | undefined;
+}
 
 export const isDefaultDirectory = (dataDir: string): boolean => basename(dirname(dataDir)) === '.rumeur';
 
@@ -34,23 +46,28 @@ const formatAddress = ({ host, port }: Config, isAttached: boolean): string =>
 /** Returns what follows the last colon, or the whole of `ATTACHED`. */
 const getPort = (address: string): string => address.slice(address.lastIndexOf(':') + 1);
 
+/** Returns the folder that contains `.rumeur`. */
+const getFolder = ({ dataDir }: Config): string => dirname(dirname(dataDir));
+
 const listNames = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
 const listSegments = (names: readonly string[]): number[] =>
   names.map(parseSegmentNumber).filter((segment) => segment !== undefined);
 
 /** Ignores errors, because a peer must start on a full disk. */
-export async function recordStart(config: Config, isAttached: boolean): Promise<void> {
+export async function recordStart(config: EmbeddedConfig, isAttached: boolean): Promise<void> {
   if (!keepsDataByName(config)) return;
-  const text = `${formatAddress(config, isAttached)} ${process.pid} ${performance.timeOrigin}\n`;
+  const fields = [formatAddress(config, isAttached), process.pid, performance.timeOrigin];
+  const origin = findOrigin(getFolder(config), config.configFile);
+  if (origin) fields.push(origin.kind, origin.path);
   const path = join(config.dataDir, LAST_START_FILE);
-  await writeFile(path, text, { mode: PRIVATE_FILE_MODE }).catch(() => undefined);
+  await writeFile(path, `${fields.join(' ')}\n`, { mode: PRIVATE_FILE_MODE }).catch(() => undefined);
 }
 
 /**
  * Call it before anything is written to the data directory.
  * @throws RumeurError `CONFIG_INVALID` if the peer would start empty beside the data of its former name or port
  */
-export async function rejectRenamedPeer(config: Config, isAttached: boolean): Promise<void> {
+export async function rejectRenamedPeer(config: EmbeddedConfig, isAttached: boolean): Promise<void> {
   const { name, dataDir } = config;
   const isChosenByName = keepsDataByName(config) && basename(dataDir) === name;
   if (!isChosenByName) return;
@@ -71,37 +88,69 @@ export async function rejectRenamedPeer(config: Config, isAttached: boolean): Pr
 }
 
 /** Returns a sibling of a new data directory that the same peer has probably used. It skips unreadable ones. */
-async function findFormerDirectory(config: Config, port: string): Promise<string | undefined> {
+async function findFormerDirectory(config: EmbeddedConfig, port: string): Promise<string | undefined> {
   const parent = dirname(config.dataDir);
   let configured: ReadonlySet<string> | undefined;
   for (const name of await listNames(parent)) {
     const sibling = join(parent, name);
-    const formerPort = await readPortIfStopped(sibling);
-    if (formerPort === undefined) continue;
-    // Two peers without a fixed port count as having the same one, because nothing else distinguishes them.
-    const isSamePort = formerPort === port;
-    const areNamedByPort = NAME_FROM_PORT.test(name) && NAME_FROM_PORT.test(config.name);
-    const isNeighbour = config.peers.some((url) => getPort(url) === formerPort);
-    const hasNewPort = areNamedByPort && !isNeighbour;
-    if (!isSamePort && !hasNewPort) continue;
+    const lastStart = await readLastStartIfStopped(sibling);
+    if (!lastStart) continue;
+    if (!(await seemsSamePeer(config, port, name, lastStart))) continue;
     // Two config files may use one port in turn.
-    configured ??= await listConfiguredNames(dirname(parent));
+    configured ??= await listConfiguredNames(getFolder(config));
     if (configured.has(name) && configured.has(config.name)) continue;
     if (await hasData(sibling)) return sibling;
   }
   return undefined;
 }
 
+async function seemsSamePeer(
+  config: EmbeddedConfig,
+  port: string,
+  formerName: string,
+  { address, origin, isOfThisProcess }: LastStart,
+): Promise<boolean> {
+  const folder = getFolder(config);
+  const match = await matchOrigins(folder, origin, findOrigin(folder, config.configFile));
+  // A file describes one peer.
+  if (match === 'same-file') return true;
+  if (getPort(address) === port) {
+    // Only the origin distinguishes two peers without a fixed port.
+    const isFixed = port !== ANY_PORT && port !== ATTACHED;
+    return isFixed || match !== 'distinct';
+  }
+  if (hasLocalSeed(config, address)) return false;
+  if (match === 'removed-file') return true;
+  // A process that opens several peers has not been edited in between.
+  if (match === 'same-program' && !isOfThisProcess) return true;
+  return NAME_FROM_PORT.test(formerName) && NAME_FROM_PORT.test(config.name);
+}
+
+/** Whether `peers` lists the stopped peer. Peers on other machines often have the same port. */
+function hasLocalSeed({ peers, advertise }: Config, address: string): boolean {
+  const ownHost = advertise === undefined ? undefined : new URL(advertise).hostname;
+  return peers.some((url) => {
+    if (isDnsEntry(url) || getPort(url) !== getPort(address)) return false;
+    const { host, hostname } = new URL(url);
+    return isLoopbackUrl(url) || host === address || hostname === ownHost;
+  });
+}
+
 /** Returns `undefined` if the directory has no store, or if its peer is running or was retired. */
-async function readPortIfStopped(dataDir: string): Promise<string | undefined> {
+async function readLastStartIfStopped(dataDir: string): Promise<LastStart | undefined> {
   const names = await listNames(dataDir);
   const segments = listSegments(names);
   if (segments.length === 0 || names.includes('decommissioned')) return undefined;
-  const lastStart = await readFile(join(dataDir, LAST_START_FILE), 'utf8').catch(() => '');
-  const [address = '', pid, startedAt] = lastStart.split(' ');
+  const text = await readFile(join(dataDir, LAST_START_FILE), 'utf8').catch(() => '');
+  const [address = '', pid, startedAt, kind, ...pathParts] = text.trimEnd().split(' ');
   if (pid === undefined) return undefined;
+  // In a container, each start gets the same process id.
+  const isOfThisProcess = Number(pid) === process.pid && Number(startedAt) === performance.timeOrigin;
   const isClosed = names.includes(closeMarkerFileName(Math.max(...segments)));
-  return isClosed || hasExited(Number(pid), Number(startedAt)) ? getPort(address) : undefined;
+  const isRunning = !isClosed && (isOfThisProcess || isOtherProcess(Number(pid)));
+  if (isRunning) return undefined;
+  const hasOrigin = kind === 'file' || kind === 'program';
+  return { address, isOfThisProcess, origin: hasOrigin ? { kind, path: pathParts.join(' ') } : undefined };
 }
 
 /** A store that cannot be read counts as data. */
@@ -136,14 +185,13 @@ async function readSmallJson(path: string): Promise<unknown> {
   return JSON.parse(await readFile(path, 'utf8'));
 }
 
-function hasExited(pid: number, startedAt: number): boolean {
-  // In a container, each start gets the same process id.
-  if (pid === process.pid) return startedAt !== performance.timeOrigin;
+function isOtherProcess(pid: number): boolean {
+  if (pid === process.pid) return false;
   try {
     // Signal 0 only tests whether the process exists.
     process.kill(pid, 0);
-    return false;
+    return true;
   } catch (error) {
-    return getErrorCode(error) === 'ESRCH';
+    return getErrorCode(error) !== 'ESRCH';
   }
 }

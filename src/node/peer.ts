@@ -18,7 +18,7 @@ import { createLocalInvoker, observeCalls, scheduleCalls } from './local-invoker
 import { type NodeEnvironment, PeerNode } from './peer-node.ts';
 import type { AttachedServerConfig } from './attached-server-config.ts';
 import { checkRuntime } from './check-runtime.ts';
-import { loadEmbeddedConfig } from './embedded-config.ts';
+import { type EmbeddedConfig, loadEmbeddedConfig } from './embedded-config.ts';
 import { extractServer } from './extract-server.ts';
 import { createDatabase } from '../client/create-database.ts';
 
@@ -102,13 +102,20 @@ export const Peer = refuseCallbacks({
     const { config: plainConfig, server } = extractServer(config);
     // Fake timers replace `Date`, so the default must look it up on each call.
     const { clock = () => Date.now(), restoreFrom, generation } = options;
-    // Only the command `start` passes this option.
-    const { commandLine } = options as NodeEnvironment;
     const loadedConfig = await loadEmbeddedConfig(plainConfig, addPortDefault);
-    const node = await PeerNode.open(loadedConfig, clock, { server, restoreFrom, generation, commandLine });
+    // Only the command `start` passes these options.
+    const { commandLine, configFile = loadedConfig.configFile } = options as StartOptions;
+    const node = await PeerNode.open({ ...loadedConfig, configFile }, clock, {
+      server,
+      restoreFrom,
+      generation,
+      commandLine,
+    });
     return createPeer(node);
   },
 });
+
+type StartOptions = Pick<NodeEnvironment, 'commandLine'> & Pick<EmbeddedConfig, 'configFile'>;
 
 function logWarning({ logger, services }: PeerNode, warning: RumeurError): void {
   const { code, message, hint, details } = warning;

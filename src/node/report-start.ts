@@ -1,10 +1,10 @@
 import type { Logger } from 'pino';
-import type { Config } from '../config/config.ts';
 import type { TrustStore } from '../model/security/trust-store.ts';
 import { isEvicted } from '../protocol/member-records.ts';
 import { listSeeds } from '../replica/replica.ts';
 import type { StoredState } from '../replica/state/store-interface.ts';
 import type { Store } from '../storage/store-types.ts';
+import type { EmbeddedConfig } from './embedded-config.ts';
 import { recordStart } from './former-directory.ts';
 
 const UNCLEAN_MESSAGE = 'the store was not closed cleanly or was modified afterwards; using a new writer id';
@@ -20,7 +20,7 @@ const SEEDS_WARNING =
  * @param options `isAttached` is whether the peer uses the application's server
  */
 export async function reportStart(
-  config: Config,
+  config: EmbeddedConfig,
   store: Store,
   logger: Logger,
   { isAttached, trustStore }: { isAttached: boolean; trustStore: TrustStore | undefined },

@@ -43,6 +43,7 @@ export function digestConfig(config: EmbeddedConfig): ConfigDigest {
     ...config,
     $schema: undefined,
     dataDir: undefined,
+    configFile: undefined,
     ifCopied: undefined,
     // It is not a field that a user could correct.
     isDialOnly: undefined,

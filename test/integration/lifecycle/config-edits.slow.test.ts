@@ -10,6 +10,7 @@ import type { ConfigInput, Peer } from '../../../src/index.ts';
 import { eventuallyPasses } from '../../tools/eventually.ts';
 import { FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
+import { Cluster } from '../../tools/test-peer.ts';
 import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 jest.setTimeout(90_000);
@@ -183,6 +184,19 @@ describe.each(['open', 'secure'])('in %s mode', (mode) => {
     await expect(start('shop', { dataDir: 'copy' })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
     await expectSamePeer(await start('shop'), before);
   });
+});
+
+test('start refuses a new name with a new port, but one file can serve peers that a variable names', async () => {
+  const processes = new Cluster(fixture.folder);
+  fixture.track({ close: () => processes.stop() });
+  const shop = await processes.start('shop', { port });
+  await shop.set('order', 1);
+  await shop.kill('SIGTERM');
+  const edited = processes.configure('shop', { port: otherPort, name: 'store' });
+  await expect(edited.start()).rejects.toThrow(`would leave the data in ${shop.dataDir} behind`);
+  edited.env = { RUMEUR_NAME: 'second' };
+  await edited.start();
+  expect(await edited.status()).toMatchObject({ name: 'second' });
 });
 
 test("a new name is refused on the application's server", async () => {

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadConfig } from '../../../src/config/load-config.ts';
-import type { ConfigInput, Peer } from '../../../src/index.ts';
+import { type ConfigInput, Peer } from '../../../src/index.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 
@@ -128,4 +128,68 @@ test('two config files with names use one port in turn, but a package name is no
   await expect(openFile('development.json', { port, name: 'store' })).rejects.toMatchObject({
     details: { formerDataDir: getDefaultDir('shop') },
   });
+});
+
+/** Unlike `openFile`, this lets the peer see the path of its config. */
+async function openPath(file: string, config: ConfigInput): Promise<Peer> {
+  const path = fixture.write(file, JSON.stringify({ ...QUIET, ...config }));
+  // eslint-disable-next-line no-restricted-properties -- the fixture takes no path
+  return fixture.track(await Peer.open(path));
+}
+
+/** Makes the next peer look like one of a new process, which runs this script. */
+function runProgram(script: string): void {
+  jest.spyOn(performance, 'timeOrigin', 'get').mockReturnValue(performance.timeOrigin + 1);
+  jest.replaceProperty(process, 'argv', [process.execPath, fixture.write(script, '')]);
+}
+
+async function leaveData(peer: Peer): Promise<void> {
+  await peer.set('order', 1);
+  await peer.close();
+}
+
+const refusalFor = (name: string) => ({ details: { formerDataDir: getDefaultDir(name) } });
+
+test('a new name with a new port is refused in the same config file', async () => {
+  await leaveData(await openPath('my shop.json', { port, name: 'shop' }));
+  const edited = { port: otherPort, name: 'store', peers: [port] };
+  await expect(openPath('my shop.json', edited)).rejects.toMatchObject(refusalFor('shop'));
+  const peer = await openPath('my shop.json', { ...edited, dataDir: '.rumeur/shop' });
+  expect(await peer.get('order')).toBe(1);
+});
+
+test('a renamed config file with a new port is refused, and a copied one starts', async () => {
+  await leaveData(await openPath('config1.json', { port }));
+  await leaveData(await openPath('config2.json', { port: otherPort }));
+  renameSync(join(fixture.folder, 'config1.json'), join(fixture.folder, 'paris.json'));
+  await expect(openPath('paris.json', { port: 0 })).rejects.toMatchObject(refusalFor('config1'));
+});
+
+test('a new name with a new port is refused in the same program, also of a later release', async () => {
+  runProgram('app.js');
+  await writeAndStop({ port, name: 'shop' });
+  runProgram('app.mjs');
+  const edited = { port: otherPort, name: 'store' };
+  await expect(open(edited)).rejects.toMatchObject(refusalFor('shop'));
+  // A seed on another machine is not the stopped peer.
+  await expect(open({ ...edited, peers: [`shop2.invalid:${port}`] })).rejects.toMatchObject(
+    refusalFor('shop'),
+  );
+  expect((await open({ ...edited, peers: [port] })).name).toBe('store');
+});
+
+test('peers without a fixed port are distinct if their programs are', async () => {
+  runProgram('shop.js');
+  await writeAndStop({ port: 0, name: 'shop' });
+  runProgram('blog.js');
+  await writeAndStop({ port: 0, name: 'blog' });
+  runProgram('blog.js');
+  await expect(open({ port: 0, name: 'news' })).rejects.toMatchObject(refusalFor('blog'));
+  // The config has moved from the program to a file.
+  await expect(openPath('rumeur.json', { port: 0 })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+});
+
+test('peers without a fixed port are distinct if their config files are', async () => {
+  await leaveData(await openPath('one.json', { name: 'shop' }));
+  expect((await openPath('two.json', { name: 'blog' })).name).toBe('blog');
 });
