@@ -1,4 +1,5 @@
 import { type CommandModule, getTextOption } from '../command.ts';
+import { startDiskWatchdog } from '../disk-watchdog.ts';
 import { formatFix } from '../format/link-failure.ts';
 import { allowHandover, waitForShutdown } from '../shutdown.ts';
 import { formatName, printDiagnostic, printResult } from '../output.ts';
@@ -61,6 +62,7 @@ export const command: CommandModule = {
       printDiagnostic(`warning: ${warning}`);
     }
     const config = await cliSession.config();
+    startDiskWatchdog();
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
     const { leaveRoomForBuffers, Peer, setFixFormat } = await import('../start/on-demand.ts');
     setFixFormat((fix) => formatFix(fix, cliSession.self));
