@@ -2,7 +2,7 @@ import { RumeurError } from '../model/base/errors.ts';
 import type { Config } from '../config/config.ts';
 
 /** Data directories and ports of the peers that are open in this process. */
-const OPEN_RESOURCES = new Set<string>();
+export const OPEN_RESOURCES = new Set<string>();
 
 /**
  * Registers a peer as open in this process. A second attempt to open the same peer then fails with a clear

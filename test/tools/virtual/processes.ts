@@ -9,6 +9,7 @@ import fs from 'node:fs';
 import { resolve } from 'node:path';
 import { Readable, Writable } from 'node:stream';
 import { Worker } from 'node:worker_threads';
+import { OPEN_RESOURCES } from '../../../src/node/register-instance.ts';
 import { setFixFormat } from '../../../src/runtime/logger.ts';
 import { type Clock, currentOwner, KERNEL, Owner, Scope } from './clock.ts';
 import type { AnyFunction, Patches } from './patches.ts';
@@ -55,6 +56,7 @@ function createPipe(clock: Clock, readerScope: Scope): { reader: Readable; write
 
 class VirtualProcess extends Owner {
   readonly events = new EventEmitter();
+  readonly openResources = new Set<string>();
   readonly pid: number;
   readonly argv: string[];
   readonly env: NodeJS.ProcessEnv;
@@ -161,12 +163,23 @@ function replaceProcess(patches: Patches): void {
   });
 }
 
+/** Gives each process its own list of open peers. A peer that a test leaves open cannot affect the next file. */
+function separateOpenPeers(patches: Patches): void {
+  const ofTests = new Set<string>();
+  for (const name of ['add', 'delete', 'has'] as const) {
+    patches.define(OPEN_RESOURCES, name, (resource: string) =>
+      (getCurrent()?.openResources ?? ofTests)[name](resource),
+    );
+  }
+}
+
 export class Processes {
   readonly #all: VirtualProcess[] = [];
 
   constructor(patches: Patches, clock: Clock) {
     const all = this.#all;
     replaceProcess(patches);
+    separateOpenPeers(patches);
     patches.defer(() => setFixFormat((fix) => fix));
     patches.replace(Worker.prototype, 'postMessage', () => () => refuse('a thread'));
     patches.replace(
