@@ -85,7 +85,7 @@ describe('the clock', () => {
     const restored = await promisify(gunzip)(await readFile(path));
     await import('../../../src/server/spec/docs-routes.ts');
     expect(restored.equals(bytes)).toBe(true);
-    expect(performance.now() - startedAt).toBeLessThan(5);
+    expect(performance.now() - startedAt).toBeLessThan(10);
   });
 });
 

@@ -2,12 +2,11 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import TinyQueue from 'tinyqueue';
 
 // All durations are binary fractions, so that their sums are exact.
-/** A turn of the event loop takes time, so that a loop over `setImmediate` lets timers fire. */
-export const TURN_MS = 2 ** -5;
+/** A task takes about as long as on a real CPU. Otherwise a loop of calls would keep a timer from ever firing. */
+const TASK_MS = 2 ** -4;
 /** Code that keeps reading the clock takes time, so that a busy wait and a time slice end. */
 const READ_MS = 2 ** -10;
 const FREE_READS_PER_TASK = 100;
-const THREAD_POOL_MS = 2 ** -4;
 
 /** Work that Node.js has started by itself on the real event loop, and that ends without a timer. */
 const REAL_WORK = new Set(['Immediate', 'FSReqPromise', 'CloseReq']);
@@ -60,7 +59,7 @@ export interface Task {
 export class Clock {
   static isInUse = false;
   #now: number;
-  /** The time that running code has taken. */
+  /** The time that code has taken by reading the clock. */
   activeMs = 0;
   readonly #tasks = new TinyQueue<Task>([], (a, b) => a.at - b.at || a.order - b.order);
   #scheduled = 0;
@@ -101,7 +100,7 @@ export class Clock {
       this.#isHeld = false;
       this.#wake();
     };
-    this.schedule(THREAD_POOL_MS, () => {
+    this.schedule(0, () => {
       this.#isHeld = true;
       start(release);
     });
@@ -140,7 +139,7 @@ export class Clock {
     this.#wake();
     const task = mustWait ? undefined : this.#takeNext();
     if (!task?.run) return;
-    this.#now = Math.max(this.#now, task.at);
+    this.#now = Math.max(this.#now + TASK_MS, task.at);
     this.#reads = 0;
     this.#changeDirectory(task.scope.owner?.cwd);
     task.scope.runInAsyncScope(task.run);

@@ -6,6 +6,7 @@ import { type AnyFunction, getShim } from './patches.ts';
 
 const IMPORTED_BY_NAME = {
   'timers/promises': ['setTimeout', 'setImmediate', 'setInterval'],
+  fs: ['fdatasync', 'fsync', 'writev'],
   crypto: ['randomBytes', 'randomFillSync', 'randomInt', 'randomUUID'],
 };
 

@@ -1,8 +1,8 @@
 /**
  * Turns each call that Node.js gives to its thread pool into a task of the clock. The calls then complete one at a
- * time, in the order in which they were made. The patches are below node:fs and node:zlib, so spies on those work.
+ * time, in the order in which they were made.
  */
-import { constants } from 'node:fs';
+import fs, { constants } from 'node:fs';
 import { createBrotliCompress, createBrotliDecompress, createGzip } from 'node:zlib';
 import { type Clock, currentOwner } from './clock.ts';
 import { type AnyFunction, getBinding, type Patches } from './patches.ts';
@@ -25,8 +25,7 @@ const FILE_CALLS =
   `access chmod chown close copyFile fchmod fchown fdatasync fstat fsync ftruncate futimes link lstat
   mkdir mkdtemp open openFileHandle read readBuffers readdir readlink realpath rename rmdir stat statfs symlink unlink
   utimes writeBuffer writeBuffers writeString`.split(/\s+/);
-/** The frequent calls. Their synchronous form has the same arguments, and saves two switches of the thread. */
-const RUN_SYNCHRONOUSLY = new Set(['writeBuffers', 'fsync', 'fdatasync']);
+const FLUSHES = ['fsync', 'fdatasync'];
 
 /** Returns a function that calls `release`, and then `callback`. */
 const releaseBefore = (release: () => void, callback: AnyFunction): AnyFunction =>
@@ -37,27 +36,19 @@ const releaseBefore = (release: () => void, callback: AnyFunction): AnyFunction 
 
 /** Returns the call without its wait for the disk: no test in virtual time cuts the power. */
 function skipFlush(name: string, call: AnyFunction): AnyFunction {
-  if (name === 'fsync' || name === 'fdatasync') return () => undefined;
+  if (FLUSHES.includes(name)) return () => undefined;
   if (name !== 'open') return call;
   return (path: unknown, flags: number, ...rest: unknown[]): unknown =>
     call(path, flags & ~constants.O_DSYNC, ...rest);
 }
 
-function orderFileCall(clock: Clock, binding: FileBinding, name: string, call: AnyFunction): AnyFunction {
-  const isSynchronous = RUN_SYNCHRONOUSLY.has(name);
+function orderFileCall(clock: Clock, binding: FileBinding, call: AnyFunction): AnyFunction {
   return (...args: unknown[]): unknown => {
     const at = args.findIndex((arg) => arg === binding.kUsePromises || arg instanceof binding.FSReqCallback);
     if (at < 0) return call(...args);
-    const start = (): unknown => call(...(isSynchronous ? args.slice(0, at) : args));
+    const start = (): unknown => call(...args);
     if (args[at] === binding.kUsePromises) return clock.holdUntil(start);
     const request = args[at] as Request;
-    if (isSynchronous) {
-      clock.holdUntil(start).then(
-        (result) => request.oncomplete(null, result),
-        (error: unknown) => request.oncomplete(error),
-      );
-      return undefined;
-    }
     clock.hold((release) => {
       request.oncomplete = releaseBefore(release, request.oncomplete);
       try {
@@ -91,7 +82,7 @@ function orderFiles(patches: Patches, clock: Clock): void {
   for (const name of FILE_CALLS) {
     patches.replace(binding, name, (original) => {
       const call = trackFiles(name, skipFlush(name, original.bind(binding)));
-      return orderFileCall(clock, binding, name, call);
+      return orderFileCall(clock, binding, call);
     });
   }
   orderPromiseMethod(patches, clock, binding.FileHandle.prototype, 'close');
@@ -107,6 +98,22 @@ function orderFiles(patches: Patches, clock: Clock): void {
           });
         },
     );
+  }
+}
+
+/** The log makes these calls for each write. In this form, they need no other thread. */
+function replaceLogWrites(patches: Patches, clock: Clock): void {
+  patches.replace(fs, 'writev', () => (fd: number, parts: Buffer[], ...rest: [number, AnyFunction]) => {
+    const done = rest.pop() as AnyFunction;
+    clock
+      .holdUntil(() => fs.writevSync(fd, parts, rest[0]))
+      .then(
+        (written) => void done(null, written, parts),
+        (error: unknown) => void done(error),
+      );
+  });
+  for (const name of FLUSHES) {
+    patches.replace(fs, name, () => (_fd: number, done: AnyFunction) => void setImmediate(done, null));
   }
 }
 
@@ -167,6 +174,7 @@ function orderCompression(patches: Patches, clock: Clock): void {
 
 export function orderThreadPool(patches: Patches, clock: Clock): void {
   orderFiles(patches, clock);
+  replaceLogWrites(patches, clock);
   orderCompression(patches, clock);
   const subtle = Object.getPrototypeOf(crypto.subtle) as object;
   for (const name of ['digest', 'exportKey', 'generateKey', 'importKey', 'sign', 'verify']) {

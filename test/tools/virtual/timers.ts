@@ -2,7 +2,7 @@ import { addAbortListener } from 'node:events';
 import { Socket } from 'node:net';
 import timers from 'node:timers';
 import timerPromises from 'node:timers/promises';
-import { type Clock, Scope, type Task, TURN_MS } from './clock.ts';
+import { type Clock, Scope, type Task } from './clock.ts';
 import { type AnyFunction, findSymbol, type Patches } from './patches.ts';
 
 const MAX_DELAY_MS = 2 ** 31 - 1;
@@ -74,7 +74,7 @@ function replaceCallbackTimers(patches: Patches, clock: Clock): void {
     (callback: AnyFunction, ms?: number, ...args: unknown[]): Timer =>
       new Timer(clock, toDelay(ms), () => void callback(...args), repeats);
   const setSoon = (callback: AnyFunction, ...args: unknown[]): Timer =>
-    new Timer(clock, TURN_MS, () => void callback(...args));
+    new Timer(clock, 0, () => void callback(...args));
   for (const target of [globalThis, timers]) {
     patches.replace(target, 'setTimeout', () => createSetter(false));
     patches.replace(target, 'setInterval', () => createSetter(true));
@@ -109,7 +109,7 @@ function replacePromiseTimers(patches: Patches, clock: Clock): void {
   }
   patches.replace(timerPromises, 'setTimeout', () => sleep);
   patches.replace(timerPromises, 'setInterval', () => repeat);
-  patches.replace(timerPromises, 'setImmediate', () => wait.bind(undefined, TURN_MS));
+  patches.replace(timerPromises, 'setImmediate', () => wait.bind(undefined, 0));
   patches.replace(AbortSignal, 'timeout', () => (ms: number) => {
     const aborter = new AbortController();
     const abort = (): void =>
