@@ -39,29 +39,19 @@ const DEFAULT_WORKERS = 3;
  * A worker retains about 20 MB for each test file, so Jest replaces it above this heap size. A garbage collection
  * pauses all peers in the worker, and its duration grows with the heap.
  */
-const WORKER_HEAP_LIMITS = { e2e: '300MB' };
+const WORKER_HEAP_LIMITS = { e2e: '600MB' };
 
 /** @type {import('jest').Config} */
 export default {
-  testEnvironment: '<rootDir>/test/tools/jest-environment.mjs',
+  testRunner: '<rootDir>/test/tools/jest/run-file.mjs',
   roots: ['<rootDir>/test'],
   // `npm run jest -- <path>` selects no group and runs any file except the long ones.
   testMatch: GROUPS[process.env.RUMEUR_TEST] ?? [...ALL, ...exclude(LONG)],
   extensionsToTreatAsEsm: ['.ts'],
-  transform: {
-    '^.+\\.ts$': [
-      '<rootDir>/test/tools/jest-transform.mjs',
-      {
-        jsc: { target: 'esnext', parser: { syntax: 'typescript' } },
-        module: { type: 'es6' },
-        // The default is an inline map, which Node.js would scan again for every test file.
-        sourceMaps: true,
-      },
-    ],
-  },
+  transform: { '\\.ts$': '<rootDir>/test/tools/jest/strip-types.mjs' },
   maxWorkers: WORKERS[process.env.RUMEUR_TEST] ?? DEFAULT_WORKERS,
   workerIdleMemoryLimit: WORKER_HEAP_LIMITS[process.env.RUMEUR_TEST],
-  testSequencer: '<rootDir>/test/tools/jest-sequencer.mjs',
+  testSequencer: '<rootDir>/test/tools/jest/sequencer.mjs',
   testTimeout: 30000,
   // A worker with a large heap needs more than the default 500 ms to exit. A leaked handle still causes a warning.
   workerGracefulExitTimeout: 5000,

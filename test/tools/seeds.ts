@@ -7,7 +7,7 @@ import { Random } from '../../src/model/base/random.ts';
 
 const MAX_SEED = 1e9;
 
-/** jest-environment.mjs defines this function, and adds the seed to each failure of the test file. */
+/** jest/run-file.mjs defines this function, and adds the seed to each failure of the test file. */
 const { reportSeed = printSeed } = globalThis as { reportSeed?: (seed: number) => void };
 let seed: number | undefined;
 
