@@ -6,6 +6,7 @@ process.env.AWS_EC2_METADATA_DISABLED = 'true';
 const ALL = ['**/*.test.ts'];
 const LONG = ['**/*.long.test.ts'];
 const SIMULATIONS = ['**/test/simulation/**/*.test.ts'];
+const VIRTUAL = ['**/*.virtual.test.ts'];
 const SYSTEM = ['**/test/system/**/*.test.ts'];
 const RELEASE = ['**/test/compatibility/release/*.test.ts'];
 /** Give a suite this suffix if it takes more than about 5 s alone, so that `npm test` stays under 2 minutes. */
@@ -13,12 +14,14 @@ const SLOW = ['**/*.slow.test.ts'];
 
 const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`);
 
-/** The files of each group of tests. scripts/test.mjs selects a group through `RUMEUR_TEST`. */
+/** The files of each group of tests. scripts/test.ts selects a group through `RUMEUR_TEST`. */
 const GROUPS = {
   // `npm test`: needs only Node.js.
-  core: [...ALL, ...exclude(SLOW, SYSTEM, LONG, RELEASE)],
+  core: [...ALL, ...exclude(SLOW, VIRTUAL, SYSTEM, LONG, RELEASE)],
   // `npm run test:simulations`: needs only Node.js.
   simulations: [...SIMULATIONS, ...exclude(LONG)],
+  // `npm run test:virtual`: needs only Node.js.
+  virtual: VIRTUAL,
   // `npm run test:e2e`: needs other programs, such as a browser or a proxy.
   e2e: [...SLOW, ...SYSTEM, ...exclude(LONG)],
   // `npm run test:e2e -- --no-system`: needs only Node.js and POSIX utilities, such as cp and mkfifo.
@@ -33,7 +36,7 @@ const GROUPS = {
  * These numbers keep two cores busy. A simulation never waits, and an end-to-end test spends about half of its time
  * waiting for timers and other processes. More workers would only take CPU from calls that have a deadline.
  */
-const WORKERS = { simulations: 2, e2e: 4, release: 1 };
+const WORKERS = { simulations: 2, virtual: 2, e2e: 4, release: 1 };
 const DEFAULT_WORKERS = 3;
 /**
  * A worker retains about 20 MB for each test file, so Jest replaces it above this heap size. A garbage collection

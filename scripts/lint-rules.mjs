@@ -1,4 +1,4 @@
-// The ESLint rules that keep statements plain. CONTRIBUTING.md explains the style.
+// The lint rules that keep statements plain. CONTRIBUTING.md explains the style.
 
 /** Numbers that need no name: neighbours, halves, radixes and unit conversions. */
 const OBVIOUS_NUMBERS = new Set([0, 1, 2, 10, 16, 60, 100, 1000, 1024, 1_000_000]);
@@ -163,14 +163,6 @@ const seededRandom = {
   },
 };
 
-const rules = {
-  'named-numbers': namedNumbers,
-  'no-error-text': noErrorText,
-  'no-silent-skip': noSilentSkip,
-  'seeded-random': seededRandom,
-};
-const plugins = { rumeur: { rules } };
-
 const TUPLE = 'ArrayExpression[elements.length>1]:not(:has(> SpreadElement))';
 const CONTROL_STATEMENT =
   ':matches(IfStatement, ForStatement, ForOfStatement, ForInStatement, WhileStatement)';
@@ -208,32 +200,21 @@ const PACKED_SYNTAX = [
   },
 ];
 
-/** These entries must follow eslint-config-prettier, which turns `curly` off. */
-export const plainStatements = [
-  {
-    rules: {
-      curly: ['error', 'multi-line', 'consistent'],
-      'no-multi-assign': 'error',
-      'no-nested-ternary': 'error',
-      'no-restricted-syntax': ['error', ...PACKED_SYNTAX],
-      'one-var': ['error', 'never'],
-    },
+const oneStep = {
+  meta: { type: 'suggestion', schema: [] },
+  create(context) {
+    const toListener = ({ selector, message }) => [selector, (node) => context.report({ node, message })];
+    return Object.fromEntries(PACKED_SYNTAX.map(toListener));
   },
-  {
-    // The numbers in tests are mostly sample data.
-    files: ['{src,cli,console,simulator,bench}/**/*.{ts,tsx}'],
-    plugins,
-    rules: { 'rumeur/named-numbers': 'error' },
+};
+
+export default {
+  meta: { name: 'rumeur' },
+  rules: {
+    'named-numbers': namedNumbers,
+    'no-error-text': noErrorText,
+    'no-silent-skip': noSilentSkip,
+    'one-step': oneStep,
+    'seeded-random': seededRandom,
   },
-  {
-    files: ['{src,cli,console}/**/*.{ts,tsx}'],
-    plugins,
-    rules: { 'rumeur/no-error-text': 'error' },
-  },
-  {
-    files: ['{test,simulator}/**/*.{ts,mjs}'],
-    ignores: ['test/tools/{properties,seeds}.ts'],
-    plugins,
-    rules: { 'rumeur/no-silent-skip': 'error', 'rumeur/seeded-random': 'error' },
-  },
-];
+};

@@ -70,7 +70,7 @@ const PROGRAMS: Record<string, Record<string, Program>> = {
 
 const [script = '', ...args] = process.argv.slice(2);
 const programs = new Map(Object.entries(PROGRAMS[script] ?? {}));
-const isNamed = args[0]?.startsWith('-') === false;
+const isNamed = args[0] !== undefined && !args[0].startsWith('-');
 const [name = ''] = isNamed ? args.splice(0, 1) : programs.keys();
 const usage = [
   `npm run ${script} -- [program] [options]; without a name, the first program runs:\n`,

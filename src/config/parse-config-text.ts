@@ -1,9 +1,10 @@
+/* eslint-disable rumeur/no-error-text -- `JSON.parse` states the place of an error only in its message. */
 import { RumeurError } from '../model/base/errors.ts';
 
 /** Most syntax errors of V8 have this form. */
 const WITH_POSITION = /^(?<problem>.*?)(?: in JSON)? at position (?<position>\d+)/s;
 /** The error for an unexpected character has no position. It quotes the text around that character instead. */
-const WITH_QUOTE = /is not valid JSON$/;
+const WITH_QUOTE = 'is not valid JSON';
 
 /**
  * Parses the text of a config file. The error never quotes the text, which may contain a password.
@@ -20,7 +21,7 @@ export function parseConfigText(text: string, source: string): unknown {
 }
 
 function describeProblem(text: string, { message }: SyntaxError): string {
-  if (WITH_QUOTE.test(message)) {
+  if (message.endsWith(WITH_QUOTE)) {
     const position = findUnexpectedCharacter(text);
     return `${formatPlace(text, position)}: Unexpected character ${JSON.stringify(text[position])}`;
   }
@@ -48,7 +49,7 @@ function hasUnexpectedCharacter(text: string): boolean {
     JSON.parse(text);
     return false;
   } catch (thrown) {
-    return WITH_QUOTE.test((thrown as SyntaxError).message);
+    return (thrown as SyntaxError).message.endsWith(WITH_QUOTE);
   }
 }
 

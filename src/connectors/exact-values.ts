@@ -14,7 +14,7 @@ const RESULT_LIMITS = { valueBytes: 2 ** 23, valueDepth: 1024 };
 /** Matches 16 digits, or an exponent of three. A JavaScript number preserves anything shorter. */
 const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
 
-/** TypeScript 6, which ESLint uses, does not declare this function. */
+/** TypeScript 6, which TypeDoc uses, does not declare this function. */
 const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown };
 
 const STORED_TEXT: BucketSchema = {

@@ -130,8 +130,8 @@ export class RecordBuilder {
     const calls = states.map(async (state, i) => {
       results[i] = await applyTransform(transform, state);
     });
-    const aborted = Promise.withResolvers<void>();
-    const cancel = whenAborted(this.#signal, aborted.resolve);
+    const aborted = Promise.withResolvers<undefined>();
+    const cancel = whenAborted(this.#signal, () => aborted.resolve(undefined));
     const finishedOrAborted = Promise.race([Promise.allSettled(calls), aborted.promise]);
     await waitAtMost(finishedOrAborted, transformTimeoutMs);
     cancel();

@@ -25,7 +25,7 @@ export class LongInteger {
   }
 
   toJSON(): unknown {
-    // TypeScript 6, which ESLint uses, does not declare this function.
+    // TypeScript 6, which TypeDoc uses, does not declare this function.
     return (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(this[DIGITS]);
   }
 }

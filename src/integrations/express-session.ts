@@ -4,8 +4,6 @@
  *
  * @packageDocumentation
  */
-/* eslint @typescript-eslint/no-misused-promises: ["error", { "checksVoidReturn": { "inheritedMethods": false } }]
-   -- The methods return a promise only without a callback. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type SessionData, Store } from 'express-session';
 import type { BucketSource } from './arguments.ts';

@@ -7,6 +7,6 @@ const TLS_RECORD_BYTES = 2_048;
  * @param socket `null` on Bun, which does not expose the socket of a dialled WebSocket
  */
 export function useSmallTlsRecords(socket: object | null): void {
-  const tlsSocket = socket as { setMaxSendFragment?(bytes: number): void } | null;
+  const tlsSocket: { setMaxSendFragment?(bytes: number): void } | null = socket;
   tlsSocket?.setMaxSendFragment?.(TLS_RECORD_BYTES);
 }

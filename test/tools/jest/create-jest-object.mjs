@@ -16,7 +16,8 @@ const TIMER_METHODS = [
 /** jest-circus reads the timeout of a file from this global. */
 export const TEST_TIMEOUT = Symbol.for('TEST_TIMEOUT_SYMBOL');
 
-const bindMethods = (owner, names) => Object.fromEntries(names.map((name) => [name, owner[name].bind(owner)]));
+const bindMethods = (owner, names) =>
+  Object.fromEntries(names.map((name) => [name, owner[name].bind(owner)]));
 
 /** Returns the part of the object `jest` that the tests use, for the real globals. */
 export function createJestObject(config) {

@@ -70,7 +70,14 @@ function restoreVariables(saved) {
 export default async function runFile(globalConfig, config, sandbox, runtime, path, sendMessage) {
   const name = relative(config.rootDir, path);
   if (readFileSync(path, 'utf8').includes('unstable_mockModule')) {
-    return runCircus(globalConfig, config, createEnvironment(sandbox.global, name), runtime, path, sendMessage);
+    return runCircus(
+      globalConfig,
+      config,
+      createEnvironment(sandbox.global, name),
+      runtime,
+      path,
+      sendMessage,
+    );
   }
   fileCount++;
   const variables = { ...process.env };
