@@ -6,6 +6,8 @@ import TinyQueue from 'tinyqueue';
 const TASK_MS = 2 ** -4;
 /** Code that keeps reading the clock takes time, so that a busy wait and a time slice end. */
 const READ_MS = 2 ** -10;
+/** The first result of `performance.now()`. It is later than any real one that a test has read before. */
+const START_MS = 2 ** 24;
 const FREE_READS_PER_TASK = 100;
 
 /** Work that Node.js has started by itself on the real event loop, and that ends without a timer. */
@@ -58,7 +60,7 @@ export interface Task {
  */
 export class Clock {
   static isInUse = false;
-  #now: number;
+  #now = START_MS;
   /** The time that code has taken by reading the clock. */
   activeMs = 0;
   readonly #tasks = new TinyQueue<Task>([], (a, b) => a.at - b.at || a.order - b.order);
@@ -69,10 +71,6 @@ export class Clock {
   #isStopped = false;
   /** The working directory to return to, while a process has its own. */
   #homeDirectory: string | undefined;
-
-  constructor(now: number) {
-    this.#now = now;
-  }
 
   get now(): number {
     return this.#now;
@@ -89,7 +87,8 @@ export class Clock {
 
   schedule(delayMs: number, run: () => void, scope = new Scope()): Task {
     const task = { at: this.#now + delayMs, order: this.#scheduled++, scope, run };
-    this.#tasks.push(task);
+    // `fetch` keeps one timer for the whole process, and refreshes it after this clock has stopped.
+    if (!this.#isStopped) this.#tasks.push(task);
     this.#wake();
     return task;
   }
@@ -123,7 +122,7 @@ export class Clock {
 
   stop(): void {
     this.#isStopped = true;
-    this.#tasks.data.length = 0;
+    while (this.#tasks.pop());
   }
 
   #wake(): void {

@@ -19,7 +19,7 @@ const USED_HEAP_BYTES = 2 ** 25;
  * `useVirtualTime` instead.
  */
 export class World {
-  readonly clock = new Clock(Math.ceil(performance.now()));
+  readonly clock = new Clock();
   readonly randomness: Randomness;
   readonly #patches = new Patches();
   readonly #network: Network;
@@ -38,6 +38,7 @@ export class World {
     this.#processes = new Processes(patches, this.clock);
     this.randomness = new Randomness(patches);
     this.randomness.reseed(String(seed));
+    patches.replace(process.memoryUsage, 'rss', () => () => 2 * USED_HEAP_BYTES);
     patches.replace(processHeap, 'readUsedBytes', () => () => USED_HEAP_BYTES);
     patches.replace(processHeap, 'onCollected', () => () => (): void => undefined);
     patches.replace(processHeap, 'collect', () => () => Promise.resolve());
