@@ -8,6 +8,7 @@ import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { Proxy } from '../../tools/proxy.ts';
 import { getSeed } from '../../tools/seeds.ts';
+import { ROOT } from '../../tools/virtual/clock.ts';
 import { World } from '../../tools/virtual/world.ts';
 import { waitForLeader } from '../../tools/voters.ts';
 
@@ -87,7 +88,7 @@ async function trace(seed: number): Promise<string[]> {
   };
   subscribe('net.client.socket', observe);
   try {
-    await runScenario(record);
+    await ROOT.runInAsyncScope(() => runScenario(record));
   } finally {
     unsubscribe('net.client.socket', observe);
   }

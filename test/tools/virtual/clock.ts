@@ -15,7 +15,7 @@ const REAL_WORK = new Set(['Immediate', 'FSReqPromise', 'CloseReq']);
 
 const { setImmediate: setRealImmediate } = globalThis;
 
-/** The virtual process whose code is running. The code of the test has none. */
+/** The owner of the code that is running. The code of Jest has none. */
 export const currentOwner = new AsyncLocalStorage<Owner>();
 
 /** Owns tasks, sockets and files, as a process does. */
@@ -43,8 +43,8 @@ export class Scope extends AsyncResource {
   }
 }
 
-/** The network goes on while a process is stopped, and after it has exited. */
-export const KERNEL = new Scope();
+/** The scope of the tests, and of the network. It never stops. */
+export const ROOT = currentOwner.run(new Owner(), () => new Scope());
 
 export interface Task {
   readonly at: number;

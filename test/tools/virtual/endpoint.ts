@@ -1,6 +1,6 @@
 import type { AddressInfo, Socket } from 'node:net';
 import { constants } from 'node:os';
-import { type Clock, KERNEL, Scope } from './clock.ts';
+import { type Clock, ROOT, Scope } from './clock.ts';
 import { findSymbol, getBinding } from './patches.ts';
 
 /** The delay of each direction of a connection. */
@@ -151,7 +151,7 @@ export class Endpoint {
 
   #send(item: Buffer | Ending): void {
     const other = this.#other;
-    if (other) this.#clock.schedule(LATENCY_MS, () => other.#arrive(item), KERNEL);
+    if (other) this.#clock.schedule(LATENCY_MS, () => other.#arrive(item), ROOT);
   }
 
   #arrive(item: Buffer | Ending): void {

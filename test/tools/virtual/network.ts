@@ -6,7 +6,7 @@ import dns from 'node:dns';
 import { statSync } from 'node:fs';
 import { type AddressInfo, isIP, isIPv6, Server, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { type Clock, currentOwner, KERNEL, Scope } from './clock.ts';
+import { type Clock, currentOwner, ROOT, Scope } from './clock.ts';
 import { Endpoint, LATENCY_MS, toStatus } from './endpoint.ts';
 import { type AnyFunction, findSymbol, type Patches } from './patches.ts';
 
@@ -197,7 +197,7 @@ export class Network {
       };
       // A path can name a descriptor that the caller closes next.
       if (port === undefined) arrive();
-      else this.#clock.schedule(LATENCY_MS, arrive, KERNEL);
+      else this.#clock.schedule(LATENCY_MS, arrive, ROOT);
       return 0;
     };
     return Object.assign(client.handle, { bind, bind6: bind, connect, connect6: connect });

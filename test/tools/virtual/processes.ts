@@ -11,7 +11,7 @@ import { Readable, Writable } from 'node:stream';
 import { Worker } from 'node:worker_threads';
 import { OPEN_RESOURCES } from '../../../src/node/register-instance.ts';
 import { setFixFormat } from '../../../src/runtime/logger.ts';
-import { type Clock, currentOwner, KERNEL, Owner, Scope } from './clock.ts';
+import { type Clock, currentOwner, ROOT, Owner, Scope } from './clock.ts';
 import type { AnyFunction, Patches } from './patches.ts';
 
 const CLI = resolve(import.meta.dirname, '../../../cli.js');
@@ -114,7 +114,7 @@ class VirtualProcess extends Owner {
 
   #end(exitCode: number | null, signalCode: string | number | null): void {
     this.state = 'exited';
-    for (const close of this.closers) KERNEL.runInAsyncScope(close);
+    for (const close of this.closers) ROOT.runInAsyncScope(close);
     for (const fd of this.files) fs.closeSync(fd);
     for (const stream of [this.stdout, this.stderr])
       stream
@@ -131,7 +131,10 @@ class VirtualProcess extends Owner {
   }
 }
 
-const getCurrent = (): VirtualProcess | undefined => currentOwner.getStore() as VirtualProcess | undefined;
+const getCurrent = (): VirtualProcess | undefined => {
+  const owner = currentOwner.getStore();
+  return owner instanceof VirtualProcess ? owner : undefined;
+};
 
 /** Lets the code of a virtual process see its own `process`. */
 function replaceProcess(patches: Patches): void {

@@ -20,7 +20,7 @@ export class Randomness {
     patches.replace(nodeCrypto, 'randomFillSync', () => this.#fill.bind(this));
     patches.replace(nodeCrypto, 'randomBytes', () => (size: number, done?: (...args: unknown[]) => void) => {
       const bytes = this.#fill(Buffer.alloc(size));
-      if (done) setImmediate(done, null, bytes);
+      if (done) process.nextTick(done, null, bytes);
       return bytes;
     });
     patches.replace(nodeCrypto, 'randomInt', () => (...limits: number[]) => {

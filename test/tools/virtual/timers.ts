@@ -2,7 +2,7 @@ import { addAbortListener } from 'node:events';
 import { Socket } from 'node:net';
 import timers from 'node:timers';
 import timerPromises from 'node:timers/promises';
-import { type Clock, Scope, type Task } from './clock.ts';
+import { type Clock, currentOwner, Scope, type Task } from './clock.ts';
 import { type AnyFunction, findSymbol, type Patches } from './patches.ts';
 
 const MAX_DELAY_MS = 2 ** 31 - 1;
@@ -75,10 +75,18 @@ function replaceCallbackTimers(patches: Patches, clock: Clock): void {
       new Timer(clock, toDelay(ms), () => void callback(...args), repeats);
   const setSoon = (callback: AnyFunction, ...args: unknown[]): Timer =>
     new Timer(clock, 0, () => void callback(...args));
+  const setters = { setTimeout: createSetter(false), setInterval: createSetter(true), setImmediate: setSoon };
   for (const target of [globalThis, timers]) {
-    patches.replace(target, 'setTimeout', () => createSetter(false));
-    patches.replace(target, 'setInterval', () => createSetter(true));
-    patches.replace(target, 'setImmediate', () => setSoon);
+    for (const [name, setVirtual] of Object.entries<AnyFunction>(setters)) {
+      // Jest's reporter sets timers at real moments, which would change a run.
+      patches.replace(
+        target,
+        name,
+        (setReal) =>
+          (...args: unknown[]): unknown =>
+            currentOwner.getStore() ? setVirtual(...args) : setReal(...args),
+      );
+    }
     for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate']) {
       patches.replace(target, name, (clearReal) => (timer: unknown) => {
         if (timer instanceof Timer) timer.close();

@@ -1,5 +1,5 @@
 import { getSeed } from '../seeds.ts';
-import { KERNEL } from './clock.ts';
+import { ROOT } from './clock.ts';
 import { World } from './world.ts';
 
 /** Only a test that computes for ever reaches this limit. */
@@ -30,9 +30,9 @@ function setVirtualTimeout({ clock }: World, step: Step, timeoutMs: number): voi
   step.fn = async function (): Promise<unknown> {
     const { promise: expired, reject } = Promise.withResolvers<never>();
     const expire = (): void => reject(new Error(`Exceeded the timeout of ${timeoutMs} ms in virtual time`));
-    const deadline = clock.schedule(timeoutMs, expire, KERNEL);
+    const deadline = clock.schedule(timeoutMs, expire, ROOT);
     try {
-      return await Promise.race([fn.call(this), expired]);
+      return await Promise.race([ROOT.runInAsyncScope(fn, this), expired]);
     } finally {
       deadline.run = undefined;
     }

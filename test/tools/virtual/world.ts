@@ -15,8 +15,8 @@ const SETTLE_MS = 10;
 const USED_HEAP_BYTES = 2 ** 25;
 
 /**
- * Puts everything in this thread on a virtual clock and network, until it is disposed. Tests call
- * `useVirtualTime` instead.
+ * Puts everything in this thread on a virtual clock and network, until it is disposed. Run code in it with
+ * `ROOT.runInAsyncScope`. Most tests call `useVirtualTime` instead.
  */
 export class World {
   readonly clock = new Clock();
