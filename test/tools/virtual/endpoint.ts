@@ -1,7 +1,7 @@
 import type { AddressInfo, Socket } from 'node:net';
 import { constants } from 'node:os';
 import { type Clock, ROOT, Scope } from './clock.ts';
-import { findSymbol, getBinding } from './patches.ts';
+import { getBinding } from './patches.ts';
 
 /** The delay of each direction of a connection. */
 export const LATENCY_MS = 2 ** -2;
@@ -63,11 +63,12 @@ export class Endpoint {
     });
   }
 
-  /** The `Socket` or `TLSSocket` that uses this end. */
-  get socket(): Socket & { readonly _handle: object } {
-    const socket: unknown =
-      this.handle.tlsSocket ?? Reflect.get(this.handle, findSymbol(this.handle, 'owner_symbol'));
-    return socket as Endpoint['socket'];
+  /** The `Socket` or `TLSSocket` that uses this end, once the server has accepted it. */
+  get socket(): (Socket & { readonly _handle?: object }) | undefined {
+    const key = Object.getOwnPropertySymbols(this.handle).find(
+      ({ description }) => description === 'owner_symbol',
+    );
+    return this.handle.tlsSocket ?? (key && (Reflect.get(this.handle, key) as Socket));
   }
 
   join(other: Endpoint): void {
@@ -174,7 +175,7 @@ export class Endpoint {
       }
       this.#hasReadEnding = true;
       if (item === 'fin') this.handle.emitEOF();
-      else this.socket.destroy(createResetError());
+      else this.socket?.destroy(createResetError());
     }
   }
 

@@ -30,7 +30,7 @@ interface Listener {
 }
 
 interface ConnectRequest {
-  oncomplete?(status: number, handle: object, request: object, readable: true, writable: true): void;
+  oncomplete?(status: number, handle: unknown, request: object, readable: true, writable: true): void;
 }
 
 type WithHandle<T, Handle = object> = T & { _handle: Handle | null };
@@ -69,7 +69,7 @@ export class Network {
   /** Closes what the tests have left open, such as the idle connections of `fetch`. */
   closeAll(): void {
     for (const { handle } of this.#listeners) handle.close();
-    for (const endpoint of this.#endpoints) endpoint.close('reset');
+    for (const endpoint of this.#endpoints) endpoint.socket?.destroy();
   }
 
   #replaceListen(patches: Patches): void {
@@ -188,7 +188,7 @@ export class Network {
     };
     const connect = (request: ConnectRequest, address: string, port?: number): number => {
       const complete = (status: number): void => {
-        if (!client.isClosed) request.oncomplete?.(status, client.socket._handle, request, true, true);
+        if (!client.isClosed) request.oncomplete?.(status, client.socket?._handle, request, true, true);
       };
       const arrive = (): void => {
         const status =
