@@ -5,6 +5,9 @@ import { eventually } from '../../tools/eventually.ts';
 import { call, connect } from '../../tools/socket-client.ts';
 import { getOutcomeCode, http, waitForLeader, openVoters } from '../../tools/voters.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 let peers: Peer[];
@@ -15,9 +18,6 @@ let three: Peer;
 beforeAll(async () => {
   [one, two, three] = await openVoters(fixture);
   peers = [one, two, three];
-  // Make the peer load its HTTP modules now. Loading them during a test would block the process for longer
-  // than the lock TTLs below.
-  await http('GET', `${two.url}/locks`);
 });
 afterAll(() => fixture.close());
 

@@ -3,6 +3,9 @@ import type { Peer } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { waitForLeader, openVoters } from '../../tools/voters.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 let peers: Peer[];

@@ -1,9 +1,13 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '../../../src/client/connect.ts';
 import type { Peer } from '../../../src/index.ts';
 import { LocalEngine } from '../../../src/runtime/local-engine.ts';
 import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
 import { holdCommands, interceptCommands, LINEARIZABLE } from './steps.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const eu = { bucket: 'eu' };
 const us = { bucket: 'us' };
@@ -87,7 +91,8 @@ test('a commit whose decider is deleted unlocks its keys in the other buckets be
   const { reached, release } = holdCommands('decide');
   const committed = peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit();
   await reached;
-  await peer.deleteBucket('eu');
+  // A deletion through `peer` would wait for the commit.
+  await cluster.track(await connect(peer.url)).deleteBucket('eu');
   release();
   await expect(committed).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
   await expect(peer.incr('bob', 5, us)).resolves.toMatchObject({ value: 5 });

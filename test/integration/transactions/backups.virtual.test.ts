@@ -10,6 +10,9 @@ import { streamBytes, takeBackup } from '../../tools/backup.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { interceptCommands, LINEARIZABLE } from './steps.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const BUCKETS = ['eu', 'us'];
 const TIMEOUT_MS = 120_000;

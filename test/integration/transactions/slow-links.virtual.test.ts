@@ -1,6 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { eventually } from '../../tools/eventually.ts';
 import { startBank } from './remote-bank.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 test('a transaction across buckets commits over a round trip of 1 s', async () => {
   await using bank = await startBank(500);

@@ -10,6 +10,9 @@ import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { cli } from '../../tools/test-peer.ts';
 import { getOutcomeCode, http } from '../../tools/voters.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const LIMIT_MS = 2_000;
 /** The limit of a call at a peer that has no option `timeoutMs`. */

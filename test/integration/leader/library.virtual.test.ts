@@ -3,6 +3,9 @@ import type { Peer } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
 const fixture = new PeerFixture();

@@ -9,6 +9,9 @@ import { eventuallyPasses } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { MemoryTarget } from '../connectors/memory-target.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture({

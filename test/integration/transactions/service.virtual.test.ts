@@ -10,6 +10,9 @@ import { saveBackup } from '../restore/fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { call, connect } from '../../tools/socket-client.ts';
 import { commit, holdCommands, interceptCommands, LINEARIZABLE } from './steps.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const leader = { heartbeatMs: 20, electionTimeoutMs: 200 };
 const cluster = new PeerFixture(buildFastDefaults());

@@ -7,6 +7,9 @@ import { cli } from '../../tools/test-peer.ts';
 import { getOutcomeCode } from '../../tools/voters.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { holdCommands } from './steps.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const eu = { bucket: 'eu' };
 const us = { bucket: 'us' };
