@@ -57,14 +57,16 @@ export const command: CommandModule = {
     // Listen for signals first, because Ctrl-C may arrive while the peer is still opening.
     const stopped = waitForShutdown();
     // Import lazily: the help needs none of these modules, and config errors are reported sooner.
-    const { EnvironmentOverrides } = await import('../config-on-demand.ts');
+    const { EnvironmentOverrides } = await import('../../src/config/environment.ts');
     for (const warning of new EnvironmentOverrides(process.env, { isOnlySource: false }).warnings) {
       printDiagnostic(`warning: ${warning}`);
     }
     const config = await cliSession.config();
     startDiskWatchdog();
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
-    const { leaveRoomForBuffers, Peer, setFixFormat } = await import('../start/on-demand.ts');
+    const { Peer } = await import('../../src/index.ts');
+    const { setFixFormat } = await import('../../src/runtime/logger.ts');
+    const { leaveRoomForBuffers } = await import('../heap-growth.ts');
     setFixFormat((fix) => formatFix(fix, cliSession.self));
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
@@ -82,7 +84,7 @@ export const command: CommandModule = {
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;
     if (isSecure(config)) {
-      const { logStartupBanner } = await import('../start/secure-on-demand.ts');
+      const { logStartupBanner } = await import('../security/startup-banner.ts');
       await logStartupBanner(config, peer.port, cliSession.self);
     } else if (!config.log.writes) {
       await suggestWriteLog(config);
@@ -116,12 +118,12 @@ async function blameOtherPeer(error: unknown, { name, host, port }: Config): Pro
 }
 
 async function describeCommandLine({ configArgument }: CliSession, config: Config): Promise<CommandLine> {
-  const { findLoginCommand } = await import('../start/secure-on-demand.ts');
+  const { findLoginCommand } = await import('../security/find-login-command.ts');
   return { program: PROGRAM_NAME, loginCommand: await findLoginCommand(configArgument, config) };
 }
 
 async function suggestWriteLog({ name, log }: Config): Promise<void> {
-  const { createLogger } = await import('../start/on-demand.ts');
+  const { createLogger } = await import('../../src/runtime/logger.ts');
   const logger = await createLogger(name, log);
   logger.info('to see each write here, add "log": { "writes": true } to the config');
 }
