@@ -7,6 +7,7 @@ const ALL = ['**/*.test.ts'];
 const LONG = ['**/*.long.test.ts'];
 const SIMULATIONS = ['**/test/simulation/**/*.test.ts'];
 const VIRTUAL = ['**/*.virtual.test.ts'];
+const REAL = ['**/*.real.test.ts'];
 const SYSTEM = ['**/test/system/**/*.test.ts'];
 const RELEASE = ['**/test/compatibility/release/*.test.ts'];
 /** Give a suite this suffix if it takes more than about 5 s alone, so that `npm test` stays under 2 minutes. */
@@ -17,15 +18,17 @@ const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`)
 /** The files of each group of tests. scripts/test.ts selects a group through `RUMEUR_TEST`. */
 const GROUPS = {
   // `npm test`: needs only Node.js.
-  core: [...ALL, ...exclude(SLOW, VIRTUAL, SYSTEM, LONG, RELEASE)],
+  core: [...ALL, ...exclude(SLOW, VIRTUAL, REAL, SYSTEM, LONG, RELEASE)],
   // `npm run test:simulations`: needs only Node.js.
   simulations: [...SIMULATIONS, ...exclude(LONG)],
   // `npm run test:virtual`: needs only Node.js.
   virtual: VIRTUAL,
-  // `npm run test:e2e`: needs other programs, such as a browser or a proxy.
-  e2e: [...SLOW, ...SYSTEM, ...exclude(LONG)],
+  // `npm run test:real`: needs other programs, such as a browser or a proxy.
+  real: REAL,
+  // `npm run test:e2e`: the real-time tests that the gate leaves out. They need those programs too.
+  e2e: [...SLOW, ...SYSTEM, ...exclude(SIMULATIONS, VIRTUAL, REAL, LONG)],
   // `npm run test:e2e -- --no-system`: needs only Node.js and POSIX utilities, such as cp and mkfifo.
-  'e2e-no-system': [...SLOW, ...exclude(SYSTEM, LONG)],
+  'e2e-no-system': [...SLOW, ...exclude(SIMULATIONS, SYSTEM, LONG)],
   // `npm run test:release`: needs the Git history, and the registry if the dependencies have changed.
   release: RELEASE,
   // `npm run test:long`: every other test, in its long form.

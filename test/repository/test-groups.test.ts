@@ -18,8 +18,9 @@ const listFiles = (folder: string): string[] =>
     .map((file) => join(ROOT, folder, file))
     .sort();
 
-test('npm test, test:virtual, test:e2e and test:release together run every test file once, except the long ones', () => {
-  expect(['core', 'virtual', 'e2e', 'release'].flatMap(listTests).sort()).toEqual(listFiles('test'));
+test('the groups together run every test file, except the long ones', () => {
+  const listed = ['core', 'simulations', 'virtual', 'real', 'e2e', 'release'].flatMap(listTests);
+  expect([...new Set(listed)].sort()).toEqual(listFiles('test'));
 });
 
 test('npm run test:simulations runs every simulation, except the long ones', () => {

@@ -16,6 +16,9 @@ import {
 } from '../../tools/socket-client.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { longTest } from '../../tools/long.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const MEBIBYTE = 2 ** 20;
 const WEBSOCKET = { transports: ['websocket'] };

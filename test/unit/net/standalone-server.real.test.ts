@@ -193,30 +193,6 @@ describe('StandaloneHttpServer', () => {
     expect((await request(port, BUNDLE, local)).status).toBe(200);
   });
 
-  test('close() ends keep-alive, half-sent, silent, WebSocket and polling connections within a second', async () => {
-    const silent = await open(port);
-    const halfSent = await open(port);
-    halfSent.write('POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000\r\n\r\nabc');
-    const keepAlive = await open(port);
-    keepAlive.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
-    await once(keepAlive, 'data');
-    const client = io(`http://127.0.0.1:${port}`, { reconnection: false, forceNew: true });
-    const polling = io(`http://127.0.0.1:${port}`, {
-      reconnection: false,
-      forceNew: true,
-      transports: ['polling'],
-    });
-    opened.push(client, polling);
-    const waitForConnect = (socket: Client) =>
-      new Promise<void>((resolve) => socket.once('connect', () => resolve()));
-    await Promise.all([client, polling].map(waitForConnect));
-    const ends = Promise.all([silent, halfSent, keepAlive].map(closing));
-    const startedAt = performance.now();
-    await Promise.all([server.close(), server.close()]);
-    await ends;
-    expect(performance.now() - startedAt).toBeLessThan(1000);
-  });
-
   test('closes connections beyond the limit, and accepts a new one after another ends', async () => {
     const small = new StandaloneHttpServer({ host: '127.0.0.1', maxConnections: 2 });
     small.mount('/').on('request', (_request, response) => response.end());

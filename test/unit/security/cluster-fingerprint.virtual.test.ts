@@ -19,6 +19,9 @@ import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(SECURE);
 const servers: Server[] = [];

@@ -3,6 +3,9 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../../src/index.ts';
 import { Fixture } from '../../../integration/ephemeral/fixture.ts';
 import { eventually } from '../../../tools/eventually.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const LOAD_MS = 300_000;
 let fixture: Fixture;
