@@ -256,7 +256,14 @@ export const MESSAGE_TABLE = {
   vectors: [6, withPatches(record({ reply: flag, buckets: vectors }))],
   deltaRequest: [
     7,
-    withPatches(record({ request: uint, bucket, vector, gcWatermark: vector, horizon: uint, credit: uint })),
+    withOptional(
+      record({ request: uint, bucket, vector, gcWatermark: vector, horizon: uint, credit: uint }),
+      {
+        patches,
+        // Since protocol 19.
+        needed: uint,
+      },
+    ),
   ],
   chunk: [
     8,
@@ -271,10 +278,22 @@ export const MESSAGE_TABLE = {
         deferredUntil: uint,
         seenUpTo: stamp,
       }),
-      { history: removalList, bucket, patches },
+      {
+        history: removalList,
+        bucket,
+        patches,
+        // Since protocol 19.
+        paused: flag,
+      },
     ),
   ],
-  credit: [9, record({ request: uint, chunks: uint })],
+  credit: [
+    9,
+    withOptional(record({ request: uint, chunks: uint }), {
+      // Since protocol 19.
+      received: vector,
+    }),
+  ],
   cancel: [10, record({ request: uint, reason })],
   repairRequired: [11, record({ request: uint })],
   ping: [12, withOptional(record({ id: uint, clock: uint }), { newHops: uint })],
@@ -476,6 +495,7 @@ export type Digest = MessageOfType<'digest'>;
 export type SameMessage = MessageOfType<'same'>;
 export type Vectors = MessageOfType<'vectors'>;
 export type VectorPart = MessageOfType<'vectorPart'>;
+export type Credit = MessageOfType<'credit'>;
 export type DeltaRequest = MessageOfType<'deltaRequest'>;
 export type Chunk = MessageOfType<'chunk'>;
 export type CompareMessage = MessageOfType<'compare'>;

@@ -293,7 +293,7 @@ export class Replica {
       addresses: core.addresses.takeChanges(),
     });
     const antiEntropy = this.#antiEntropy;
-    if (effects.persist && antiEntropy.followsCommits) antiEntropy.beforeCommit(turn, effects.persist);
+    if (effects.persist && antiEntropy.followsCommits) antiEntropy.beforeCommit(effects.persist);
     return effects;
   }
 

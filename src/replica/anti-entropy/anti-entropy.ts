@@ -1,5 +1,3 @@
-import type { Link } from '../../protocol/link-state.ts';
-import type { BucketState } from '../core/bucket-state.ts';
 import type { ReplicaCore } from '../core/replica-core.ts';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.ts';
 import type { Turn } from '../core/turn.ts';
@@ -22,7 +20,7 @@ export class AntiEntropy implements Component {
   readonly #source: DeltaSource;
   readonly handlers: MessageHandlers;
   readonly on: EventListeners;
-  /** Whether a delta or a baseline may need `beforeCommit`. */
+  /** Whether a delta may need `beforeCommit`. */
   followsCommits = false;
 
   constructor(core: ReplicaCore) {
@@ -45,24 +43,15 @@ export class AntiEntropy implements Component {
       },
       chunk: (turn, link, message, size) => pull.onChunk(turn, link, message, size),
       repairRequired: (turn, link, { request }) => pull.onRepairRequired(turn, link, request),
-      credit: (_turn, link, { request, chunks }) => source.onCredit(link, request, chunks),
+      credit: (_turn, link, message) => source.onCredit(link, message),
       cancel: (turn, link, { request }) => {
         source.onCancel(link, request);
         pull.onCancel(turn, link, request);
       },
     };
     this.on = {
-      linked: (turn, { link, hello }) => {
-        digests.linkUp(turn, link, hello.buckets);
-        for (const name of link.differsSince.keys()) {
-          const bucket = core.buckets.get(name);
-          if (bucket) this.#addBaseline(turn, link, bucket);
-        }
-      },
-      shared: (turn, { link, bucket }) => {
-        digests.onShared(turn, link, bucket);
-        this.#addBaseline(turn, link, bucket);
-      },
+      linked: (turn, { link, hello }) => digests.linkUp(turn, link, hello.buckets),
+      shared: (turn, { link, bucket }) => digests.onShared(turn, link, bucket),
       copyChanged: (turn, { bucket }) => core.links.forEach((link) => digests.sendVector(turn, link, bucket)),
       caughtUp: (turn) => digests.onCaughtUp(turn),
       unshared: (turn, { link, bucket }) => {
@@ -89,20 +78,13 @@ export class AntiEntropy implements Component {
     };
   }
 
-  #addBaseline(turn: Turn, link: Link, bucket: BucketState): void {
-    this.followsCommits = true;
-    this.#source.baselines.add(turn, link, bucket);
-  }
-
   /** While `followsCommits` is set, the replica calls it with each turn's changes, which the store does not have yet. */
-  beforeCommit({ now }: Turn, batch: StoreBatch): void {
-    this.#source.baselines.expire(now);
-    this.followsCommits = this.#source.needsChanges;
+  beforeCommit(batch: StoreBatch): void {
+    this.followsCommits = this.#source.isBusy;
     if (this.followsCommits) this.#source.keepRemoved(batch);
   }
 
   wake(turn: Turn): void {
-    this.#source.baselines.expire(turn.now);
     this.#pull.wake(turn);
     this.#rounds.wake(turn);
     this.#digests.wake(turn);

@@ -32,10 +32,7 @@ export class BucketSnapshot {
   #keptBytes = 0;
   #isDiscarded = false;
 
-  /**
-   * The store must include all writes so far. `covered` and `beyond` are those of `MissingEntries`.
-   * @param bucket its vector may be an earlier one, if the store has lost no entry of it that `covered` lacks
-   */
+  /** The store must include all writes so far. `covered` and `beyond` are those of `MissingEntries`. */
   constructor(
     core: ReplicaCore,
     bucket: Pick<BucketState, 'name' | 'policy' | 'vector'>,
@@ -98,7 +95,8 @@ export class BucketSnapshot {
   *#takeKeptBefore(stored: Entry | undefined): Generator<Entry, void, undefined> {
     for (let kept = this.#kept.peek(); kept; kept = this.#kept.peek()) {
       if (stored && this.#compare(stored, kept) < 0) return;
-      yield kept;
+      // The requester may have received the entry during a pause.
+      if (this.#isUnsent(kept)) yield kept;
       this.#kept.pop();
       this.#keptBytes -= weigh(kept);
     }

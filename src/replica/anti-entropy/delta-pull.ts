@@ -28,11 +28,27 @@ const RETRY_DEFERRED_MS = 1_000;
 /** How long to wait before retrying writes that were skipped because the bucket has too many writer ids. */
 const RETRY_WRITER_LIMIT_MS = 60_000;
 
+/** A pause lasts this many round trips, because a large value needs one for its request. */
+const PAUSE_ROUND_TRIPS = 1.5;
+/** The pause also allows for a busy peer, and a stalled link must not prolong it. */
+const PAUSE_GRACE_MS = 50;
+const MAX_PAUSE_MS = 2_000;
+
+/** A wait for the writes of a snapshot that the broadcast may deliver (rule "pause"). */
+interface Pause {
+  readonly awaited: VersionVector;
+  readonly until: number;
+}
+
 interface Pull extends ActiveSync {
   readonly bucket: BucketState;
   readonly request: number;
   /** The writes that the source had, and that this peer lacked, when the delta was requested. */
   readonly wanted: VersionVector;
+  /** The wanted writes that were not already arriving. */
+  readonly needed: VersionVector;
+  /** The version vector in the request. */
+  readonly vector: VersionVector;
   /** Whether this request repeats one that the source answered with `repairRequired`. */
   readonly isRetry: boolean;
   /** The counter `vectorRollbacks` when the delta was requested. */
@@ -59,6 +75,7 @@ interface Pull extends ActiveSync {
   heardAt: number;
   /** Whether the first chunk is outstanding, and has not been found late yet. */
   awaitsReply: boolean;
+  pause: Pause | undefined;
 }
 
 /**
@@ -84,14 +101,18 @@ export class DeltaPull {
     this.#nextRequest = core.random.uint32();
   }
 
-  start(turn: Turn, link: Link, bucket: BucketState): void {
+  /** @param arriving the writes that this peer has requested in another way */
+  start(turn: Turn, link: Link, bucket: BucketState, arriving: VersionVector): void {
     const request = this.#nextRequest++;
     const isRetry = this.#retries.delete(bucket);
+    const wanted = findMissingDots(link, bucket);
     const pull: Pull = {
       bucket,
       request,
       link,
-      wanted: findMissingDots(link, bucket),
+      wanted,
+      needed: wanted.minus(arriving),
+      vector: bucket.vector.clone(),
       isRetry,
       rollbacks: this.#core.counters.vectorRollbacks,
       nextChunk: 0,
@@ -103,6 +124,7 @@ export class DeltaPull {
       receivedBytes: 0,
       heardAt: turn.now,
       awaitsReply: true,
+      pause: undefined,
       mustYield: false,
     };
     this.#pulls.set(request, pull);
@@ -117,6 +139,7 @@ export class DeltaPull {
       gcWatermark: bucket.gcWatermark.minus(bucket.vector),
       horizon: this.#core.clock.horizon(turn.wall),
       credit: DELTA_WINDOW_CHUNKS,
+      needed: pull.needed.count(),
     });
   }
 
@@ -135,6 +158,7 @@ export class DeltaPull {
     pull.awaitsReply = false;
     const cancelReason = this.#findCancelReason(pull, chunk);
     if (cancelReason) return this.#cancel(turn, pull, cancelReason);
+    if (chunk.paused) return beginPause(turn, pull);
     checkBucket(chunk.frames, bucket.name);
     const frameDots = collectDots(chunk.frames);
     const incoming = frameDots.clone();
@@ -293,8 +317,7 @@ export class DeltaPull {
       this.#deferWrites(turn, pull);
       if (entries === 0) bucket.backoff.add(link, turn.now);
     } else if (findMissingDots(link, bucket, pull.wanted).size > 0) {
-      // The source has not delivered all that it had advertised. If it has only stopped at its baseline, its
-      // vector follows the last chunk (rule "baseline").
+      // The source has not delivered all that it had advertised.
       backOffFromSource(turn, pull);
     }
     if (entries === 0) return;
@@ -390,6 +413,7 @@ export class DeltaPull {
       else if (pull.mustYield) this.#cancel(turn, pull, 'other sources are waiting');
       else if (turn.now - getProgressAt(pull.link, pull.heardAt) >= STALL_MS) this.#onStall(turn, pull);
       else if (turn.now >= getReplyDueAt(pull)) this.#onLateReply(turn, pull);
+      else if (turn.now >= getPauseEndAt(pull, turn.now)) endPause(turn, pull);
     }
   }
 
@@ -426,7 +450,7 @@ export class DeltaPull {
     for (const pull of this.#pulls.values()) {
       const { link, mustYield, heardAt } = pull;
       const endsAt = link.closing || mustYield ? now : getProgressAt(link, heardAt) + STALL_MS;
-      next = Math.min(next, endsAt, getReplyDueAt(pull));
+      next = Math.min(next, endsAt, getReplyDueAt(pull), getPauseEndAt(pull, now));
     }
     return next;
   }
@@ -434,6 +458,26 @@ export class DeltaPull {
 
 const getReplyDueAt = ({ awaitsReply, startedAt, link }: Pull): number =>
   awaitsReply ? startedAt + link.rtt.timeoutMs(STALL_MS) : Infinity;
+
+function beginPause({ now }: Turn, pull: Pull): void {
+  const { link, bucket, needed, startedAt } = pull;
+  pull.heardAt = now;
+  const awaited = findMissingDots(link, bucket).minus(needed);
+  const roundTripMs = now - startedAt;
+  const pauseMs = Math.min(PAUSE_GRACE_MS + PAUSE_ROUND_TRIPS * roundTripMs, MAX_PAUSE_MS);
+  pull.pause = { awaited, until: now + pauseMs };
+}
+
+function getPauseEndAt({ pause, bucket }: Pull, now: number): number {
+  if (!pause) return Infinity;
+  return pause.awaited.within(bucket.vector) ? now : pause.until;
+}
+
+function endPause(turn: Turn, pull: Pull): void {
+  const { link, bucket, request, vector } = pull;
+  pull.pause = undefined;
+  turn.send(link, { type: 'credit', request, chunks: 1, received: bucket.vector.minus(vector) });
+}
 
 /**
  * Returns whether a chunk may claim a collected tombstone while this peer stores the deleted value (rule

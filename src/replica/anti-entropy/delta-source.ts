@@ -10,7 +10,7 @@ import { type Frame, FrameEntry } from '../../protocol/frame/frame.ts';
 import { collectDots, buildFrames } from '../../protocol/frame/frame-builder.ts';
 import { DELTA_WINDOW_CHUNKS, MAX_OPERATIONS } from '../../protocol/limits.ts';
 import type { Link } from '../../protocol/link-state.ts';
-import type { Chunk, DeltaRequest } from '../../protocol/messages.ts';
+import type { Chunk, Credit, DeltaRequest } from '../../protocol/messages.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import { findLink, getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
 import { checkRemoteVector, mergeRemoteVector } from '../sync/remote-vectors.ts';
@@ -18,7 +18,6 @@ import type { Turn } from '../core/turn.ts';
 import { subtract, atLeast, atMost } from '../../model/base/intervals.ts';
 import type { CellChange, StoreBatch } from '../state/store-interface.ts';
 import { BucketSnapshot } from './bucket-snapshot.ts';
-import { LinkBaselines } from './link-baselines.ts';
 import { findCurrentPeer, logSyncWait } from '../sync/outdated-neighbours.ts';
 import { compressResponse } from '../../protocol/vector-patches.ts';
 
@@ -42,8 +41,8 @@ interface OutgoingDelta {
   readonly bucket: BucketState;
   readonly request: DeltaRequest;
   /**
-   * The versions that need not be sent. They consist of the requester's version vector,
-   * plus every version that earlier chunks of this delta sent or reported as superseded.
+   * The versions that need not be sent. They consist of the requester's version vector, what it has
+   * received during a pause, and every version that earlier chunks of this delta sent or reported as superseded.
    */
   readonly covered: VersionVector;
   /**
@@ -57,6 +56,8 @@ interface OutgoingDelta {
   /** The number of chunks that the requester is ready to receive. */
   credit: number;
   nextChunk: number;
+  /** Whether the requester has yet to list the writes that it has received since its request. */
+  isPaused: boolean;
   /** Set once an entry has been skipped. From then on, chunks carry no claims. */
   hasSkipped: boolean;
   /** The earliest timestamp of a skipped entry, in milliseconds since 1970, or 0 if there is none. */
@@ -69,7 +70,6 @@ interface OutgoingDelta {
  */
 export class DeltaSource {
   readonly #core: ReplicaCore;
-  readonly baselines: LinkBaselines;
   readonly #logThrottle = new LogThrottle();
   /**
    * The deltas being served, at most one per link and bucket. A new request replaces the previous request,
@@ -79,7 +79,6 @@ export class DeltaSource {
 
   constructor(core: ReplicaCore) {
     this.#core = core;
-    this.baselines = new LinkBaselines(core);
   }
 
   onRequest(turn: Turn, link: Link, request: DeltaRequest): void {
@@ -104,6 +103,7 @@ export class DeltaSource {
       snapshot: undefined,
       credit: Math.min(request.credit, DELTA_WINDOW_CHUNKS),
       nextChunk: 0,
+      isPaused: false,
       hasSkipped: false,
       deferredUntil: 0,
     });
@@ -114,25 +114,24 @@ export class DeltaSource {
     this.#serving = this.#serving.filter((delta) => delta.link !== link || delta.bucket !== bucket);
   }
 
-  onCredit(link: Link, request: number, chunks: number): void {
+  onCredit(link: Link, { request, chunks, received }: Credit): void {
     const serving = this.#serving.find((delta) => matchesRequest(delta, link, request));
-    if (serving) serving.credit = Math.min(serving.credit + chunks, DELTA_WINDOW_CHUNKS);
+    if (!serving) return;
+    serving.credit = Math.min(serving.credit + chunks, DELTA_WINDOW_CHUNKS);
+    if (!received || !serving.isPaused) return;
+    checkRemoteVector(received);
+    serving.covered.merge(received);
+    serving.isPaused = false;
   }
 
   onCancel(link: Link, request: number): void {
     this.#serving = this.#serving.filter((delta) => !matchesRequest(delta, link, request));
   }
 
-  /** Whether a delta or a baseline depends on `keepRemoved`. */
-  get needsChanges(): boolean {
-    return this.#serving.length > 0 || !this.baselines.isEmpty;
-  }
-
   /** Keeps the snapshots whole. Call it with each batch, before the store commits that batch. */
   keepRemoved(batch: StoreBatch): void {
     if (batch.areNew) return;
     const changes = Map.groupBy(batch.puts, ({ bucket }) => bucket);
-    this.baselines.recordRemoved(changes);
     let keptBytes = 0;
     for (const { snapshot } of this.#serving) keptBytes += snapshot?.keptBytes ?? 0;
     for (const { link, bucket, snapshot } of this.#serving) {
@@ -160,7 +159,7 @@ export class DeltaSource {
 
   /** Whether a chunk could be sent now. */
   get canSend(): boolean {
-    return this.#serving.some(({ link, credit }) => credit > 0 && !link.closing);
+    return this.#serving.some((serving) => isReady(serving) && !serving.link.closing);
   }
 
   get isBusy(): boolean {
@@ -183,7 +182,7 @@ export class DeltaSource {
         postponed.push(serving);
         continue;
       }
-      const hasMore = serving.credit > 0 ? this.#serveOne(turn, serving) : true;
+      const hasMore = isReady(serving) ? this.#serveOne(turn, serving) : true;
       if (hasMore) unfinished.push(serving);
     }
     this.#serving = [...postponed, ...unfinished];
@@ -200,7 +199,7 @@ export class DeltaSource {
       refuseOutdated(turn, link, request);
       return false;
     }
-    serving.snapshot ??= this.#takeSnapshot(serving);
+    serving.snapshot ??= new BucketSnapshot(this.#core, bucket, serving.covered, serving.beyond);
     const { snapshot } = serving;
     // The next request shows which of the newer writes the requester has, so it is cheaper than a new snapshot.
     if (!snapshot.isIntact) {
@@ -217,7 +216,9 @@ export class DeltaSource {
       turn.send(link, { type: 'repairRequired', request: request.request });
       return false;
     }
-    const chunk = this.#buildChunk(serving, snapshot);
+    const chunk = needsPause(serving, snapshot)
+      ? this.#pause(turn, serving)
+      : this.#buildChunk(serving, snapshot);
     serving.credit--;
     const bytes = encodeMessage(compressResponse(chunk, bucket.name, link.patches));
     turn.sendBytes(link, bytes);
@@ -232,10 +233,23 @@ export class DeltaSource {
     return !chunk.last;
   }
 
-  #takeSnapshot({ link, bucket, covered, beyond }: OutgoingDelta): BucketSnapshot {
-    const { name, policy } = bucket;
-    const vector = this.baselines.take(link, bucket, covered) ?? bucket.vector;
-    return new BucketSnapshot(this.#core, { name, policy, vector }, covered, beyond);
+  /** Sends the vector of the snapshot, and returns the empty chunk that asks which of its writes have arrived. */
+  #pause(turn: Turn, serving: OutgoingDelta): Chunk {
+    const { link, bucket, request } = serving;
+    serving.isPaused = true;
+    turn.emit({ kind: 'vectorNeeded', link, bucket });
+    return {
+      type: 'chunk',
+      request: request.request,
+      n: serving.nextChunk++,
+      frames: [],
+      claims: new VersionVector(),
+      exact: false,
+      last: false,
+      deferredUntil: 0,
+      seenUpTo: this.#core.clock.last,
+      paused: true,
+    };
   }
 
   #buildChunk(serving: OutgoingDelta, snapshot: BucketSnapshot): Chunk {
@@ -291,6 +305,16 @@ export class DeltaSource {
     }
     return { entries, exhausted: true };
   }
+}
+
+const isReady = ({ credit, isPaused }: OutgoingDelta): boolean => credit > 0 && !isPaused;
+
+/** Whether the snapshot has writes that the broadcast may be delivering (rule "pause"). */
+function needsPause({ request, covered, nextChunk }: OutgoingDelta, { vector }: BucketSnapshot): boolean {
+  if (nextChunk > 0) return false;
+  // A requester of protocol 18 cannot end a pause.
+  if (request.needed === undefined) return false;
+  return vector.minus(covered).count() > request.needed;
 }
 
 const addsCollectable = ({ before, after }: CellChange): boolean =>

@@ -134,21 +134,23 @@ export class PullScheduler {
     if ((running.get(source) ?? 0) >= MAX_PULLS_PER_LINK) return 'waiting';
     if (isPaused) this.#pausedRequestAt.set(bucket, turn.now);
     countPull(running, source);
-    this.#pull.start(turn, source, bucket);
+    this.#pull.start(turn, source, bucket, this.#findArriving(turn, bucket));
     return 'started';
   }
 
-  /** Whether a delta from `source` would only repeat large values that are already arriving. */
-  #isAlreadyArriving({ now }: Turn, bucket: BucketState, source: Link): boolean {
+  /** Returns the requested large values that are already arriving. A delta would only repeat them. */
+  #findArriving({ now }: Turn, bucket: BucketState, source?: Link): VersionVector {
     const arriving = new VersionVector();
-    for (const { requestedValues, receivingAt, rttMs } of this.#core.links.values()) {
-      const isReceiving = now - receivingAt < ARRIVING_MS;
+    for (const link of this.#core.links.values()) {
+      const { requestedValues, receivingAt, rttMs } = link;
+      // A busy link may never send a requested value. If it does, the pause of its own delta follows that value.
+      const isReceiving = link !== source && now - receivingAt < ARRIVING_MS;
       for (const { bucket: name, dots, askedAt } of requestedValues) {
         const isRecent = now - askedAt < ARRIVING_ROUND_TRIPS * (rttMs ?? 0);
         if (name === bucket.name && (isReceiving || isRecent)) arriving.merge(dots);
       }
     }
-    return findMissingDots(source, bucket).within(arriving);
+    return arriving;
   }
 
   /**
@@ -162,7 +164,7 @@ export class PullScheduler {
       if (!link.shared.has(bucket.name)) continue;
       const count = weighSource(link, bucket);
       if (count === 0) continue;
-      if (this.#isAlreadyArriving(turn, bucket, link)) {
+      if (findMissingDots(link, bucket).within(this.#findArriving(turn, bucket, link))) {
         this.schedule(turn.now + ARRIVING_MS);
         continue;
       }

@@ -70,7 +70,7 @@ function reviveFrame(described: unknown): Frame {
   return Frame.of(bucket, entries);
 }
 
-const VECTORS = new Set(['vector', 'gcWatermark', 'claims', 'context', 'dots']);
+const VECTORS = new Set(['vector', 'gcWatermark', 'claims', 'context', 'dots', 'received']);
 const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash', 'base', 'payload']);
 const STAMPS = new Set(['stamp', 'number', 'seenUpTo', 'borrowedUpTo', ...STATUS_FIELDS]);
 

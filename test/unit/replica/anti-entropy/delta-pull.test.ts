@@ -46,6 +46,36 @@ function triggerDeltaRequest(
   return request.request;
 }
 
+describe('a paused delta (rule "pause")', () => {
+  /** The snapshot has the writes a.2 and a.3, which this peer did not know at its request. */
+  function startPause(replyMs: number): { subject: TestReplica; link: LinkId } {
+    const { subject, link, request } = startPull('a:1-1');
+    subject.advance(replyMs);
+    subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-3')]] });
+    subject.receive(link, { ...chunk({ request }), paused: true });
+    subject.receiveWrites(link, op('a', 2, 2, 'y'));
+    subject.advance(100);
+    expect(subject.sent('credit')).toEqual([]);
+    return { subject, link };
+  }
+
+  const listReceived = (subject: TestReplica): (string | undefined)[] =>
+    subject.sent('credit').map(({ received }) => received && formatVector(received));
+
+  test('continues as soon as the additional writes have arrived', () => {
+    const { subject, link } = startPause(800);
+    subject.receiveWrites(link, op('a', 3, 3, 'z'));
+    subject.advance(1);
+    expect(listReceived(subject)).toEqual(['a:2-3']);
+  });
+
+  test('continues without a write that never arrives, even after a slow reply', () => {
+    const { subject } = startPause(9_000);
+    subject.advance(2_000);
+    expect(listReceived(subject)).toEqual(['a:2-2']);
+  });
+});
+
 describe('pulling a delta', () => {
   test('sends the local vector, an empty GC watermark and the horizon in the request', () => {
     const subject = new TestReplica();

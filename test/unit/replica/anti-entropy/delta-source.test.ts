@@ -146,19 +146,39 @@ describe('serving a delta', () => {
     expect(readRemainingChunks(source, link)).toEqual(['a1 | ', 'd5 | d:5-5 last']);
   });
 
-  test.each([
-    ['omits', 'a new key', 'z', ['a2 | ', 'a1 | a:1-1 last']],
-    ['sends', 'a key that the requester lacks', 'x', ['e1 | ', 'a2 | a:1-2 last']],
-  ])(
-    '%s a write that followed the opening of the link, to %s (rule "baseline")',
-    (_verb, _key, key, chunks) => {
-      const { source, other } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
-      const link = source.connect('B');
-      source.receiveWrites(other, op('e', 1, 30, key));
-      source.receive(link, request());
+  describe('with more writes than the requester needs (rule "pause")', () => {
+    function startPause(): { source: TestReplica; link: LinkId; other: LinkId } {
+      const peers = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'), op('a', 3, 3, 'x'));
+      peers.source.receive(peers.link, request({ needed: 2 }));
+      expect(readRemainingChunks(peers.source, peers.link)).toEqual([' | ']);
+      return peers;
+    }
+
+    test.each([
+      ['omits a write that has arrived', 'a:3-3', ['a2 | a:1-2 last']],
+      ['sends a write that has not arrived', '', ['a3 | ', 'a2 | a:1-2 last']],
+    ])('%s', (_, received, chunks) => {
+      const { source, link } = startPause();
+      source.receive(link, { type: 'credit', request: 1, chunks: 1, received: vector(received) });
       expect(readRemainingChunks(source, link)).toEqual(chunks);
-    },
-  );
+    });
+
+    test('sends a write that was replaced during the pause only if it has not arrived', () => {
+      const { source, link, other } = startPause();
+      source.receiveWrites(other, op('e', 1, 30, 'x'), op('e', 2, 31, 'y'));
+      source.receive(link, { type: 'credit', request: 1, chunks: 1, received: vector('a:3-3') });
+      expect(readRemainingChunks(source, link)).toEqual(['a2 | a:1-2 last']);
+    });
+
+    test.each([
+      ['needs all writes', { needed: 2 }],
+      ['uses protocol 18', {}],
+    ])('does not pause for a requester that %s', (_, fields) => {
+      const { source, link } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
+      source.receive(link, request(fields));
+      expect(readRemainingChunks(source, link)).toEqual(['a2 | ', 'a1 | a:1-1 last']);
+    });
+  });
 
   test('advertises the writes that followed the snapshot after the last chunk', () => {
     const { source, link, other } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
