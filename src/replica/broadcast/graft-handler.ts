@@ -94,9 +94,12 @@ export class GraftHandler implements Component {
     if (turn.hasWritten) return;
     for (const [link, pending] of this.#pending) {
       const [first] = pending;
-      // If the send window is full, drop the request. Anti-entropy delivers the rest.
-      if (link.closing || !first || !canPush(link)) {
+      if (link.closing || !first) {
         this.#pending.delete(link);
+      } else if (!canPush(link)) {
+        // Drop the request. Anti-entropy delivers the rest once the send window has room.
+        this.#pending.delete(link);
+        turn.emit({ kind: 'congested', link });
       } else if (this.#quotas.get(link).readyAt(turn.now) <= turn.now) {
         const [bucket, requested] = first;
         this.#serveOne(turn, link, pending, bucket, requested);

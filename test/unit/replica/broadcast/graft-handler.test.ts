@@ -90,6 +90,21 @@ describe('handling a graft', () => {
     expect(bytes).toBeLessThan(PUSH_WINDOW_BYTES + 100_000);
   });
 
+  test('starts anti-entropy for a graft that it has dropped, once the push window has room', () => {
+    const subject = new TestReplica();
+    const a = subject.connect('A');
+    const value = 'v'.repeat(60_000);
+    for (let seq = 1; seq <= 100; seq++) subject.receiveWrites(a, op('a', seq, seq, `k${seq}`, value));
+    subject.advance(2_000);
+    const b = subject.connect('B');
+    subject.receive(b, graft('a:1-100'));
+    subject.advance(200);
+    subject.clear();
+    subject.receive(b, { type: 'ack', bytes: PUSH_WINDOW_BYTES });
+    subject.advance(1);
+    expect(subject.sent('digest', b)).toHaveLength(1);
+  });
+
   test('rate-limits the bytes sent for repeated grafts', () => {
     const subject = new TestReplica();
     const a = subject.connect('A');
