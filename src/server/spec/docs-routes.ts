@@ -24,17 +24,17 @@ export function addDocsRoutes(app: FastifyInstance, services: Services, name: st
   });
   // Load these modules on demand, because they build many schemas and are rarely used.
   app.get('/openapi.json', async (request, reply) => {
-    const { buildOpenApi } = await import('./on-demand.ts');
+    const { buildOpenApi } = await import('./openapi.ts');
     const description = buildOpenApi(getBaseUrl(request), getExampleBucket(request));
     return sendJson(reply, description);
   });
   app.get('/asyncapi.json', async (request, reply) => {
-    const { buildAsyncApi } = await import('./on-demand.ts');
+    const { buildAsyncApi } = await import('./asyncapi.ts');
     const description = buildAsyncApi(getBaseUrl(request), getExampleBucket(request));
     return sendJson(reply, description);
   });
   app.get('/docs', async (request, reply) => {
-    const { renderDocsPage, CONTENT_SECURITY_POLICY } = await import('./on-demand.ts');
+    const { renderDocsPage, CONTENT_SECURITY_POLICY } = await import('./reference-page/page.ts');
     const page = renderDocsPage(getName(request), getBaseUrl(request), getExampleBucket(request));
     return reply
       .header('content-type', 'text/html; charset=utf-8')

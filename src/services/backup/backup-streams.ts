@@ -17,7 +17,7 @@ export class BackupStreams {
   }
 
   async loadDownloads(): Promise<BackupDownloads> {
-    const { BackupDownloads } = await import('./on-demand.ts');
+    const { BackupDownloads } = await import('./backup-downloads.ts');
     this.#downloads ??= new BackupDownloads(MAX_DOWNLOADS);
     return this.#downloads;
   }
@@ -44,7 +44,7 @@ export class BackupStreams {
    *   `INVALID_STATE`, `CLOSED`
    */
   async *create(options: CreateOptions = {}, leaderWaitMs?: number): AsyncGenerator<Uint8Array, void> {
-    const { createBackup } = await import('./on-demand.ts');
+    const { createBackup } = await import('./create-backup.ts');
     const leaderDeadline = leaderWaitMs && performance.now() + leaderWaitMs;
     // A holder that gave up early would leave a gap in the backup.
     const isPart = options.buckets !== undefined;
