@@ -18,7 +18,7 @@ test('the reference lists the versions for each adapter', () => {
 });
 
 test.each(Object.entries({ ...OLDEST, next: NEXT_VERSION }))(
-  'the reference lists the tested versions of %s',
+  'the reference lists the oldest and the tested version of %s',
   (library, oldest) => {
     expect(text).toContain(`| \`${library}\` | ${oldest} | ${NEWEST[library] ?? oldest} |`);
   },

@@ -3,7 +3,7 @@
  * A library is absent from a list if it has no such version.
  */
 
-/** The oldest supported versions, as docs/reference/adapters.md lists them. */
+/** The oldest supported versions, as docs/reference/adapters.md and the refusals name them. No test installs them. */
 export const OLDEST: Readonly<Record<string, string>> = {
   '@aws-sdk/client-s3': '3.729.0',
   '@fastify/rate-limit': '10.2.0',

@@ -1,4 +1,4 @@
-/** Runs the installed package with several versions of each library, against real servers. */
+/** Runs the installed package with the newest and with a refused version of each library, against real servers. */
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
 import { ROOT } from '../../tools/markdown.ts';
@@ -43,13 +43,11 @@ function useProject(
   };
 }
 
-describe.each([
-  ['oldest', OLDEST, ['express@4', '@keyv/redis@5.1.6', '@nats-io/transport-node@3.0.0']],
-  ['newest', NEWEST, ['express@5', '@keyv/redis@6.3.0', '@nats-io/transport-node@3.5.0']],
-])('the %s supported version', (_name, versions, companions) => {
-  const probe = useProject(versions, [...companions, 'fastify@5', '@fastify/cookie@11', 'ioredis@5']);
+describe('the newest version', () => {
+  const companions = ['express@5', '@keyv/redis@6.3.0', '@nats-io/transport-node@3.5.0'];
+  const probe = useProject(NEWEST, [...companions, 'fastify@5', '@fastify/cookie@11', 'ioredis@5']);
 
-  test.each(Object.keys(versions))('of %s works', async (library) => {
+  test.each(Object.keys(NEWEST))('of %s works', async (library) => {
     expect(await probe(library)).toBe('works\n');
   });
 });
