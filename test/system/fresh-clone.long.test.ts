@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { readPage, ROOT } from '../tools/markdown.ts';
 
 // Runs the real install and build, so it needs the npm registry. Each test continues the one before.
@@ -22,18 +23,12 @@ const IMPORT_RUMEUR = `node --input-type=module -e "console.log(typeof (await im
 const folder = mkdtempSync(join(tmpdir(), 'rumeur-fresh-'));
 const clone = join(folder, 'rumeur');
 const project = join(folder, 'project');
+const gitProject = join(folder, 'git-project');
 
 const run = (cwd: string, command: string): string =>
   execSync(command, { cwd, encoding: 'utf8', stdio: 'pipe' });
 const readLockFile = (root: string): string => readFileSync(join(root, 'package-lock.json'), 'utf8');
-
-/** Returns the text of each declaration file of a package, by its path. */
-function readTypes(root: string): Record<string, string> {
-  const types = join(root, 'dist/types');
-  const paths = readdirSync(types, { recursive: true, encoding: 'utf8' });
-  const declarations = paths.filter((path) => path.endsWith('.d.ts'));
-  return Object.fromEntries(declarations.map((path) => [path, readFileSync(join(types, path), 'utf8')]));
-}
+const listBundle = (): string[] => readdirSync(join(clone, 'dist/lib'));
 
 jest.setTimeout(600_000);
 beforeAll(() =>
@@ -41,40 +36,41 @@ beforeAll(() =>
 );
 afterAll(() => rmSync(folder, { recursive: true }));
 
-test('npm start installs and builds only what users run', () => {
+test('npm start installs and builds', () => {
   expect(run(clone, 'npm start -- --help')).toContain('--scenario');
   expect(run(clone, IMPORT_RUMEUR)).toBe('function\n');
-  expect(existsSync(join(clone, 'node_modules/jest'))).toBe(false);
-  expect(existsSync(join(clone, 'dist/test'))).toBe(false);
+  expect(readLockFile(clone)).toBe(readLockFile(ROOT));
 });
 
-test('the install command of the guide builds only what ships, and keeps the packages that running peers use', () => {
+test('a command runs an edited source, and keeps the chunks that running peers may load', () => {
+  const earlierFiles = listBundle();
+  const source = join(clone, 'src/model/base/package-version.ts');
+  writeFileSync(source, readFileSync(source, 'utf8').replace(/VERSION = '.*'/, "VERSION = '9.9.9'"));
+  expect(run(clone, 'node cli.js --version')).toBe('9.9.9\n');
+  expect(listBundle()).toEqual(expect.arrayContaining(earlierFiles));
+});
+
+test('the install command of the guide packs one build with its types, and keeps the packages that running peers use', () => {
   const [command = 'false'] = /(?<=`)npm pack .*?(?=`)/.exec(readPage('docs/guides/embed.md').text) ?? [];
   const usedFile = join(clone, 'node_modules/fastify/package.json');
   const { ctimeMs } = statSync(usedFile);
+  const filesOfTwoBuilds = listBundle();
   mkdirSync(project);
   writeFileSync(join(project, 'package.json'), '{}');
   run(project, command);
   expect(run(project, IMPORT_RUMEUR)).toBe('function\n');
-  expect(existsSync(join(clone, 'node_modules/jest'))).toBe(false);
-  expect(existsSync(join(clone, 'dist/test'))).toBe(false);
-  expect(existsSync(join(clone, 'dist/bench'))).toBe(false);
+  expect(existsSync(join(project, 'node_modules/rumeur/dist/types/index.d.ts'))).toBe(true);
+  expect(listBundle().length).toBeLessThan(filesOfTwoBuilds.length);
   expect(statSync(usedFile).ctimeMs).toBe(ctimeMs);
   expect(readLockFile(clone)).toBe(readLockFile(ROOT));
 });
 
-// The compiler writes `any` for a type that it infers from a package that is not installed.
-test('the installed types equal those of a full build', () => {
-  const installed = readTypes(join(project, 'node_modules/rumeur'));
-  expect(Object.keys(installed)).toContain('index.d.ts');
-  expect(installed).toEqual(readTypes(ROOT));
-});
-
-test('a full build adds the other tools, and keeps the packages that running peers use', () => {
-  const usedFile = join(clone, 'node_modules/fastify/package.json');
-  const { ctimeMs } = statSync(usedFile);
-  run(clone, 'npm run build');
-  expect(existsSync(join(clone, 'dist/test'))).toBe(true);
-  expect(statSync(usedFile).ctimeMs).toBe(ctimeMs);
-  expect(readLockFile(clone)).toBe(readLockFile(ROOT));
+test('a project installs the package from a Git URL', () => {
+  const identity = '-c user.name=Test -c user.email=test@example.com';
+  run(clone, `git init --quiet && git add . && git ${identity} commit --quiet --message=Test`);
+  mkdirSync(gitProject);
+  writeFileSync(join(gitProject, 'package.json'), '{}');
+  run(gitProject, `npm install --no-audit "git+${pathToFileURL(clone).href}"`);
+  expect(run(gitProject, IMPORT_RUMEUR)).toBe('function\n');
+  expect(run(gitProject, 'npx rumeur --version')).toBe('9.9.9\n');
 });

@@ -25,8 +25,9 @@ const MANIFEST = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as
   object
 >;
 const SUBPATHS = Object.keys(MANIFEST.exports).filter((path) => path !== './package.json');
-const MAX_FILES = 600;
-const MAX_UNPACKED_BYTES = 11_800_000;
+/** These limits catch a second copy of the engine, or a stray folder. Ordinary growth stays far below them. */
+const MAX_FILES = 1000;
+const MAX_UNPACKED_BYTES = 8_000_000;
 
 /**
  * The source of a function that opens two secure peers, which generate their own keys and certificates. One
@@ -72,13 +73,8 @@ describe('the package', () => {
     mkdirSync(data, { recursive: true });
     writeFileSync(join(data, '.gitignore'), '*\n');
     writeFileSync(join(data, '1.log'), 'private');
-    // Skip the build scripts. The build already exists, and rebuilding would disturb other tests that run
-    // from it.
-    const { stdout } = await run(
-      'npm',
-      ['pack', '--ignore-scripts', '--pack-destination', folder, '--json'],
-      { cwd: ROOT },
-    );
+    // This also runs the build, which leaves the files of a current one in place for the other tests.
+    const { stdout } = await run('npm', ['pack', '--pack-destination', folder, '--json'], { cwd: ROOT });
     const [{ filename, files, unpackedSize }] = JSON.parse(stdout) as [
       { filename: string; files: { path: string }[]; unpackedSize: number },
     ];
@@ -122,12 +118,8 @@ describe('the package', () => {
     const inDist = packed
       .filter((path) => path.startsWith('dist/'))
       .map((path) => path.slice('dist/'.length));
-    const exportedCommonJs = JSON.stringify(MANIFEST.exports).match(/[\w-]+\.cjs/g) ?? [];
-    const commonJs = [...exportedCommonJs, 'errors.cjs'];
-    expect(top(inDist)).toEqual(['LICENSES.txt', 'bin', 'console', 'lib', 'types', ...commonJs].sort());
-    expect(inDist).toEqual(
-      expect.arrayContaining(['console/worker.js.br', 'console/LICENSES.txt', 'bin/LICENSES.txt']),
-    );
+    expect(top(inDist)).toEqual(['console', 'lib', 'types']);
+    expect(inDist).toEqual(expect.arrayContaining(['console/worker.js.br', 'console/LICENSES.txt']));
     const developmentFiles = packed.filter((path) =>
       /test(?!ing\.md)|\.tsbuildinfo|bench\/|internals\/|\.vitepress|\.rumeur/.test(path),
     );
@@ -139,13 +131,20 @@ describe('the package', () => {
     expect(unpackedBytes).toBeLessThanOrEqual(MAX_UNPACKED_BYTES);
   });
 
+  test('contains the engine once, for the library and the command line', () => {
+    const read = (path: string): string => readFileSync(join(project, 'node_modules/rumeur', path), 'utf8');
+    const scripts = packed.filter((path) => /^dist\/.*\.c?js$/.test(path));
+    // The bundle names the source file of each module in a comment.
+    expect(scripts.filter((path) => read(path).includes('// src/node/peer-node.ts'))).toHaveLength(1);
+  });
+
   test('bundles Zod into the library, and lists its licence', () => {
     const dist = join(project, 'node_modules', 'rumeur', 'dist');
-    const files = packed.filter((path) => /^dist\/(lib\/.*\.js|index\.cjs)$/.test(path));
+    const files = packed.filter((path) => /^dist\/lib\/.*\.js$/.test(path));
     const importsZod = (path: string): boolean =>
-      /(from |require\()"zod"/.test(readFileSync(join(dist, '..', path), 'utf8'));
+      readFileSync(join(dist, '..', path), 'utf8').includes('from "zod"');
     expect(files.filter(importsZod)).toEqual([]);
-    expect(readFileSync(join(dist, 'LICENSES.txt'), 'utf8')).toContain('=== zod ');
+    expect(readFileSync(join(dist, 'lib/LICENSES.txt'), 'utf8')).toContain('=== zod ');
   });
 
   test('works as a library', async () => {
@@ -166,6 +165,14 @@ describe('the package', () => {
     expect(stdout).toBe('["0.2.0","city","Lyon","Lyon"]\ntrue KEY_INVALID\n');
   });
 
+  test('gives the same error class to import and to require', async () => {
+    const program = `import('rumeur').then(({ RumeurError }) => console.log(RumeurError === require('rumeur').RumeurError));`;
+    const { stdout } = await run(process.execPath, ['--input-type=commonjs', '--eval', program], {
+      cwd: project,
+    });
+    expect(stdout).toBe('true\n');
+  });
+
   test('works in a CommonJS Jest test and leaves no files behind', async () => {
     const kept = join(project, '.rumeur');
     rmSync(kept, { recursive: true, force: true });
@@ -183,7 +190,9 @@ describe('the package', () => {
     );
     const jest = join(ROOT, 'node_modules', 'jest', 'bin', 'jest.js');
     const options = ['--rootDir', project, '--testMatch', '**/*.test.cjs'];
-    const { stderr } = await run(process.execPath, [jest, ...options], { cwd: project });
+    const { stderr } = await run(process.execPath, ['--experimental-vm-modules', jest, ...options], {
+      cwd: project,
+    });
     expect(stderr).toContain('2 passed, 2 total');
     expect(existsSync(kept)).toBe(false);
   }, 60_000);
@@ -279,9 +288,8 @@ describe('the package', () => {
          const errors = [${load}('rumeur'), ${load}('rumeur/client')].map((one) => one.RumeurError);
          try { new RumeurStore(); } catch (e) { console.log(errors.map((type) => e instanceof type)); }`,
       );
-      // Jest cannot require an ES module.
-      const args = ['--no-experimental-require-module', `exports.${extension}`];
-      expect((await run(process.execPath, args, { cwd: project })).stdout).toBe('[ true, true ]\n');
+      const output = await run(process.execPath, [`exports.${extension}`], { cwd: project });
+      expect(output).toEqual({ stdout: '[ true, true ]\n', stderr: '' });
     });
 
     test('has types that the frameworks accept, in ES modules and in CommonJS', async () => {
@@ -324,7 +332,7 @@ describe('the package', () => {
     async (name) => {
       const { metafile } = await build({
         absWorkingDir: join(project, 'node_modules', 'rumeur'),
-        entryPoints: [`dist/lib/${name}.js`, `dist/${name}.cjs`],
+        entryPoints: [`dist/lib/${name}.js`],
         outdir: 'unused',
         bundle: true,
         platform: 'node',

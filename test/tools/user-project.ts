@@ -47,9 +47,9 @@ async function install(cwd: string, packages: readonly string[]): Promise<void> 
   }
 }
 
-/** Skips the build scripts, because a rebuild would disturb the other tests that run from the build. */
+/** Also runs the build, which adds the types and leaves the files of a current build in place for other tests. */
 async function pack(destination: string): Promise<string> {
-  const args = ['pack', '--ignore-scripts', '--pack-destination', destination, '--json'];
+  const args = ['pack', '--pack-destination', destination, '--json'];
   const { stdout } = await run('npm', args, { cwd: ROOT });
   const [{ filename }] = JSON.parse(stdout) as [{ filename: string }];
   return join(destination, filename);

@@ -2,7 +2,7 @@
  * Lets all `openShared` calls of a process use one client. Each call returns a handle: a `Database` with its own
  * streams and locks. The last handle that closes also closes the client.
  *
- * A hot reload, a second bundle, or `require` beside `import` loads another copy of this module. The table of
+ * A hot reload or a second bundle loads another copy of this module. The table of
  * clients therefore lives on `globalThis`, and a client may come from another copy.
  */
 import process from 'node:process';

@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { buildTypes } from '../../tools/build-types.ts';
 import { ROOT } from '../../tools/markdown.ts';
 
 const SAMPLES = join(ROOT, 'test/types');
@@ -16,6 +17,7 @@ const project = mkdtempSync(join(tmpdir(), 'rumeur-types-'));
 afterAll(() => rmSync(project, { recursive: true }));
 
 test('the type tests compile against the built declarations', () => {
+  buildTypes();
   const files = readdirSync(SAMPLES);
   for (const file of files) {
     const code = readFileSync(join(SAMPLES, file), 'utf8');

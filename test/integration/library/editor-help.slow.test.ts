@@ -2,6 +2,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import ts from 'typescript';
+import { buildTypes } from '../../tools/build-types.ts';
 import { readPage, ROOT } from '../../tools/markdown.ts';
 
 const TIMEOUT_MS = 120_000;
@@ -10,6 +11,7 @@ const APP = join(ROOT, 'dist/app.ts').replaceAll('\\', '/');
 const IMPORTS = `import * as library from './lib/index.js';\nimport * as client from './lib/client.js';\n`;
 const COMPILER_OPTIONS = { strict: true, module: ts.ModuleKind.NodeNext, types: ['node'] };
 
+buildTypes();
 const app = { text: IMPORTS, version: 0 };
 const readFile = (file: string): string | undefined => (file === APP ? app.text : ts.sys.readFile(file));
 const editor = ts.createLanguageService({

@@ -57,9 +57,9 @@ function writePrograms(directory: string): void {
 
 test.each([
   'npm install --no-audit',
-  'npm install --no-audit --legacy-peer-deps --omit=optional',
+  'npm install --no-audit --legacy-peer-deps --omit=optional asn1js',
   'pnpm add --store-dir=store',
-  'yarn add --cache-folder=cache',
+  'yarn add --cache-folder=cache asn1js',
 ])(
   'secure peers start after %s',
   async (command) => {
