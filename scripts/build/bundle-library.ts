@@ -7,6 +7,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../setup.ts';
 import { formatNotices, listBundledPackages } from '../supply-chain/bundled.ts';
 import { ENTRIES } from './entries.ts';
+import { mergeChunks } from './merge-chunks.ts';
 import { optionalImports } from './optional-imports.ts';
 import { addWebpackGuard } from './webpack-guard.ts';
 import { type Files, removeOtherFiles, writeFiles } from './write-files.ts';
@@ -53,7 +54,7 @@ export async function bundleLibrary({ keepsOldChunks }: { keepsOldChunks: boolea
     platform: 'node',
     external: EXTERNAL_PACKAGES,
     inject: ['scripts/build/real-timers.ts'],
-    plugins: [copyCommonJs(files), optionalImports],
+    plugins: [copyCommonJs(files), optionalImports, mergeChunks],
     write: false,
     metafile: true,
     logLevel: 'warning',
