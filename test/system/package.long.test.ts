@@ -25,9 +25,9 @@ const MANIFEST = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as
   object
 >;
 const SUBPATHS = Object.keys(MANIFEST.exports).filter((path) => path !== './package.json');
-/** These limits catch a second copy of the engine, or a stray folder. Ordinary growth stays far below them. */
+/** The package has about 560 files and 6.2 MB. These limits catch a copy of the engine, or a stray folder. */
 const MAX_FILES = 1000;
-const MAX_UNPACKED_BYTES = 8_000_000;
+const MAX_UNPACKED_BYTES = 7_000_000;
 
 /**
  * The source of a function that opens two secure peers, which generate their own keys and certificates. One
@@ -351,7 +351,12 @@ describe('the package', () => {
   );
 
   test('stores the data of the shipped configs in the working directory', async () => {
-    const peer = spawn(bin, ['config1', 'start'], { cwd: project, stdio: ['ignore', 'pipe', 'inherit'] });
+    const env = { ...process.env, RUMEUR_PORT: '0' };
+    const peer = spawn(bin, ['config1', 'start'], {
+      cwd: project,
+      env,
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     await once(peer.stdout, 'data');
     peer.kill('SIGTERM');
     await once(peer, 'exit');
