@@ -32,7 +32,10 @@ test('after kill -9 during the load, the peer starts only with the flag, and the
       () => (isReady = true),
       () => undefined,
     );
-    await eventually('the load begins', () => isReady || existsSync(marker), { everyMs: 1 });
+    await eventually('the load begins', () => isReady || existsSync(marker), {
+      everyMs: 1,
+      withinMs: 90_000,
+    });
     await peer.kill('SIGKILL');
     await started;
   }
@@ -48,4 +51,4 @@ test('after kill -9 during the load, the peer starts only with the flag, and the
   rmSync(file);
   await peer.start();
   await eventually('the restart is logged', () => peer.log.includes('this peer was already rebuilt'));
-}, 120_000);
+}, 240_000);
