@@ -161,7 +161,7 @@ describe('a process', () => {
     await peer.start();
     expect(await peer.cli('get', 'key')).toEqual({ code: 0, stdout: '1\n', stderr: '' });
     expect(await peer.kill('SIGTERM')).toBe(0);
-    expect(peer.log).toContain('"name":"one"');
+    for (const line of peer.log.trim().split('\n')) expect(JSON.parse(line)).toMatchObject({ name: 'one' });
   });
 
   test('of another program is refused', () => {

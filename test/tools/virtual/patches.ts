@@ -39,7 +39,9 @@ export class Patches extends DisposableStack {
   replace(target: object, key: PropertyKey, create: (original: AnyFunction) => AnyFunction): void {
     const shim = getShim(Reflect.get(target, key) as AnyFunction);
     shim.replacement = create(shim.original);
-    this.defer(() => (shim.replacement = undefined));
+    this.defer(() => {
+      shim.replacement = undefined;
+    });
     this.define(target, key, shim.proxy);
   }
 }

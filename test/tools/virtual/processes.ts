@@ -6,9 +6,10 @@
 import { ChildProcess } from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { resolve } from 'node:path';
 import { Readable, Writable } from 'node:stream';
-import { Worker } from 'node:worker_threads';
+import workerThreads, { Worker } from 'node:worker_threads';
 import { OPEN_RESOURCES } from '../../../src/node/register-instance.ts';
 import { setFixFormat } from '../../../src/runtime/logger.ts';
 import { type Clock, currentOwner, ROOT, Owner, Scope } from './clock.ts';
@@ -150,7 +151,10 @@ function replaceProcess(patches: Patches): void {
   for (const name of OWN_FIELDS) {
     let real: unknown = process[name];
     const get = (): unknown => getCurrent()?.[name] ?? real;
-    patches.describe(process, name, { get, set: (value: unknown) => void (real = value) });
+    const setReal = (value: unknown): void => {
+      real = value;
+    };
+    patches.describe(process, name, { get, set: setReal });
   }
   for (const name of EVENT_METHODS) {
     redirect(process, name, ({ events }, args) => (events[name] as AnyFunction).apply(events, args));
@@ -174,6 +178,16 @@ function separateOpenPeers(patches: Patches): void {
       (getCurrent()?.openResources ?? ofTests)[name](resource),
     );
   }
+}
+
+/**
+ * A command that runs outside the main thread starts no disk watchdog, and leaves the real process alone. Call this
+ * before the other patches, which named imports must not copy.
+ */
+export function disownProcess(patches: Patches): void {
+  patches.defer(syncBuiltinESMExports);
+  patches.define(workerThreads, 'isMainThread', false);
+  syncBuiltinESMExports();
 }
 
 export class Processes {

@@ -4,7 +4,7 @@ import { Clock } from './clock.ts';
 import { Network } from './network.ts';
 import { Patches } from './patches.ts';
 import './preload.ts';
-import { Processes } from './processes.ts';
+import { disownProcess, Processes } from './processes.ts';
 import { Randomness } from './randomness.ts';
 import { orderThreadPool } from './thread-pool.ts';
 import { replaceTimers } from './timers.ts';
@@ -32,6 +32,7 @@ export class World {
     const hasShims = nextTurn === process.getBuiltinModule('timers/promises').setImmediate;
     if (!hasShims) throw new Error("in Jest's sandbox, preload.ts must be one of the setupFiles");
     patches.define(Clock, 'isInUse', true);
+    disownProcess(patches);
     replaceTimers(patches, this.clock, date);
     orderThreadPool(patches, this.clock);
     this.#network = new Network(patches, this.clock);
