@@ -22,7 +22,10 @@ test('publint reports nothing', async () => {
 });
 
 test('arethetypeswrong reports nothing', async () => {
-  expect(await runIn(project.directory, ['node_modules/.bin/attw', tarball])).toContain('No problems found');
+  // Its other profiles describe compilers that do not know that `require` loads ES modules.
+  const command = ['node_modules/.bin/attw', '--profile=esm-only', '--format=ascii', tarball];
+  // It exits with an error if it finds a problem.
+  expect(await runIn(project.directory, command)).toContain('rumeur/client');
 });
 
 test.each(['engine.io', 'engine.io-client'])('only the pinned version of %s is installed', async (name) => {
@@ -34,12 +37,9 @@ test.each(['engine.io', 'engine.io-client'])('only the pinned version of %s is i
 });
 
 test.each(['database', 'events-peer'])('the compliance suite %s passes', async (suite) => {
-  const command = [process.execPath, '--experimental-vm-modules', 'node_modules/jest/bin/jest.js', '--json'];
-  const options = [
-    '--config',
-    join(FIXTURE, 'compliance.config.mjs'),
-    `test/integration/compliance/${suite}.test.ts`,
-  ];
+  const preload = `--import=${join(FIXTURE, 'replace-sources.mjs')}`;
+  const command = [process.execPath, preload, 'node_modules/jest/bin/jest.js'];
+  const options = ['--json', '--runInBand', `test/integration/compliance/${suite}.test.ts`];
   const variables = { RUMEUR_TEST: undefined, USER_PROJECT: project.directory };
   const result: unknown = JSON.parse(await runIn(ROOT, [...command, ...options], variables));
   expect(result).toMatchObject({ success: true, numPassedTestSuites: 1 });
