@@ -3,12 +3,13 @@ import type { SimPeer } from '../../../simulator/sim-peer.ts';
 import { encodeMessage } from '../../../src/protocol/codec.ts';
 import type { Link } from '../../../src/protocol/link-state.ts';
 import { findLink } from '../../../src/replica/core/replica-core.ts';
+import { sampleRows } from '../../tools/long.ts';
 import { LeaderCluster } from './cluster.ts';
 
 const PEERS = 40;
 const settings = { fullMeshMaxPeers: 6, activeViewSize: 4, dialBackoffMs: [250, 5_000] } as const;
 
-test.each([1, 2])(
+test.each(sampleRows([1, 2], 1))(
   'all peers of a partial view reach the leader at once, and later unlink (seed %i)',
   (seed) => {
     const cluster = new LeaderCluster(seed);
