@@ -11,6 +11,7 @@ import { buildTypes } from '../../tools/build-types.ts';
 import { ROOT } from '../../tools/markdown.ts';
 
 const SAMPLES = join(ROOT, 'test/types');
+const SOURCE_IMPORT = /\.\.\/\.\.\/src\/(.*?)\.ts/g;
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 
 const project = mkdtempSync(join(tmpdir(), 'rumeur-types-'));
@@ -21,7 +22,7 @@ test('the type tests compile against the built declarations', () => {
   const files = readdirSync(SAMPLES);
   for (const file of files) {
     const code = readFileSync(join(SAMPLES, file), 'utf8');
-    writeFileSync(join(project, file), code.replaceAll('../../src/', './dist/types/'));
+    writeFileSync(join(project, file), code.replaceAll(SOURCE_IMPORT, './dist/types/$1.js'));
   }
   for (const folder of ['dist', 'node_modules']) {
     symlinkSync(join(ROOT, folder), join(project, folder), 'junction');

@@ -8,7 +8,7 @@ import { readPage, ROOT } from '../../tools/markdown.ts';
 const TIMEOUT_MS = 120_000;
 /** This file exists only in memory. TypeScript uses forward slashes on every system. */
 const APP = join(ROOT, 'dist/app.ts').replaceAll('\\', '/');
-const IMPORTS = `import * as library from './lib/index.js';\nimport * as client from './lib/client.js';\n`;
+const IMPORTS = `import * as library from './types/index.js';\nimport * as client from './types/client/connect.js';\n`;
 const COMPILER_OPTIONS = { strict: true, module: ts.ModuleKind.NodeNext, types: ['node'] };
 
 buildTypes();
