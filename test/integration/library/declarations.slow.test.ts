@@ -29,6 +29,8 @@ test('the type tests compile against the built declarations', () => {
   }
   const compilerOptions = {
     noEmit: true,
+    // The samples import their helper by its own name.
+    allowImportingTsExtensions: true,
     strict: true,
     module: 'nodenext',
     skipLibCheck: true,
