@@ -1,10 +1,14 @@
-import { afterAll, beforeEach, jest } from '@jest/globals';
+import { afterAll, beforeAll, beforeEach, jest } from '@jest/globals';
 
 /** Lets the tests of a file move `Date.now` forward. Pass `now` to `Peer.open` as its clock. */
 export function useMovableClock(): { now: () => number; advance: (ms: number) => void } {
-  const realNow = Date.now.bind(Date);
+  let baseNow = Date.now.bind(Date);
   let aheadMs = 0;
-  const now = (): number => realNow() + aheadMs;
+  const now = (): number => baseNow() + aheadMs;
+  // Virtual time replaces the clock after the file has loaded.
+  beforeAll(() => {
+    baseNow = Date.now.bind(Date);
+  });
   beforeEach(() => {
     jest.spyOn(Date, 'now').mockImplementation(now);
   });

@@ -1,9 +1,10 @@
 /** Runs the same scenarios against our stores and the built-in stores of the Express and Fastify plugins. */
 import fastifyRateLimit, { type RateLimitPluginOptions } from '@fastify/rate-limit';
-import { afterAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { MemoryStore, type Options } from 'express-rate-limit';
 import Fastify from 'fastify';
 import { randomUUID } from 'node:crypto';
+import type { Peer } from '../../../../src/index.ts';
 import { createRateLimitStore } from '../../../../src/integrations/fastify-rate-limit.ts';
 import { type RateLimitUsage, RumeurRateLimitStore } from '../../../../src/integrations/rate-limit.ts';
 import { WindowCounters } from '../../../../src/integrations/stores/window-counters.ts';
@@ -12,6 +13,9 @@ import fc, { scaleRuns } from '../../../tools/properties.ts';
 import { ODD_IDS, SEED, testDifferences } from './comparison.ts';
 import { useMovableClock } from './movable-clock.ts';
 import { openSharedTwice } from './shared-peer.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const HOUR_MS = 3_600_000;
 const WINDOW_MS = 5 * HOUR_MS;
@@ -19,9 +23,12 @@ const WINDOW_MS = 5 * HOUR_MS;
 const STEP_MS = 2 * HOUR_MS;
 const clock = useMovableClock();
 const fixture = new PeerFixture();
-const peer = await fixture.openWith({ storage: 'memory' }, { clock: clock.now });
-await peer.createBucket('counter', { policy: 'counter' });
-await peer.createBucket('leader', { policy: 'leader' });
+let peer: Peer;
+beforeAll(async () => {
+  peer = await fixture.openWith({ storage: 'memory' }, { clock: clock.now });
+  await peer.createBucket('counter', { policy: 'counter' });
+  await peer.createBucket('leader', { policy: 'leader' });
+});
 afterAll(() => fixture.close());
 
 function createStores(bucket = 'counter') {

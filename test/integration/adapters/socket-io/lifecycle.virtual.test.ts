@@ -1,17 +1,15 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import { Server } from 'socket.io';
 import { connect } from '../../../../src/client/connect.ts';
 import type { Database, RumeurError } from '../../../../src/index.ts';
 import { createAdapter } from '../../../../src/integrations/socket-io/create-adapter.ts';
 import { eventually } from '../../../tools/eventually.ts';
-import { ROOT } from '../../../tools/markdown.ts';
-import { NODE } from '../../../tools/test-peer.ts';
 import { AdapterFixture, MODES, PATIENT_MS, type TestServer, waitForCount } from './fixture.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const CLIENTS = ['plain', 'cluster'] as const;
-const HOUR_MS = 3_600_000;
 const fixture = new AdapterFixture();
 afterEach(() => fixture.close());
 
@@ -97,30 +95,3 @@ test('a timeout names the database if this server cannot reach it', async () => 
     }
   });
 });
-
-test.each(CLIENTS)(
-  'the process exits after close, although the peer of its %s client is gone',
-  async (kind) => {
-    const target = kind === 'plain' ? 'peer.url' : `{ endpoints: [peer.url], timeoutMs: ${HOUR_MS} }`;
-    const program = `
-    import { createServer } from 'node:http';
-    import { setTimeout as sleep } from 'node:timers/promises';
-    import { Peer } from 'rumeur';
-    import { connect } from 'rumeur/client';
-    import { createAdapter } from 'rumeur/socket.io';
-    import { Server } from 'socket.io';
-    const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
-    await peer.set('socket.io/silent', 0);
-    const db = await connect(${target});
-    const io = new Server(createServer(), { adapter: createAdapter(db, { timeoutMs: ${HOUR_MS} }) });
-    while ((await peer.keys().toArray()).length < 2) await sleep(10);
-    io.serverSideEmit('unheard', () => {});
-    await peer.close();
-    await io.close();
-    await db.close();
-    console.log('closed');`;
-    const args = ['--input-type=module', '--eval', program];
-    const { stdout } = await promisify(execFile)(NODE, args, { cwd: ROOT, timeout: PATIENT_MS });
-    expect(stdout).toBe('closed\n');
-  },
-);

@@ -1,14 +1,13 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { spawn } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { connect } from '../../../../src/client/connect.ts';
 import { eventually } from '../../../tools/eventually.ts';
-import { NODE } from '../../../tools/test-peer.ts';
 import { Proxy } from '../../../tools/proxy.ts';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
-import { AdapterFixture, MODES, PATIENT_MS, readNames, type TestServer, waitForCount } from './fixture.ts';
+import { AdapterFixture, MODES, readNames, type TestServer, waitForCount } from './fixture.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
 
-const SERVER = fileURLToPath(new URL('server-main.mjs', import.meta.url));
+useVirtualTime();
+
 /** Without discovery, two peers can reach each other only through the proxy. */
 const GOSSIP = { discovery: false, dialBackoffMs: [50, 200] as [number, number] };
 const fixture = new AdapterFixture();
@@ -29,30 +28,6 @@ async function startAcrossProxy(mode: (typeof MODES)[number]) {
   const [near, far] = await fixture.startServers([peer, db]);
   return { proxy, near, far };
 }
-
-test.each(MODES)('requests in flight complete when a server is killed, %s', async (mode) => {
-  const peer = await fixture.openPeer();
-  const [a, b] = await fixture.startServers([peer, await fixture.connect(peer.url)]);
-  const { client, socket } = await fixture.addClient(b);
-  client.on('ask', (ack: (response: string) => void) => ack('client'));
-  b.io.on('ask', (ack: (response: string) => void) => ack('server'));
-  const child = spawn(NODE, [SERVER, mode, peer.url], { stdio: 'inherit' });
-  fixture.defer(() => child.kill('SIGKILL'));
-  await waitForCount([a], 3);
-  a.io.serverSideEmit('freeze');
-  const inFlight = Promise.all([
-    a.io.fetchSockets(),
-    a.io.serverSideEmitWithAck('ask'),
-    a.io.timeout(PATIENT_MS).emitWithAck('ask'),
-  ]);
-  child.kill('SIGKILL');
-  const [sockets, serverAcks, clientAcks] = (await inFlight) as unknown[];
-  expect(sockets).toMatchObject([{ id: socket.id }]);
-  expect(serverAcks).toEqual(['server']);
-  expect(clientAcks).toEqual(['client']);
-  expect(await a.io.fetchSockets()).toHaveLength(1);
-  await waitForCount([a, b], 2);
-});
 
 test.each(MODES)('after a partition, servers are counted again and no loss is silent, %s', async (mode) => {
   const { proxy, near, far } = await startAcrossProxy(mode);

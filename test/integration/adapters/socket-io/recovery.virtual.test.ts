@@ -10,6 +10,9 @@ import {
   type TestServer,
   waitForCount,
 } from './fixture.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const RECOVERY = { connectionStateRecovery: { skipMiddlewares: false } };
 

@@ -1,6 +1,6 @@
 /** Pins the table "Database calls for each request" of docs/reference/adapters.md. */
 import fastifyRateLimit from '@fastify/rate-limit';
-import { afterAll, describe, expect, jest, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
@@ -10,6 +10,7 @@ import { createServer } from 'node:http';
 import { Server } from 'socket.io';
 import { createStorage } from 'unstorage';
 import { CallGuard } from '../../../../src/client/call-guard.ts';
+import type { Peer } from '../../../../src/index.ts';
 import { RumeurStore, type SessionStoreOptions } from '../../../../src/integrations/express-session.ts';
 import { createRateLimitStore } from '../../../../src/integrations/fastify-rate-limit.ts';
 import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.ts';
@@ -24,10 +25,16 @@ import { PeerFixture } from '../../../tools/peer-fixture.ts';
 import { listen, type ExpressServer } from '../express-server.ts';
 import { createApp, HOUR_MS, logIn } from './fastify-app.ts';
 import { useMovableClock } from './movable-clock.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const clock = useMovableClock();
 const fixture = new PeerFixture();
-const peer = await fixture.openWith({ buckets: { limits: { policy: 'counter' } } }, { clock: clock.now });
+let peer: Peer;
+beforeAll(async () => {
+  peer = await fixture.openWith({ buckets: { limits: { policy: 'counter' } } }, { clock: clock.now });
+});
 const servers: ExpressServer[] = [];
 afterAll(() => servers.forEach((server) => server.close()));
 afterAll(() => fixture.close());

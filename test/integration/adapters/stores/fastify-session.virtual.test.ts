@@ -1,4 +1,4 @@
-import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Peer } from '../../../../src/index.ts';
 import { RumeurStore } from '../../../../src/integrations/express-session.ts';
 import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.ts';
@@ -6,6 +6,9 @@ import { PeerFixture } from '../../../tools/peer-fixture.ts';
 import { openPair } from '../peer-pair.ts';
 import { createApp, HOUR_MS, logIn, type RequestAction } from './fastify-app.ts';
 import { useMovableClock } from './movable-clock.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const clock = useMovableClock();
 const buckets = {
@@ -14,8 +17,12 @@ const buckets = {
   all: { policy: 'siblings' },
 } as const;
 const fixture = new PeerFixture();
-const peer = await fixture.openWith({ storage: 'memory', buckets }, { clock: clock.now });
-const store = new RumeurSessionStore(peer);
+let peer: Peer;
+let store: RumeurSessionStore;
+beforeAll(async () => {
+  peer = await fixture.openWith({ storage: 'memory', buckets }, { clock: clock.now });
+  store = new RumeurSessionStore(peer);
+});
 afterEach(() => peer.clear({ all: true }));
 afterAll(() => fixture.close());
 

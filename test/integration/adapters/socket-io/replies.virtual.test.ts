@@ -3,6 +3,9 @@ import type { ServerOptions } from 'socket.io';
 import { eventually } from '../../../tools/eventually.ts';
 import { AdapterFixture, CLONING_PARSER, PATIENT_MS, readUntilEnd, waitForCount } from './fixture.ts';
 import { show } from './scenario.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 type Ack = (response: unknown) => void;
 

@@ -11,6 +11,9 @@ import type { UseCacheEntry, UseCacheHandler } from '../../../src/integrations/n
 import { eventually } from '../../tools/eventually.ts';
 import { Proxy } from '../../tools/proxy.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 let peer: Peer;

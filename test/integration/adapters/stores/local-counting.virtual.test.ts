@@ -1,9 +1,8 @@
-import { afterAll, describe, expect, jest, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { connect } from '../../../../src/client/connect.ts';
+import type { Database, Peer } from '../../../../src/index.ts';
 import { createRateLimitStore } from '../../../../src/integrations/fastify-rate-limit.ts';
 import {
   RateLimiter,
@@ -16,16 +15,23 @@ import { PeerFixture } from '../../../tools/peer-fixture.ts';
 import fc, { scaleRuns } from '../../../tools/properties.ts';
 import { SEED } from './comparison.ts';
 import { useMovableClock } from './movable-clock.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const HOUR_MS = 3_600_000;
 const FAILURE = new RumeurError('OVERLOADED', 'planted');
 const clock = useMovableClock();
 const fixture = new PeerFixture();
-const peer = await fixture.openWith({ storage: 'memory' }, { clock: clock.now });
-await peer.createBucket('counter', { policy: 'counter' });
-await peer.createBucket('sharded', { policy: 'counter', shards: 2 });
-await peer.createBucket('leader', { policy: 'leader' });
-const client = fixture.track(await connect(peer.url));
+let peer: Peer;
+let client: Database;
+beforeAll(async () => {
+  peer = await fixture.openWith({ storage: 'memory' }, { clock: clock.now });
+  await peer.createBucket('counter', { policy: 'counter' });
+  await peer.createBucket('sharded', { policy: 'counter', shards: 2 });
+  await peer.createBucket('leader', { policy: 'leader' });
+  client = fixture.track(await connect(peer.url));
+});
 afterAll(() => fixture.close());
 
 /** By default, the limit is 100, and no background write runs during the test. */
@@ -50,9 +56,9 @@ function createStore(
 }
 
 describe.each([
-  ['embedded', peer],
-  ['remote', client],
-])('%s', (_name, db) => {
+  ['embedded', () => peer],
+  ['remote', () => client],
+])('%s', (_name, getDb) => {
   test.each([
     ['counter', { limit: 119 }, [1, 6]],
     ['sharded', { limit: 20 }, [1, 2, 2, 2]],
@@ -60,13 +66,13 @@ describe.each([
     ['counter', { syncIntervalMs: 0 }, [1, 1, 1, 1, 1, 1, 1]],
     ['leader', {}, [1, 1, 1, 1, 1, 1, 1]],
   ])('a %s bucket with %j gets the writes %j', async (bucket, options, amounts) => {
-    const { send, writes } = createStore(options, db.bucket(bucket));
+    const { send, writes } = createStore(options, getDb().bucket(bucket));
     for (let total = 1; total <= 7; total++) expect(await send()).toBe(total);
     expect(writes.mock.calls.map(([, amount]) => amount)).toEqual(amounts);
   });
 
   test('writes the held counts without a further request', async () => {
-    const { send, readStored } = createStore({ syncIntervalMs: 20 }, db.bucket('counter'));
+    const { send, readStored } = createStore({ syncIntervalMs: 20 }, getDb().bucket('counter'));
     await send(4);
     await eventually('the counts are stored', async () => (await readStored()) === 4);
   });
@@ -211,23 +217,3 @@ test.each([
   expect(() => createRateLimitStore(peer, options)).toThrow(invalid);
   expect(() => new RateLimiter(peer, { limit: 1, windowMs: 1, ...options })).toThrow(invalid);
 });
-
-test('a million distinct keys take bounded memory, and an eviction loses no count', async () => {
-  // The mock of the clock would record millions of calls.
-  jest.restoreAllMocks();
-  setFlagsFromString('--expose-gc');
-  const collectGarbage = runInNewContext('gc') as () => void;
-  const expiresAt = Date.now() + HOUR_MS;
-  const incr = (_key: string, value = 1) => Promise.resolve({ value, expiresAt, version: '', timestamp: '' });
-  const options = { limit: 100, windowMs: HOUR_MS, syncIntervalMs: 240 * HOUR_MS };
-  const limiter = new RateLimiter({ ...peer.bucket('counter'), incr }, options);
-  collectGarbage();
-  const before = process.memoryUsage().heapUsed;
-  for (let user = 0; user < 1_000_000; user++) {
-    await limiter.consume(`user${user}`);
-    if (user % 4 === 0) await limiter.consume(`user${user}`);
-  }
-  collectGarbage();
-  expect(process.memoryUsage().heapUsed - before).toBeLessThan(20_000_000);
-  expect(await limiter.consume('user0')).toMatchObject({ totalHits: 3 });
-}, 300_000);

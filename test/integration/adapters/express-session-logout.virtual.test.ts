@@ -10,6 +10,9 @@ import { openVoters } from '../../tools/voters.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { listen, type ExpressServer } from './express-server.ts';
 import { openPair, type ProxiedPair } from './peer-pair.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 declare module 'express-session' {
   interface SessionData {

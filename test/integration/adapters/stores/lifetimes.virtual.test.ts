@@ -1,10 +1,11 @@
 /** Deadlines, refunds, large reads and restarts in all stores. */
-import { afterAll, describe, expect, jest, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import express from 'express';
 import session from 'express-session';
 import Keyv from 'keyv';
 import { createStorage } from 'unstorage';
 import { connect } from '../../../../src/client/connect.ts';
+import type { Peer } from '../../../../src/index.ts';
 import { RumeurStore } from '../../../../src/integrations/express-session.ts';
 import { RumeurKeyvStore } from '../../../../src/integrations/keyv.ts';
 import { RumeurLevel } from '../../../../src/integrations/level.ts';
@@ -17,13 +18,19 @@ import { PeerFixture } from '../../../tools/peer-fixture.ts';
 import { listen } from '../express-server.ts';
 import { openPair } from '../peer-pair.ts';
 import { useMovableClock } from './movable-clock.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const HOUR_MS = 3_600_000;
 const LIMIT = { limit: 5, windowMs: HOUR_MS };
 const CONFIG = { storage: 'memory', buckets: { limits: { policy: 'counter' } } } as const;
 const clock = useMovableClock();
 const fixture = new PeerFixture();
-const peer = await fixture.openWith(CONFIG, { clock: clock.now });
+let peer: Peer;
+beforeAll(async () => {
+  peer = await fixture.openWith(CONFIG, { clock: clock.now });
+});
 afterAll(() => fixture.close());
 
 test('a save keeps a session that was renewed for hours', async () => {

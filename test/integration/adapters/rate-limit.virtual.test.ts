@@ -10,6 +10,9 @@ import { openVoters, waitForLeader } from '../../tools/voters.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { listen } from './express-server.ts';
 import { openPair } from './peer-pair.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const HOUR_MS = 3_600_000;
 const LIMIT = { limit: 2, windowMs: HOUR_MS };

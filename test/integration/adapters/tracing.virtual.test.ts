@@ -6,6 +6,9 @@ import { connect } from '../../../src/client/connect-node.ts';
 import { type Database, openShared, type Peer, type TracedCall } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const CONFIG = {
   port: 0,

@@ -13,6 +13,9 @@ import {
   type TestServer,
   waitForCount,
 } from './fixture.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 type Ack = (response: unknown) => void;
 

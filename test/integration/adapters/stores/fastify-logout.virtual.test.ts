@@ -11,6 +11,9 @@ import { openPair } from '../peer-pair.ts';
 import { createApp, LATE_REGENERATIONS, LATE_SAVES, logIn, LOGOUTS, type SessionApp } from './fastify-app.ts';
 import { openSharedTwice } from './shared-peer.ts';
 import { eventually } from '../../../tools/eventually.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 /** The databases of two servers. */
 interface Deployment {

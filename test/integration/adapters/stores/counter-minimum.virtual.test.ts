@@ -1,15 +1,25 @@
 /** The option `min` of `incr`, on which refunds rely. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import type { Peer } from '../../../../src/index.ts';
 import { http } from '../../../tools/voters.ts';
 import { PeerFixture } from '../../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
-const peer = await fixture.openWith({ storage: 'memory' });
+let peer: Peer;
+beforeAll(async () => {
+  peer = await fixture.openWith({ storage: 'memory' });
+});
 afterAll(() => fixture.close());
 
 describe.each(['counter', 'leader'] as const)('in a %s bucket', (policy) => {
-  const bucket = peer.bucket(policy);
-  beforeAll(() => peer.createBucket(policy, { policy }));
+  let bucket: ReturnType<Peer['bucket']>;
+  beforeAll(async () => {
+    await peer.createBucket(policy, { policy });
+    bucket = peer.bucket(policy);
+  });
 
   test('concurrent decrements stop at the minimum', async () => {
     await bucket.incr('a', 5);
