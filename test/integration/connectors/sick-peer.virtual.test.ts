@@ -6,6 +6,9 @@ import type { Peer } from '../../../src/index.ts';
 import { ReplicaInspector } from '../../../src/runtime/inspection/replica-inspector.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture({ log: { level: 'fatal' } });
 afterEach(() => peers.close());

@@ -5,9 +5,12 @@ import { eventually } from '../../../tools/eventually.ts';
 import { cli } from '../../../tools/test-peer.ts';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
 import { publishStatus } from './publish-status.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const lastError = { code: 'TARGET_FAILED', message: 'refused the key secret', at: 1 } as const;
-// A future time keeps the status from counting as stopped on a slow machine.
+// A future time keeps the status from counting as stopped.
 const FAILING = { name: 'orders', state: 'retrying', lastError, updatedAt: Date.now() + 600_000 } as const;
 
 const fixture = new PeerFixture();

@@ -12,6 +12,9 @@ import { type ErrorCode, type Peer, RumeurError } from '../../../src/index.ts';
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { MemoryTarget } from './memory-target.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 let peer: Peer;

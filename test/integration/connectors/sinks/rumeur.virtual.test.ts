@@ -10,6 +10,9 @@ import { eventually } from '../../../tools/eventually.ts';
 import { findFreePorts } from '../../../tools/ports.ts';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
 import { describeSink, WRONG_SECRET } from './sink.suite.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(SECURE);
 afterAll(() => peers.close());

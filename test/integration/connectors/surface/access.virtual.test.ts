@@ -2,6 +2,9 @@ import { afterEach, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.ts';
 import { eventually } from '../../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 jest.setTimeout(90_000);
 const peers = new PeerFixture(SECURE);

@@ -8,6 +8,9 @@ import { EPHEMERAL, type Fixture, withFixture } from '../ephemeral/fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { MemoryTarget } from './memory-target.ts';
 import { openRumeurSink } from './sinks/open-rumeur-sink.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 function start(fixture: Fixture, db: Database, bucket: string, to: Sink): { close(): Promise<void> } {
   const ending = new AbortController();

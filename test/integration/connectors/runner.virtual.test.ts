@@ -20,6 +20,9 @@ import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { MemoryTarget } from './memory-target.ts';
 import { setSessionWait } from '../../tools/set-session-wait.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 setSessionWait(1_000);
 

@@ -5,6 +5,9 @@ import type { Peer } from '../../../../src/index.ts';
 import { type Fixture, waitForValue, withFixture } from '../../ephemeral/fixture.ts';
 import { eventually } from '../../../tools/eventually.ts';
 import { openRumeurSink } from './open-rumeur-sink.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 function startRunner(fixture: Fixture, source: Peer, target: Peer) {
   const definition: ConnectorDefinition = {

@@ -10,6 +10,9 @@ import type { RumeurError } from '../../../../src/index.ts';
 import { eventually } from '../../../tools/eventually.ts';
 import { createRecord, createTextRecord, describeSink, SinkFixture, WRONG_SECRET } from './sink.suite.ts';
 import { toWebhookSecret, WebhookReceiver } from './webhook-receiver.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const SECRET = toWebhookSecret('right');
 const folder = mkdtempSync(join(tmpdir(), 'rumeur-webhook-'));

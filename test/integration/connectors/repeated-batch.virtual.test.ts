@@ -3,6 +3,9 @@ import { resyncConnector } from '../../../src/connectors/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { withFixture } from '../ephemeral/fixture.ts';
 import { failOver } from './fail-over.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 afterEach(() => {
   jest.restoreAllMocks();
