@@ -5,6 +5,9 @@ import { Replica } from '../../../src/replica/replica.ts';
 import { TtlTracker } from '../../../src/services/kv/ttl-tracker.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 afterEach(() => void jest.restoreAllMocks());
 

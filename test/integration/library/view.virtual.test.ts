@@ -5,6 +5,9 @@ import { type Database, type LiveView, openShared, type ViewOptions } from '../.
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const buckets = { hits: { policy: 'counter' }, groups: { policy: 'set' } } as const;
 const fixture = new PeerFixture({ buckets });

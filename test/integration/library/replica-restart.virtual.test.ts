@@ -6,6 +6,9 @@ import { getPolicy } from '../../../src/model/policies/get-policy.ts';
 import { ReplicaLoop } from '../../../src/runtime/replica-loop.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 afterEach(() => void jest.restoreAllMocks());
 

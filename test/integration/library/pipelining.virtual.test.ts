@@ -19,6 +19,9 @@ import { eventually } from '../../tools/eventually.ts';
 import { Proxy } from '../../tools/proxy.ts';
 import { getOutcomeCode } from '../../tools/voters.ts';
 import { FakePeer } from '../../tools/fake-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture();

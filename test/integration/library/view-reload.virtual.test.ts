@@ -3,6 +3,9 @@ import { connect } from '../../../src/client/connect.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 test('a view reloads from a peer whose data was replaced', async () => {
   await using fixture = new PeerFixture();

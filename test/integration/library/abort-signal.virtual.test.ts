@@ -1,6 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { AsyncStream, Peer } from '../../../src/index.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 let peer: Peer;

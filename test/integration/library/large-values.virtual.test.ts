@@ -9,6 +9,9 @@ import { ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { type Ack, connect as connectSocket, nextEvent } from '../../tools/socket-client.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 jest.setTimeout(30_000);
 const fixture = new PeerFixture();

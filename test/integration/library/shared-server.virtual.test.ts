@@ -11,6 +11,9 @@ import { Peer, type AttachedServerConfig } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { cli } from '../../tools/test-peer.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 

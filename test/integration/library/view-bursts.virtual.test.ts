@@ -5,6 +5,9 @@ import { connect } from '../../../src/client/connect.ts';
 import type { Database, LiveView, Peer } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -8,6 +8,9 @@ import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { Proxy } from '../../tools/proxy.ts';
 import { cli } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 jest.setTimeout(60_000);
 const fixture = new PeerFixture({ gossip: { discovery: false } });

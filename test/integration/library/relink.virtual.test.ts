@@ -2,6 +2,9 @@ import { afterEach, describe, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const ROUNDS = 10;
 /** A peer that waits for the longest backoff then misses every deadline of the test. */
