@@ -12,12 +12,10 @@ import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { extract, readCommand } from './read-hint.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 
-function extract(text: string, pattern: RegExp): string {
-  const [, found] = pattern.exec(text) ?? [];
-  if (found === undefined) throw new Error(`${String(pattern)} is not in: ${text}`);
-  return found;
-}
+useVirtualTime();
 
 describe('the config line in a hint', () => {
   const peers = new PeerFixture({ log: { level: 'fatal' } });
@@ -91,21 +89,14 @@ describe('the command in a hint', () => {
   });
   afterEach(() => cluster.stop());
 
-  /** Returns the arguments that follow the config in the first command of a message. */
-  const readCommand = (stderr: string): string[] => {
-    const [, afterConfig = ''] = stderr.split(`${peer.config} `);
-    return extract(afterConfig, /^([^`\n]+)/).split(' ');
-  };
-
   test.each([
-    ['a lock', ['lock', 'job', '--', process.execPath, '--version']],
     ['a counter', ['incr', 'visits']],
     ['a set', ['sadd', 'tags', 'news']],
     ['an unknown bucket', ['set', 'ada', '1', '--bucket', 'users']],
   ])('makes %s work on one host', async (_name, args) => {
     await peer.start();
     const { stderr } = await cli([peer.config, ...args], { cwd: cluster.folder });
-    expect(await peer.cli(...readCommand(stderr))).toMatchObject({ code: 0 });
+    expect(await peer.cli(...readCommand(peer, stderr))).toMatchObject({ code: 0 });
     const option = /--bucket \w+/.exec(stderr)?.[0].split(' ') ?? [];
     expect(await cli([peer.config, ...args, ...option], { cwd: cluster.folder })).toMatchObject({ code: 0 });
   });
@@ -125,7 +116,7 @@ describe('the command in a hint', () => {
   test('starts the peer that a command needs', async () => {
     const { stderr } = await peer.cli('get', 'a');
     const stop = new AbortController();
-    const running = peer.abortableCli(stop.signal, ...readCommand(stderr));
+    const running = peer.abortableCli(stop.signal, ...readCommand(peer, stderr));
     try {
       await eventually('the write succeeds', async () => (await peer.cli('set', 'a', '1')).code === 0);
     } finally {

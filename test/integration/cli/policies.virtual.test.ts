@@ -2,6 +2,9 @@ import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals
 import { extractRecords } from '../../tools/export-file.ts';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 import { findFreePorts } from '../../tools/ports.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 // Some tests start several processes in turn, and each start takes seconds on a busy machine.
 jest.setTimeout(60_000);

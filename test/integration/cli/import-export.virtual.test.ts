@@ -1,17 +1,15 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { lstat, mkdir, readdir, readFile, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { Socket } from 'socket.io-client';
 import type { BucketPolicy } from '../../../src/index.ts';
 import { extractRecords } from '../../tools/export-file.ts';
 import { call, connect, callForValue } from '../../tools/socket-client.ts';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 import { findFreePorts } from '../../tools/ports.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 
-const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));
+useVirtualTime();
 
 describe('import and export', () => {
   let cluster: Cluster;
@@ -30,10 +28,10 @@ describe('import and export', () => {
     cluster = new Cluster();
     const [port = 0] = await findFreePorts(1);
     const buckets: Record<string, { policy?: BucketPolicy }> = {};
-    for (const name of ['trip', 'ends', 'bad', 'strict', 'json', 'stdin', 'pipe', 'limits', 'raw', 'raw2']) {
+    for (const name of ['trip', 'ends', 'bad', 'strict', 'json', 'pipe', 'limits', 'raw', 'raw2']) {
       buckets[name] = {};
     }
-    for (const name of ['csv', 'array', 'duplicates', 'full', 'encoded']) buckets[name] = {};
+    for (const name of ['csv', 'array', 'duplicates', 'encoded']) buckets[name] = {};
     for (const policy of ['counter', 'set', 'siblings', 'fww'] as const) {
       for (const name of [policy, `${policy}2`]) buckets[name] = { policy };
     }
@@ -146,11 +144,6 @@ describe('import and export', () => {
     });
     expect(accepted).toMatchObject({ code: 0 });
     expect((await run('keys', '--bucket', 'strict')).stdout).toBe('a\n');
-    const pipe = path('pipe.ndjson');
-    execFileSync('mkfifo', [pipe]);
-    const fromPipe = run('import', pipe, '--strict', '--bucket', 'strict');
-    await writeFile(pipe, '{"key":"b","value":1}\n');
-    expect(await fromPipe).toMatchObject({ code: 0, stderr: expect.stringContaining('1 key written') });
   });
 
   test('the JSON format is one object that maps keys to values', async () => {
@@ -212,37 +205,6 @@ describe('import and export', () => {
     expect(stderr).toMatch(/^line 3, key "atlas": /m);
     expect(stderr).toContain('line 4, key "a": repeats the key of line 2');
     expect(await exportRecords('duplicates')).toBe('{"key":"a","value":{"id":"a","n":"2"}}\n');
-  });
-
-  test.each(['get page', 'export -'])(
-    '%s fails if its output file cannot hold everything',
-    async (command) => {
-      await run('set', 'page', 'x'.repeat(1500), '--bucket', 'full');
-      // A file size limit of one block simulates a full disk.
-      const script = `ulimit -f 1; exec "$0" "$1" "$2" ${command} --bucket full > "$3"`;
-      const result = spawnSync('sh', ['-c', script, process.execPath, CLI, peer.config, path('short.txt')]);
-      expect(result.status).toBe(4);
-      expect(String(result.stderr)).toContain('cannot print: EFBIG');
-    },
-  );
-
-  test('imports from stdin, and an export exits cleanly when its reader closes the pipe', async () => {
-    const lines = Array.from(
-      { length: 20_000 },
-      (_, i) => `{"key":"k${i}","value":"${'x'.repeat(100)}"}`,
-    ).join('\n');
-    const imported = await cli([peer.config, 'import', '-', '--bucket', 'stdin'], { input: lines });
-    expect(imported).toMatchObject({ code: 0, stdout: '' });
-    const child = spawn(process.execPath, [CLI, peer.config, 'export', '-', '--bucket', 'stdin'], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    let stderr = '';
-    child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
-    await once(child.stdout, 'data');
-    child.stdout.destroy();
-    await once(child, 'close');
-    expect(child.exitCode).toBe(0);
-    expect(stderr).toBe('');
   });
 
   describe('a round trip preserves', () => {
@@ -314,7 +276,7 @@ describe('import and export', () => {
     });
   });
 
-  test('an export follows symlinks, and can write to a FIFO', async () => {
+  test('an export follows symlinks', async () => {
     await run('set', 'a', '1', '--bucket', 'pipe');
     await mkdir(path('nas'));
     await writeFile(path('nas/b.ndjson'), 'old', { mode: 0o600 });
@@ -331,15 +293,6 @@ describe('import and export', () => {
     const targetStats = await stat(path('nas/b.ndjson'));
     const permissions = targetStats.mode & 0o777;
     expect(permissions).toBe(0o600);
-    execFileSync('mkfifo', [path('fifo.ndjson')]);
-    const [read, exported] = await Promise.all([
-      readFile(path('fifo.ndjson'), 'utf8'),
-      run('export', path('fifo.ndjson'), '--bucket', 'pipe'),
-    ]);
-    expect(read).toEqual(lines);
-    expect(exported.code).toBe(0);
-    const fifoStats = await stat(path('fifo.ndjson'));
-    expect(fifoStats.isFIFO()).toBe(true);
   });
 
   test('an export to a missing folder fails with a clear error', async () => {

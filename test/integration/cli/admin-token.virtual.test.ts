@@ -3,6 +3,9 @@ import { rmSync } from 'node:fs';
 import { getKeyFilePaths } from '../../../src/security/key-files.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { Cluster } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const cluster = new Cluster();
 afterEach(() => cluster.stop());

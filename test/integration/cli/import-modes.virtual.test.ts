@@ -2,6 +2,9 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { cli } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 let peer: Peer;

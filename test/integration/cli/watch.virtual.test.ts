@@ -1,12 +1,13 @@
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
 import { eventually } from '../../tools/eventually.ts';
-import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { CLI, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 import { findFreePorts } from '../../tools/ports.ts';
+import { countLines, startWatch } from './watcher.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 
-const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));
+useVirtualTime();
 
 let cluster: Cluster;
 let peer: TestPeer;
@@ -23,20 +24,7 @@ afterEach(() => {
 });
 afterAll(() => cluster.stop());
 
-/** Counts the lines that have ended with a line break. */
-const countLines = (text: string): number => text.split('\n').length - 1;
-
-async function watch(...args: string[]) {
-  const child = spawn(process.execPath, [CLI, peer.config, 'watch', ...args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
-  watching = child;
-  const seen = { out: '', err: '' };
-  child.stdout.setEncoding('utf8').on('data', (text: string) => (seen.out += text));
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (seen.err += text));
-  await eventually('the watch has started', () => seen.err.includes('watching '));
-  return { child, seen };
-}
+const watch = (...args: string[]) => startWatch(peer, args, (child) => (watching = child));
 
 test('prints one line per change under the prefix, until interrupted', async () => {
   const { child, seen } = await watch('c');
@@ -102,33 +90,6 @@ test('resumes after a reconnect, and from the cursor of an earlier run', async (
   await peer.start();
   await peer.set('on:4', 4);
   await eventually('the change is printed', () => later.seen.out.includes('on:4'));
-});
-
-test('pauses while its output is not read, and then prints every change exactly once', async () => {
-  const { child, seen } = await watch('slow:');
-  child.stdout.pause();
-  const keys = Array.from({ length: 60 }, (_, i) => `slow:${i}`);
-  for (const key of keys) await peer.set(key, 'x'.repeat(100_000));
-  // Drop the connection while the watch still has a backlog.
-  await peer.kill();
-  await peer.start();
-  child.stdout.resume();
-  await eventually('all changes are printed', () => countLines(seen.out) >= keys.length);
-  const printedKeys = seen.out.match(/slow:\d+/g);
-  expect(printedKeys?.sort()).toEqual(keys.sort());
-});
-
-test('subscribe drops messages with a warning instead of buffering them for a stalled reader', async () => {
-  const child = spawn(process.execPath, [CLI, peer.config, 'subscribe', 'flood']);
-  watching = child;
-  let bytes = 0;
-  let err = '';
-  child.stderr.on('data', (text) => (err += String(text)));
-  await eventually('the subscription has started', () => err.includes('listening to'));
-  for (let i = 0; i < 160; i++) await peer.value('publish', 'flood', 'x'.repeat(500_000));
-  child.stdout.on('data', (chunk: Buffer) => (bytes += chunk.length));
-  await eventually('the command has resubscribed', () => /messages were dropped[^]*listening to/.test(err));
-  expect(bytes).toBeLessThan(160 * 500_000);
 });
 
 test('supports publish, subscribe, invalidate --tag and set --acks', async () => {

@@ -17,6 +17,9 @@ import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const ACCEPT = '--accept-data-loss';
 const SECURE = { security: { mode: 'required' } } as const;

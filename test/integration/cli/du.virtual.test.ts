@@ -6,6 +6,9 @@ import { buildFastDefaults, PeerFixture, SECURE } from '../../tools/peer-fixture
 import { findFreePorts } from '../../tools/ports.ts';
 import { cli } from '../../tools/test-peer.ts';
 import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const SLOW_MS = 120_000;
 /** A member is stored with a separator and the value `true`. */
