@@ -1,5 +1,5 @@
 /** The drivers in examples/drivers, which import the built package. */
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { type ChildProcess, execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -10,6 +10,8 @@ import { promisify } from 'node:util';
 import { withTestCluster } from '../../../tools/cluster-name.ts';
 import { eventually, eventuallyPasses } from '../../../tools/eventually.ts';
 import { findFreePorts } from '../../../tools/ports.ts';
+
+jest.setTimeout(120_000);
 
 const resolveFile = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 

@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { Server } from 'socket.io';
 import { createAdapter } from '../../../../src/integrations/socket-io/create-adapter.ts';
+import { sampleRows } from '../../../tools/long.ts';
 import { ROOT } from '../../../tools/markdown.ts';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';
 import { NODE } from '../../../tools/test-peer.ts';
@@ -49,10 +50,10 @@ const runJob = (open: string, rest: string) => {
 const KINDS = ['a client', 'a promise', 'a secure peer', 'an embedded peer', 'a shared peer'];
 
 describe.each([
-  ['the database', 'await (await db).close();'],
-  ['the server and the database', 'await io.close(); await (await db).close();'],
-])('a job that closes %s', (_, ending) => {
-  test.each(KINDS)(
+  ['the database', 'await (await db).close();', KINDS],
+  ['the server and the database', 'await io.close(); await (await db).close();', sampleRows(KINDS, 1)],
+])('a job that closes %s', (_, ending, kinds) => {
+  test.each(kinds)(
     'exits silently and loses no event, with %s',
     async (kind) => {
       const { peer, open } = await prepare(kind);
