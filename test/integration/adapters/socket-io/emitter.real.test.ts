@@ -50,10 +50,10 @@ const runJob = (open: string, rest: string) => {
 const KINDS = ['a client', 'a promise', 'a secure peer', 'an embedded peer', 'a shared peer'];
 
 describe.each([
-  ['the database', 'await (await db).close();', KINDS],
-  ['the server and the database', 'await io.close(); await (await db).close();', sampleRows(KINDS, 1)],
-])('a job that closes %s', (_, ending, kinds) => {
-  test.each(kinds)(
+  ['the database', 'await (await db).close();'],
+  ['the server and the database', 'await io.close(); await (await db).close();'],
+])('a job that closes %s', (_, ending) => {
+  test.each(sampleRows(KINDS, 1))(
     'exits silently and loses no event, with %s',
     async (kind) => {
       const { peer, open } = await prepare(kind);

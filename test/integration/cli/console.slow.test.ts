@@ -1,4 +1,4 @@
-import { afterEach, expect, jest, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -7,8 +7,6 @@ import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { Terminal } from '../../tools/terminal.ts';
 import { CLI, cli, NODE } from '../../tools/test-peer.ts';
-
-jest.setTimeout(120_000);
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());
