@@ -4,6 +4,9 @@ import { join } from 'node:path';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { Cluster } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 let cluster: Cluster;
 beforeEach(() => {
