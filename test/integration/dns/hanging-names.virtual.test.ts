@@ -6,6 +6,9 @@ import { trustFingerprint } from '../../../src/tls.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const DEAD = ['dead1.test:3031', 'dead2.test:3031', 'dead3.test:3031'];
 /** Node.js runs this many calls of `getaddrinfo` at a time. */

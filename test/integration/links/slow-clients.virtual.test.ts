@@ -7,6 +7,9 @@ import { isLong } from '../../tools/long.ts';
 import { Proxy } from '../../tools/proxy.ts';
 import { callForValue, connect as connectSocket } from '../../tools/socket-client.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const BYTES_PER_SECOND = 20_000;
 /** Longer than the probes and the pings to an owner. In a long run, also longer than Engine.IO's heartbeat. */
@@ -48,7 +51,7 @@ const TRANSFERS = {
   upload: (db: Database) => db.set('copy', PHOTO),
 };
 
-test.concurrent.each([
+test.each([
   ['plain', 'download'],
   ['plain', 'upload'],
   ['cluster', 'download'],
@@ -69,7 +72,7 @@ test.concurrent.each([
   timeoutMs,
 );
 
-test.concurrent.each(['download', 'upload'] as const)(
+test.each(['download', 'upload'] as const)(
   'a polling client with an ephemeral key keeps it during a slow %s',
   async (transfer) => {
     await using site = await startBehindThinLinks('polling');
@@ -88,7 +91,7 @@ test.concurrent.each(['download', 'upload'] as const)(
 
 const EVENTS = { download: ['get', 'photo'], upload: ['set', 'copy', PHOTO] } as const;
 
-test.concurrent.each([
+test.each([
   ['websocket', 'download'],
   ['polling', 'download'],
   ['polling', 'upload'],
@@ -106,7 +109,7 @@ test.concurrent.each([
   timeoutMs,
 );
 
-test.concurrent(
+test(
   'the key of a Socket.IO client disappears within seconds if its download stalls',
   async () => {
     await using site = await startBehindThinLinks();
@@ -124,7 +127,7 @@ test.concurrent(
   timeoutMs,
 );
 
-test.concurrent(
+test(
   'a Socket.IO client with an ephemeral key keeps its connection during several large replies',
   async () => {
     await using site = await startBehindThinLinks();

@@ -6,6 +6,9 @@ import { gzipSync } from 'node:zlib';
 import type { Peer } from '../../../src/index.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { exchange, open } from '../../unit/net/raw-http.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 let peer: Peer;
