@@ -4,6 +4,9 @@ import { type ConnectorTransform, listDeadLetters, retryDeadLetters } from '../.
 import { eventually } from '../../tools/eventually.ts';
 import { MemoryTarget } from './memory-target.ts';
 import { SinkFixture } from './sinks/sink.suite.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const LONG_NUMBERS = '[9007199254740993,-0.12345678901234567890123,1e400,1e-400,"9007199254740993"]';
 const ODD_PROPERTIES = String.raw`"__proto__":{"isLosslessNumber":true,"value":"1"},"s":"\ud800\u0000$&"`;

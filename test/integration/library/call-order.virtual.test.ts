@@ -5,6 +5,9 @@ import { connect } from '../../../src/client/connect.ts';
 import type { Database, Peer } from '../../../src/index.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { call, callForValue, connect as connectSocket } from '../../tools/socket-client.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 type Call = readonly [event: string, ...args: unknown[]];
 

@@ -1,39 +1,17 @@
-/** The config, the `connector` command, the metrics and `doctor`, with real processes. */
+/** The config, the `connector` command, the metrics and `doctor`. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConnectorStatus } from '../../../../src/index.ts';
 import { eventually } from '../../../tools/eventually.ts';
-import { ROOT } from '../../../tools/markdown.ts';
 import { CLI, cli, Cluster, NODE, type TestPeer } from '../../../tools/test-peer.ts';
 import { findFreePorts } from '../../../tools/ports.ts';
+import { FILE, readTarget, waitForTarget, writeFileSink } from './file-sink.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
 
-/** A sink that stores the records in a JSON file. It rejects the key "bad" while the file "strict" exists. */
-const SINK = `import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-  const at = (name) => new URL(name, import.meta.url);
-  const read = () => JSON.parse(readFileSync(at('target.json')));
-  export default () => ({
-    async write({ records }) {
-      const record = existsSync(at('strict')) && records.find(({ key }) => key === 'bad');
-      if (record) return [{ record, error: new Error('the target refuses this key') }];
-      if (records.length === 0) return;
-      const all = read();
-      for (const { key, value } of records) all[key] = value;
-      writeFileSync(at('next.json'), JSON.stringify(all));
-      renameSync(at('next.json'), at('target.json'));
-    },
-    async *scan() { yield Object.keys(read()).map((key) => ({ bucket: 'default', key })); },
-    compare: async (records) => records
-      .filter(({ key, value }) => read()[key] !== value)
-      .map((record) => ({ record, isMissing: !(record.key in read()) })),
-  });`;
-const FILE = {
-  from: { bucket: 'default' },
-  transform: './double.mjs',
-  to: { type: 'module', module: './sink.mjs' },
-} as const;
+useVirtualTime();
 
 jest.setTimeout(120_000);
 let cluster: Cluster;
@@ -42,16 +20,10 @@ const inFolder = (name: string): string => join(cluster.folder, name);
 beforeEach(async () => {
   cluster = new Cluster();
   [port = 0] = await findFreePorts(1);
-  writeFileSync(inFolder('sink.mjs'), SINK);
-  writeFileSync(inFolder('double.mjs'), 'export default ({ value }) => ({ value: 2 * value });');
-  writeFileSync(inFolder('target.json'), '{}');
+  writeFileSink(cluster.folder);
 });
 afterEach(() => cluster.stop());
 
-const readTarget = (): Record<string, number> =>
-  JSON.parse(readFileSync(inFolder('target.json'), 'utf8')) as Record<string, number>;
-const waitForTarget = (key: string, value: number): Promise<unknown> =>
-  eventually(`the target has ${key}`, () => readTarget()[key] === value, { withinMs: 40_000 });
 const waitForStatus = (peer: TestPeer, name: string, fields: Partial<ConnectorStatus>): Promise<unknown> =>
   eventually(
     `the status of ${name}`,
@@ -68,7 +40,7 @@ test('a peer runs its connectors, and an operator sees and controls them', async
   const peer = await cluster.start('one', { port, connectors: { file: FILE } });
   await peer.set('a', 1);
   await peer.set('bad', 2);
-  await waitForTarget('a', 2);
+  await waitForTarget(cluster.folder, 'a', 2);
   await waitForStatus(peer, 'file', { state: 'streaming', runner: 'one', deadLetters: 1 });
   expect((await peer.cli('connector', 'list')).stdout).toMatch(/^file +streaming +default +module +one /m);
   expect((await peer.cli('connector', 'status')).stdout).toMatch(
@@ -95,8 +67,8 @@ test('a peer runs its connectors, and an operator sees and controls them', async
     stdout: expect.stringContaining('2 differences'),
   });
   expect((await peer.cli('connector', 'verify', 'file', '--repair')).code).toBe(0);
-  await waitForTarget('a', 2);
-  await eventually('the extra key is deleted', () => !('extra' in readTarget()));
+  await waitForTarget(cluster.folder, 'a', 2);
+  await eventually('the extra key is deleted', () => !('extra' in readTarget(cluster.folder)));
   expect(await peer.kill('SIGTERM')).toBe(0);
 });
 
@@ -104,7 +76,7 @@ test('a broken connector stops neither the peer nor another connector', async ()
   const broken = { ...FILE, transform: './absent.mjs' };
   const peer = await cluster.start('one', { port, connectors: { broken, file: FILE } });
   await peer.set('a', 1);
-  await waitForTarget('a', 2);
+  await waitForTarget(cluster.folder, 'a', 2);
   await eventually('doctor names the module', async () => {
     const { stdout } = await peer.cli('doctor');
     return /absent\.mjs[^]*CONNECTOR_FAILING/.test(stdout);
@@ -131,7 +103,7 @@ test('`connector run` delivers from a secure peer, and `remove` forgets the conn
   });
   try {
     await peer.cli('set', 'a', '4');
-    await waitForTarget('a', 8);
+    await waitForTarget(cluster.folder, 'a', 8);
     await waitForStatus(peer, 'file', { state: 'streaming' });
     runner.kill('SIGTERM');
     await once(runner, 'exit');
@@ -143,12 +115,4 @@ test('`connector run` delivers from a secure peer, and `remove` forgets the conn
   expect((await peer.cli('doctor')).stdout).toContain('(CONNECTOR_STOPPED)');
   expect((await peer.cli('connector', 'remove', 'file')).code).toBe(0);
   expect((await peer.cli('connector', 'list', '--json')).stdout).toBe('[]\n');
-});
-
-test("a peer that CommonJS requires loads a user's ES modules", async () => {
-  const bundle = join(ROOT, 'dist/lib/index.js');
-  const program = `require(${JSON.stringify(bundle)}).Peer
-    .open({ port: 0, storage: 'memory', connectors: { file: ${JSON.stringify(FILE)} } }).then((peer) => peer.set('a', 3));`;
-  const child = spawn(NODE, ['-e', program], { cwd: cluster.folder, stdio: 'ignore' });
-  await waitForTarget('a', 6).finally(() => child.kill('SIGKILL'));
 });
