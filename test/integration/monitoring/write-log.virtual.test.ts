@@ -3,6 +3,9 @@ import type { ConfigInput } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const BUCKETS = { default: {}, tags: { policy: 'set' } } as const;
 
