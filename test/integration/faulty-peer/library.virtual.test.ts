@@ -6,6 +6,9 @@ import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.ts';
 import { RawPeer } from '../../tools/raw-peer.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 

@@ -8,6 +8,9 @@ import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { connect, disconnected, callForError, callForValue } from '../../tools/socket-client.ts';
 import { closing, exchange, open, request } from '../../unit/net/raw-http.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

@@ -4,3 +4,6 @@ import './keys.suite.ts';
 import './limits.suite.ts';
 import './operations.suite.ts';
 import './refresh.suite.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();

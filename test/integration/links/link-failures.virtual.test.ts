@@ -3,6 +3,9 @@ import { eventually } from '../../tools/eventually.ts';
 import { Proxy } from '../../tools/proxy.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { isLinked } from '../../tools/wait-until-linked.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const OFF = { security: { mode: 'off' } } as const;
 const WAIT = { wait: true };

@@ -7,6 +7,9 @@ import { longTest } from '../../tools/long.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { call, connect } from '../../tools/socket-client.ts';
 import { open } from '../../unit/net/raw-http.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

@@ -7,6 +7,9 @@ import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { cli } from '../../tools/test-peer.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 /** Longer than the time limit of a test. */
 const FOR_EVER_MS = 600_000;

@@ -15,6 +15,9 @@ import {
   buildUpgradeRequest,
 } from '../../tools/intruder.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();

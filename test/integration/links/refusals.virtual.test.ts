@@ -6,6 +6,9 @@ import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
 import { getFinding, runDoctor } from '../doctor/helpers.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 test('an unrelated cluster at the address of a former neighbour is refused by name, until addPeer', async () => {
   const cluster = new Cluster();

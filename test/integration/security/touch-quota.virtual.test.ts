@@ -2,6 +2,9 @@ import { afterEach, expect, test } from '@jest/globals';
 import type { ConfigInput } from '../../../src/index.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { type Ack, call, callForValue, connect } from '../../tools/socket-client.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const LARGE = 'x'.repeat(10_000);
 const MEMBERS = Array.from({ length: 20 }, (_, i) => String(i).padEnd(500, 'x'));

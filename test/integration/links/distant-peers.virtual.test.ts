@@ -3,6 +3,9 @@ import { MAX_RTT_MS } from '../../../src/model/base/supported-links.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { Proxy } from '../../tools/proxy.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture(SECURE);
 afterEach(() => fixture.close());

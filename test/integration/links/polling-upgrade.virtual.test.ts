@@ -5,6 +5,9 @@ import { connect } from '../../../src/client/connect.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { connect as connectSocket, callForValue } from '../../tools/socket-client.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -26,6 +26,9 @@ import {
 import type { Ack } from '../../tools/socket-client.ts';
 import { RawPeer } from '../../tools/raw-peer.ts';
 import { createRandom, drawBytes } from '../../tools/seeds.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const CARTS = 'carts' as BucketName;
 const HOUR = 3_600_000;

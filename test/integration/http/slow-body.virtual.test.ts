@@ -5,6 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { requireBodyProgress } from '../../../src/net/http/require-body-progress.ts';
 import { closeAfterEach } from '../../tools/close-after-each.ts';
 import { Proxy } from '../../tools/proxy.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const INTERVAL_MS = 2_000;
 const track = closeAfterEach();

@@ -2,6 +2,9 @@ import { afterEach, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.ts';
 import { parseInvitation } from '../../../src/protocol/invitation.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 /** Without discovery, the students do not spend the test's time on links to each other. */
 const STAR = { gossip: { discovery: false } };

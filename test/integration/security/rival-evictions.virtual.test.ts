@@ -4,6 +4,9 @@ import { eventually } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 jest.setTimeout(120_000);
 const peers = new PeerFixture(SECURE);

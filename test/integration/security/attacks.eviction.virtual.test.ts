@@ -10,6 +10,9 @@ import { Intruder, createUnknownIdentity, buildRequest, requestStatus } from '..
 import { findFreePorts } from '../../tools/ports.ts';
 import { RawPeer } from '../../tools/raw-peer.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();

@@ -1,6 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(buildFastDefaults());
 afterEach(() => peers.close());

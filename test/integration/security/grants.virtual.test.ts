@@ -6,6 +6,9 @@ import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { call, connect } from '../../tools/socket-client.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const inEachBucket = (accesses: string, keys: string): string[] =>
   ['carts', 'hits', 'sets', 'locks'].map((bucket) => `${accesses} ${bucket}:${keys}`);

@@ -9,6 +9,9 @@ import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { formatStatus } from '../../../cli/commands/status.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

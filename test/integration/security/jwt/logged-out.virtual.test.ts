@@ -4,6 +4,9 @@ import type { Peer } from '../../../../src/index.ts';
 import { closeAfterEach } from '../../../tools/close-after-each.ts';
 import { eventually } from '../../../tools/eventually.ts';
 import { JwtPeers, signer } from './jwt-peers.ts';
+import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const track = closeAfterEach();
 let peers: JwtPeers;

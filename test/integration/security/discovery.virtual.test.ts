@@ -4,6 +4,9 @@ import { closeAfterEach } from '../../tools/close-after-each.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { isLinked } from '../../tools/wait-until-linked.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const track = closeAfterEach();
 

@@ -8,6 +8,9 @@ import { waitForHolders } from '../../tools/wait-for-holders.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { Proxy } from '../../tools/proxy.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const track = closeAfterEach();
 const peers = new PeerFixture({ log: { level: 'fatal' } });

@@ -4,6 +4,9 @@ import { TrustStore } from '../../../src/model/security/trust-store.ts';
 import { KeyPair } from '../../../src/security/key-pair.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const RETENTION_MS = 2000;
 const CONFIG: Partial<ConfigInput> = {

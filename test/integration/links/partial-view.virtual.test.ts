@@ -10,6 +10,9 @@ import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.ts';
 import { cli } from '../../tools/test-peer.ts';
 import { getOutcomeCode } from '../../tools/voters.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const SIZE = 7;
 const gossip = { dialBackoffMs: FAST_GOSSIP.dialBackoffMs, fullMeshMaxPeers: 3, activeViewSize: 3 };

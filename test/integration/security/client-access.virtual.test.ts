@@ -26,6 +26,9 @@ import {
   nextEvent,
   callForValue,
 } from '../../tools/socket-client.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());

@@ -14,6 +14,9 @@ import { KeyPair } from '../../../src/security/key-pair.ts';
 import { trustFingerprint } from '../../../src/tls.ts';
 import { createUnknownIdentity, Intruder } from '../../tools/intruder.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 /** A genuine admission of a restricted peer, and an invitation for one. */
 const ADMISSION = String.raw`{"says":"{\"kind\":\"admit\",\"subject\":\"Z_VTN-K8ZaMEYETB5mOudCxLBkxBpjX1yh8bNxghEPw\",\"name\":\"m\",\"at\":1798621745563,\"role\":\"member\",\"labels\":{\"shop\":\"lyon\"},\"root\":{\"key\":\"5N6Cq82E6yjUTfFSlJjOAtnuL4Gqp_HFoPszuEz31To\",\"at\":1798621745563}}","key":"MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE1qIb5s-3gxmnEEr01Wg8nyu2jhvzLkldMRPvteh6fV-Z5rKJJjzgFr4aeJKNctz3uVYz5GSlfuKN4mquKFHpOQ","signature":"qLVjxj_eH8cQaC_JoeFlF0ON-wJGcMr8MWXuT49Ue0K3KMdmvlcjZua_VI4J5PfHcvvMEWKQx78Garoi56WSsg"}`;
