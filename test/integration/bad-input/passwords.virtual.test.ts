@@ -1,11 +1,14 @@
 /** Users who come from Redis paste its URL wherever Rumeur takes an address, a config or a location. */
-import { afterAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { inspect } from 'node:util';
 import { connect } from '../../../src/client/connect.ts';
-import { configFromEnv, openShared } from '../../../src/index.ts';
+import { configFromEnv, openShared, type Peer } from '../../../src/index.ts';
 import { RumeurKeyvStore } from '../../../src/integrations/keyv.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { cli } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const SECRET = 's3cr3t';
 const URLS = [
@@ -15,7 +18,10 @@ const URLS = [
 ];
 
 const fixture = new PeerFixture();
-const peer = await fixture.openWith();
+let peer: Peer;
+beforeAll(async () => {
+  peer = await fixture.openWith();
+});
 afterAll(() => fixture.close());
 
 const CALLS: Record<string, (url: string) => unknown> = {

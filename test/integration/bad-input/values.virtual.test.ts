@@ -4,6 +4,9 @@ import { join } from 'node:path';
 import { compareUtf8 } from '../../../src/model/base/compare-utf8.ts';
 import { extractRecords } from '../../tools/export-file.ts';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 /** Strings that often expose bugs. All are valid as keys and as property names in values. */
 const NAMES = [

@@ -6,6 +6,9 @@ import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 import { FuturePeer } from '../../tools/future-peer.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { RawPeer } from '../../tools/raw-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const NEXT_PROTOCOL = PROTOCOL_MAX + 1;
 

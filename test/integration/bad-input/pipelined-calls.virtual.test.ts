@@ -17,6 +17,9 @@ import { closeAfterEach } from '../../tools/close-after-each.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { type Ack, call, connect, disconnected, nextEvent } from '../../tools/socket-client.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 jest.setTimeout(60_000);
 const track = closeAfterEach();

@@ -1,6 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());

@@ -1,6 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { eventually } from '../../tools/eventually.ts';
 import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 /** How long the test counts connection attempts, in milliseconds. */
 const WATCHED_MS = 2500;

@@ -5,6 +5,9 @@ import type { ConfigInput, Peer } from '../../../src/index.ts';
 import { eventuallyPasses } from '../../tools/eventually.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { call, connect as connectSocket } from '../../tools/socket-client.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const timeoutMs = 60_000;
 jest.setTimeout(timeoutMs);

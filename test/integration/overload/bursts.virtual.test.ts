@@ -9,6 +9,9 @@ import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { waitForHolders } from '../../tools/wait-for-holders.ts';
 import { isLong } from '../../tools/long.ts';
 import { Proxy } from '../../tools/proxy.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 /** More than `limits.pendingWrites`. */
 const CALLS = isLong ? 100_000 : 12_000;

@@ -1,7 +1,4 @@
-/**
- * Bursts that fill a link between two peers. By design, a peer stops waiting for a neighbour that is silent for about
- * a second. A starved process is silent too, so this file must run while no other test does.
- */
+/** Bursts that fill a link between two peers. */
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { getKeyFilePaths } from '../../../src/security/key-files.ts';
@@ -9,6 +6,9 @@ import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { SECURE } from '../../tools/peer-fixture.ts';
 import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
 import { AdapterFixture, MODES } from '../adapters/socket-io/fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const timeoutMs = 60_000;
 jest.setTimeout(timeoutMs);

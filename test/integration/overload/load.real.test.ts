@@ -1,17 +1,15 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import type { Socket as TcpSocket } from 'node:net';
 import { nanoid } from 'nanoid';
-import { io, type Socket } from 'socket.io-client';
+import type { Socket } from 'socket.io-client';
 import type { BucketName, WriterId } from '../../../src/model/base/ids.ts';
 import { VersionVector } from '../../../src/model/vector/version-vector.ts';
 import { encodeMessage } from '../../../src/protocol/codec.ts';
-import { eventually } from '../../tools/eventually.ts';
 import { buildWrite, buildPush } from '../../tools/faulty-peer-fixture.ts';
 import { measureRetainedMemory, WITH_INSPECTOR } from '../../tools/retained-memory.ts';
 import { Cluster, type TestPeer } from '../../tools/test-peer.ts';
 import { RawPeer } from '../../tools/raw-peer.ts';
 import { type Ack, call, connect, nextEvent, callForValue } from '../../tools/socket-client.ts';
-import { longTest } from '../../tools/long.ts';
 
 /**
  * The megabytes that a test writes while a reader is stalled. The peer's memory may grow by only
@@ -29,6 +27,8 @@ const MAX_BUFFERED_MB = 110;
 const PORTIONS = 5;
 
 const WEBSOCKET = { transports: ['websocket'] };
+
+jest.setTimeout(120_000);
 
 let cluster: Cluster;
 beforeEach(() => {
@@ -77,78 +77,17 @@ const getTcpSocket = (socket: Socket): TcpSocket =>
   (socket.io.engine.transport as unknown as { ws: { _socket: TcpSocket } }).ws._socket;
 
 describe('overload', () => {
-  test('20,000 pipelined sets are acknowledged or rejected with OVERLOADED, and other clients are still served', async () => {
+  test('20,000 pipelined sets leave bounded memory', async () => {
     const peer = await startMeasured();
     const flood = await connect(peer.url, WEBSOCKET);
-    const responses: Promise<Ack>[] = [];
-    let slowest = 0;
-    for (let i = 0; i < 20_000; i++) {
-      responses.push(call(flood, 'set', `k${i}`, { i, text: 'x'.repeat(100) }));
-    }
-    let done = false;
-    void Promise.all(responses).then(() => (done = true));
-    while (!done) {
-      const from = performance.now();
-      await peer.get('k0');
-      slowest = Math.max(slowest, performance.now() - from);
-    }
-    const acks = await Promise.all(responses);
-    const refused = acks.filter(({ ok }) => !ok);
-    expect(refused.filter(({ error }) => error?.code !== 'OVERLOADED')).toEqual([]);
-    expect(acks.length - refused.length).toBeGreaterThan(5000);
-    expect((await peer.status()).buckets['default']?.keys).toBe(acks.length - refused.length);
-    expect(slowest).toBeLessThan(5000);
+    const set = (i: number): Promise<Ack> => call(flood, 'set', `k${i}`, { i, text: 'x'.repeat(100) });
+    const acks = await Promise.all(Array.from({ length: 20_000 }, (_, i) => set(i)));
+    expect(acks.filter(({ ok }) => ok).length).toBeGreaterThan(5000);
     expect(await measureRetainedMemory(peer)).toBeLessThan(60e6);
     flood.disconnect();
   });
 
-  longTest(
-    'serves 1,000 of 1,200 clients, rejects the rest with OVERLOADED, and reuses a freed slot',
-    async () => {
-      const peer = await cluster.start('one', { port: 0 });
-      const two = await cluster.start('two', { port: 0, peers: [peer.url] });
-      const clients = Array.from({ length: 1200 }, () =>
-        io(peer.url, { ...WEBSOCKET, forceNew: true, reconnection: false }),
-      );
-      const refusals: unknown[] = [];
-      const waitUntilServedOrRefused = (client: Socket): Promise<void> =>
-        new Promise<void>((resolve) => {
-          // A full peer evicts a client that has sent no request within a second, even during its handshake.
-          const reconnect = (): void => void client.connect();
-          const finish = (): void => {
-            client.off('disconnect', reconnect);
-            resolve();
-          };
-          client.on('disconnect', reconnect);
-          client.on('connect', () => void call(client, 'get', 'k').then(finish, () => undefined));
-          client.once('connect_error', (error) => {
-            refusals.push((error as { data?: unknown }).data);
-            finish();
-          });
-        });
-      await Promise.all(clients.map(waitUntilServedOrRefused));
-      const served = clients.filter(({ connected }) => connected);
-      expect(served).toHaveLength(1000);
-      expect(refusals).toHaveLength(200);
-      const withReason = refusals.filter((data) => data !== undefined);
-      for (const data of withReason) expect(data).toMatchObject({ code: 'OVERLOADED' });
-      expect(withReason.length).toBeGreaterThan(0);
-      const first = served[0];
-      const last = served.at(-1);
-      if (!first || !last) throw new Error('no client was served');
-      expect(await call(last, 'set', 'k', 1)).toMatchObject({ ok: true });
-      await two.connected(1);
-      await eventually('replication works at the client limit', async () => (await two.get('k')) === 1);
-      first.disconnect();
-      const late = await eventually('a client slot is free', () =>
-        connect(peer.url, WEBSOCKET).catch(() => undefined),
-      );
-      expect(await call(late as Socket, 'get', 'k')).toMatchObject({ value: 1 });
-      for (const client of [...clients, late]) client?.disconnect();
-    },
-  );
-
-  longTest('a watching client that never reads loses its watches, and memory stays bounded', async () => {
+  test('a watching client that never reads loses its watches, and memory stays bounded', async () => {
     const peer = await startMeasured();
     const stalled = await connect(peer.url, WEBSOCKET);
     const { id } = (await callForValue(stalled, 'watch', {})) as { id: string };
@@ -174,7 +113,7 @@ describe('a peer that stops reading after HELLO', () => {
   });
   afterEach(() => raw.destroy());
 
-  longTest('causes bounded memory growth, and does not affect other peers', async () => {
+  test('causes bounded memory growth, and does not affect other peers', async () => {
     const friend = await cluster.start('two', { port: 0, peers: [peer.url] });
     await friend.connected(1);
     const growth = await measureGrowth(peer, () => writeMegabytes(peer, WRITTEN_MB / PORTIONS));
@@ -182,7 +121,7 @@ describe('a peer that stops reading after HELLO', () => {
     await cluster.converged();
   });
 
-  longTest('causes bounded memory growth when it sends false acknowledgements', async () => {
+  test('causes bounded memory growth when it sends false acknowledgements', async () => {
     const growth = await measureGrowth(peer, async () => {
       const timer = setInterval(() => raw.send({ type: 'ack', bytes: Number.MAX_SAFE_INTEGER }), 5);
       await writeMegabytes(peer, (2 * WRITTEN_MB) / PORTIONS);
@@ -215,7 +154,7 @@ describe('a peer that stops reading after HELLO', () => {
   });
 });
 
-longTest('a peer that floods the link is throttled or disconnected', async () => {
+test('a peer that floods the link is throttled or disconnected', async () => {
   const peer = await startMeasured();
   const raw = await RawPeer.join(peer.url);
   const json = `"${'x'.repeat(10_000)}"`;

@@ -10,6 +10,9 @@ import fc, { scaleRuns } from '../../tools/properties.ts';
 import { call, connect } from '../../tools/socket-client.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { ERROR_STATUSES } from '../../../src/model/base/error-table.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 /**
  * One bucket per policy. The extra bucket `kept` is never used by generated calls, so its data must stay
