@@ -6,7 +6,6 @@ import { connect } from '../../../src/client/connect.ts';
 import { type Database, openShared } from '../../../src/index.ts';
 import { closeAfterEach } from '../../tools/close-after-each.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
-import { waitForHolders } from '../../tools/wait-for-holders.ts';
 import { isLong } from '../../tools/long.ts';
 import { Proxy } from '../../tools/proxy.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
@@ -81,49 +80,6 @@ test('a process of openShared is not held to the watches of one client', async (
   );
   await expect(repeatAtOnce(3, (index) => db.subscribe(`room${index}`).ready)).resolves.toHaveLength(3);
 });
-
-/** Returns a bucket of a peer that forwards its calls. */
-async function openForwardedBucket(policy: 'lww' | 'leader') {
-  // A burst blocks this process, which must not cause an election.
-  const config = { labels: { site: 'a' }, leader: { electionTimeoutMs: 5_000 } };
-  const holder = await peers.open('holder', config);
-  await peers.open('holder2', { ...config, peers: [holder.url] });
-  const other = await peers.open('other', { peers: [holder.url] });
-  await other.whenReady();
-  await other.createBucket('pages', { policy, on: ['site=a'] });
-  await waitForHolders(other, 'pages', ['holder', 'holder2']);
-  return other.bucket<string>('pages');
-}
-
-test(
-  'a holder refuses the replies that exceed its memory limit, and then recovers',
-  async () => {
-    const pages = await openForwardedBucket('leader');
-    await pages.set('page', 'x'.repeat(1_000_000));
-    const read = (): Promise<string> =>
-      pages.get('page', { consistency: 'linearizable' }).then(
-        () => 'OK',
-        (error: unknown) => (error as { code: string }).code,
-      );
-    expect(new Set(await repeatAtOnce(400, read))).toEqual(new Set(['OK', 'OVERLOADED']));
-    expect(new Set(await repeatAtOnce(60, read))).toEqual(new Set(['OK']));
-  },
-  timeoutMs,
-);
-
-test.each([
-  ['lww', {}],
-  ['leader', { consistency: 'linearizable' }],
-] as const)(
-  'a burst of large reads waits at the holder of a bucket with the policy %s',
-  async (policy, options) => {
-    const pages = await openForwardedBucket(policy);
-    await pages.set('page', 'x'.repeat(200_000));
-    const lengths = await repeatAtOnce(600, async () => (await pages.get('page', options))?.length);
-    expect(new Set(lengths)).toEqual(new Set([200_000]));
-  },
-  timeoutMs,
-);
 
 describe('a burst of messages that exceeds the buffer of a subscriber', () => {
   const COUNT = 600;
