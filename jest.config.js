@@ -10,7 +10,7 @@ const VIRTUAL = ['**/*.virtual.test.ts'];
 const REAL = ['**/*.real.test.ts'];
 const SYSTEM = ['**/test/system/**/*.test.ts'];
 const RELEASE = ['**/test/compatibility/release/*.test.ts'];
-/** Give a suite this suffix if it takes more than about 5 s alone, so that `npm test` stays under 2 minutes. */
+/** Outside test/simulation, this suffix marks a real-time test that the gate leaves out. */
 const SLOW = ['**/*.slow.test.ts'];
 
 const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`);
@@ -39,13 +39,13 @@ const GROUPS = {
  * These numbers keep two cores busy. A simulation never waits, and an end-to-end test spends about half of its time
  * waiting for timers and other processes. More workers would only take CPU from calls that have a deadline.
  */
-const WORKERS = { simulations: 2, virtual: 2, e2e: 4, release: 1 };
+const WORKERS = { simulations: 2, virtual: 2, real: 3, e2e: 4, release: 1 };
 const DEFAULT_WORKERS = 3;
 /**
- * A worker retains about 20 MB for each test file, so Jest replaces it above this heap size. A garbage collection
+ * A worker retains the modules of each test file, so Jest replaces it above this heap size. A garbage collection
  * pauses all peers in the worker, and its duration grows with the heap.
  */
-const WORKER_HEAP_LIMITS = { e2e: '600MB' };
+const WORKER_HEAP_LIMITS = { e2e: '600MB', real: '600MB', virtual: '1GB' };
 
 /** @type {import('jest').Config} */
 export default {

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [test, simulations, checks site, lint]
+        steps: [test, simulations, virtual, checks site]
     runs-on: ubuntu-latest
     timeout-minutes: 15
     steps:
@@ -59,9 +59,9 @@ jobs:
       matrix:
         include:
           - steps: programs cluster package
-          - steps: programs release timing
+          - steps: programs release
           # Only the system tests need privileges, because they create namespaces and mount file systems.
-          - steps: programs e2e
+          - steps: programs real
             privileges: --privileged
     runs-on: ubuntu-latest
     timeout-minutes: 45

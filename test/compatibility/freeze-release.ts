@@ -1,4 +1,4 @@
-/** Lets a release write a sample of each stored format. `frozen.slow.test.ts` opens them with the current build. */
+/** Lets a release write a sample of each stored format. `frozen.real.test.ts` opens them with the current build. */
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Database } from '../../src/index.ts';

@@ -1,4 +1,4 @@
-/** Hints that a user can copy to get a missing bucket. test/integration/cli/hints.slow.test.ts applies them. */
+/** Hints that a user can copy to get a missing bucket. test/integration/cli/hints.virtual.test.ts applies them. */
 import type { PolicyName } from '../policies/policy.ts';
 
 /** Two peers that each start alone would both become the only voter, so they must know each other. */

@@ -44,7 +44,7 @@ test('the code of docs/guides/client.md runs, prints what its comments say, and 
   const secure = await peers.open('a');
   const { token } = await secure.createToken('web', { grants: ['read default:*'] });
   const guide = readFileSync(`${ROOT}docs/guides/client.md`, 'utf8');
-  // test/integration/failover/client.slow.test.ts runs the rest of the page, which needs three peers.
+  // test/integration/failover/client.virtual.test.ts runs the rest of the page, which needs three peers.
   const onePeerSections = guide.slice(0, guide.indexOf('## Survive the failure of a peer'));
   const jsBlocks = [...onePeerSections.matchAll(/^```js\n(.*?)^```/gms)];
   const code = jsBlocks.map(([, block]) => block).join('');

@@ -1,4 +1,4 @@
-/** Pipelining as the library uses it. test/integration/bad-input/pipelined-calls.slow.test.ts sends raw packets. */
+/** Pipelining as the library uses it. test/integration/bad-input/pipelined-calls.virtual.test.ts sends raw packets. */
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { connect, type Database } from '../../../src/client/connect.ts';
 import { parseSession } from '../../../src/model/base/session-token.ts';

@@ -27,10 +27,10 @@ const PAGES = readPages().filter(({ path }) =>
  * file.
  */
 const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
-  'docs/guides/client.md js': 'test/integration/library/remote-client.slow.test.ts',
-  'docs/guides/backup.md bash': 'test/system/backup/s3.test.ts',
-  'docs/guides/changes.md html': 'test/system/browser/many-tabs.test.ts',
-  'docs/guides/sinks.md javascript': 'test/system/connectors/nats.test.ts',
+  'docs/guides/client.md js': 'test/integration/library/remote-client.virtual.test.ts',
+  'docs/guides/backup.md bash': 'test/system/backup/s3.real.test.ts',
+  'docs/guides/changes.md html': 'test/system/browser/many-tabs.real.test.ts',
+  'docs/guides/sinks.md javascript': 'test/system/connectors/nats.real.test.ts',
   'docs/guides/kubernetes.md sh': 'test/system/kubernetes/cluster.long.test.ts',
   'docs/guides/kubernetes.md js': 'test/system/kubernetes/cluster.long.test.ts',
   'docs/guides/embed.md javascript': 'test/system/stacks/pm2.long.test.ts',
@@ -40,11 +40,11 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/security.md javascript': 'test/system/stacks/react.long.test.ts',
   'docs/guides/security.md jsx': 'test/system/stacks/react.long.test.ts',
   'docs/guides/views.md jsx': 'test/system/stacks/react.long.test.ts',
-  'docs/guides/offline.md javascript': 'test/system/browser/offline-guide.test.ts',
-  'docs/guides/offline.md jsx': 'test/system/browser/offline-guide.test.ts',
+  'docs/guides/offline.md javascript': 'test/system/browser/offline-guide.real.test.ts',
+  'docs/guides/offline.md jsx': 'test/system/browser/offline-guide.real.test.ts',
   'docs/guides/testing.md js': 'test/system/stacks/test-runners.long.test.ts',
-  'docs/guides/proxies.md nginx': 'test/system/http/proxies.test.ts',
-  'docs/guides/proxies.md haproxy': 'test/system/http/proxies.test.ts',
+  'docs/guides/proxies.md nginx': 'test/system/http/proxies.real.test.ts',
+  'docs/guides/proxies.md haproxy': 'test/system/http/proxies.real.test.ts',
 };
 
 /**

@@ -3,8 +3,8 @@ import { resolve } from 'node:path';
 
 /** Small files that run for long, because they import their tests, run many seeds or install packages. */
 const SMALL_BUT_SLOW = [
-  'test/integration/compliance/store.slow.test.ts',
-  'test/integration/security/jwt/jwt.slow.test.ts',
+  'test/integration/compliance/store.virtual.test.ts',
+  'test/integration/security/jwt/jwt.virtual.test.ts',
   'test/simulation/aged-vectors/full-buckets.slow.test.ts',
   'test/simulation/leader/on-demand-links.slow.test.ts',
   'test/simulation/placement/seeds.slow.test.ts',
