@@ -31,6 +31,8 @@ function run(...argv: string[]): void {
 
 if (group === 'core' && args.length === 0) console.error(`${CORE_ANNOUNCEMENT}\n`);
 installAndBuild();
+// These groups also test the declarations, which only a complete build writes.
+if (group === 'real' || group === 'long') run('scripts/build.ts');
 run(...JEST, ...args);
 // The complete run before a release ends with the torture tests.
 if (group === 'long' && args.length === 0) run('scripts/run.ts', 'torture');
