@@ -274,6 +274,7 @@ const OPTION_VALUE = /(?<='--[\w-]+)=.*(?=')/g;
 function toUsageError(name: CommandName | undefined, parser: Command, error: CommanderError): RumeurError {
   const subject = name === undefined ? '' : `${name}: `;
   // Commander reports a flag with a value, such as `--json=true`, as an unknown option.
+  // eslint-disable-next-line rumeur/no-error-text -- Commander names the option only in its message.
   const flag = parser.options.find(({ long }) => error.message.startsWith(`error: unknown option '${long}=`));
   if (flag) {
     const message = `${subject}option '${flag.long}' does not take a value`;

@@ -123,8 +123,9 @@ function formatVerdict(comparisons: readonly BucketComparison[]): string {
   const equal = comparisons.filter(({ result }) => result === 'equal').length;
   const all = comparisons.length;
   const skipped = all - equal - different;
-  if (skipped === 0)
+  if (skipped === 0) {
     return different === 0 ? colors.green('nothing differs') : colors.yellow('something differs');
+  }
   if (skipped === all) return colors.yellow(`none of ${all} could be compared`);
   const found = different === 0 ? 'nothing differs, but' : 'something differs, and';
   return colors.yellow(`${found} ${skipped} of ${all} could not be compared`);

@@ -45,8 +45,9 @@ export class ConnectionOrder {
   #enter(traits: OperationTraits, argument: unknown, bucket: string): OrderTicket | undefined {
     const { subject, isWrite, changes } = traits;
     if (namesKeys(traits)) return this.#enterKeys(argument, bucket, 'write');
-    if (subject === 'transaction' || changes === 'entries')
+    if (subject === 'transaction' || changes === 'entries') {
       return this.#enterKeys(argument, bucket, 'exclusive');
+    }
     if (changes === 'bucket') return this.#order.enter([toUserName(getItemKey(argument))], 'exclusive');
     const isRange = subject === 'range' || subject === 'prefix' || changes === 'range';
     if (!isRange) return undefined;

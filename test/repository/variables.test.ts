@@ -5,8 +5,7 @@ import { EnvironmentOverrides } from '../../src/config/environment.ts';
 import { readPages, ROOT } from '../tools/markdown.ts';
 
 /** These files are skipped because they deliberately contain wrong or partial variable names. */
-const EXCLUDED_FILES =
-  /(config\/environment(\.test)?|cli\/start(\.\w+)?\.test|doctor\/\w+\.\w+\.test)\.ts$/;
+const EXCLUDED_FILES = /(config\/environment(\.test)?|cli\/start(\.\w+)?\.test|doctor\/\w+\.\w+\.test)\.ts$/;
 
 test('every RUMEUR_ variable in the docs and the sources is accepted without a warning', () => {
   const sources = ['cli', 'bench', 'scripts', 'simulator', 'src', 'test'].flatMap((folder) =>

@@ -6,7 +6,7 @@ import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import { openShared, type RumeurError } from '../../../src/index.ts';
+import type { RumeurError } from '../../../src/index.ts';
 import { parseConfig } from '../../../src/config/config.ts';
 import { registerInstance } from '../../../src/node/register-instance.ts';
 import { eventually } from '../../tools/eventually.ts';
@@ -108,10 +108,6 @@ describe('an owner', () => {
     await expect(written).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
     await holder.close();
   });
-});
-
-describe('a process with canOwn: false', () => {
-  const options = { canOwn: false, timeoutMs: 300, onWarning: () => undefined };
 });
 
 test('whenReady waits for the data of the other hosts, also across a takeover', async () => {

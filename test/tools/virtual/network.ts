@@ -217,6 +217,7 @@ export class Network {
       .find((one) => one.port === port && covers(one.address, address));
     if (!listener || client.isClosed) return toStatus('ECONNREFUSED');
     const source = client.local?.address ?? (address.startsWith('127.') ? LOOPBACK : address);
+    // eslint-disable-next-line typescript/prefer-nullish-coalescing -- Node.js treats an empty value as absent.
     const sourcePort = client.local?.port || FIRST_CLIENT_PORT + (this.#dials++ % CLIENT_PORTS);
     client.local = toAddressInfo(source, sourcePort);
     client.remote = toAddressInfo(address, port);

@@ -54,5 +54,6 @@ export function findSymbol(holder: object, description: string): symbol {
 }
 
 /** Returns the native half of a module of Node.js. */
+// eslint-disable-next-line typescript/no-unnecessary-type-parameters -- The caller names the type.
 export const getBinding = <T>(name: string): T =>
   (process as unknown as { binding(name: string): T }).binding(name);

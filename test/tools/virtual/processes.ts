@@ -117,11 +117,12 @@ class VirtualProcess extends Owner {
     this.state = 'exited';
     for (const close of this.closers) ROOT.runInAsyncScope(close);
     for (const fd of this.files) fs.closeSync(fd);
-    for (const stream of [this.stdout, this.stderr])
+    for (const stream of [this.stdout, this.stderr]) {
       stream
         .removeAllListeners('error')
         .on('error', () => undefined)
         .end();
+    }
     const child = this.#child;
     const report = (): void => {
       Object.assign(child, { exitCode, signalCode });
@@ -157,7 +158,7 @@ function replaceProcess(patches: Patches): void {
     patches.describe(process, name, { get, set: setReal });
   }
   for (const name of EVENT_METHODS) {
-    redirect(process, name, ({ events }, args) => (events[name] as AnyFunction).apply(events, args));
+    redirect(process, name, ({ events }, args) => Reflect.apply(events[name] as AnyFunction, events, args));
   }
   redirect(process, 'exit', (own, [code]) => own.exit(code));
   redirect(process, 'execve', () => undefined);

@@ -27,8 +27,9 @@ export class Randomness {
       const [max = 0, min = 0] = limits.toReversed();
       return this.#get('integer').integer(min, max - 1);
     });
-    for (const target of [crypto, nodeCrypto])
+    for (const target of [crypto, nodeCrypto]) {
       patches.replace(target, 'randomUUID', () => () => this.#drawUuid());
+    }
   }
 
   reseed(seed: string): void {

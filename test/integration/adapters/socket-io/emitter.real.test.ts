@@ -2,8 +2,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { Server } from 'socket.io';
-import { createAdapter } from '../../../../src/integrations/socket-io/create-adapter.ts';
 import { sampleRows } from '../../../tools/long.ts';
 import { ROOT } from '../../../tools/markdown.ts';
 import { PeerFixture, SECURE } from '../../../tools/peer-fixture.ts';

@@ -9,8 +9,9 @@ const ENTRIES = { 'src/index.ts': 'index.js', 'src/client/connect.ts': 'client.j
 registerHooks({
   resolve(specifier, context, resolveNext) {
     const source = specifier.replace(/^(\.\.\/)+/, '');
-    if (Object.hasOwn(ENTRIES, source))
+    if (Object.hasOwn(ENTRIES, source)) {
       return resolveNext(pathToFileURL(join(LIB, ENTRIES[source])).href, context);
+    }
     if (/^src\/(node|client)\//.test(source)) throw new Error(`import an entry point instead of ${source}`);
     return resolveNext(specifier, context);
   },
