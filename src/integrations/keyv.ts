@@ -156,7 +156,7 @@ export class RumeurKeyvStore {
     }
   }
 
-  /** Yields the entry that a marker stands for, and nothing for any other key. */
+  /** Yields the entry of the marked key. Yields nothing if `marker` is not a marker. */
   async *#readMarked(marker: string): AsyncGenerator<unknown[]> {
     const key = parseMarker(marker);
     if (key === undefined) return;

@@ -33,7 +33,7 @@ function loadCircusAgain(path) {
   return require(path);
 }
 
-/** Stands in for Jest's module loader. */
+/** Replaces Jest's module loader. */
 const nativeRuntime = {
   requireInternalModule: loadCircusAgain,
   requireModule: require,
