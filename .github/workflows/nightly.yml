@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [e2e, timing, long, stacks, oldest_node, seeds, deploy, mutants]
+        steps: [e2e, timing, long, stacks, oldest_node, themes, seeds, deploy, mutants]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     # The system tests create namespaces and mount file systems.

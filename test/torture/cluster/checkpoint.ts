@@ -9,6 +9,7 @@ import type {
   SyncCheck,
 } from '../../../src/index.ts';
 import type { Choices } from './choices.ts';
+import { readClockWithoutLag } from './machine-lag.ts';
 import { findDifferences } from './model.ts';
 import { describeError } from './recorder.ts';
 import type { Deployment } from './testbed/deployment.ts';
@@ -38,12 +39,12 @@ export async function waitForNoViolation(
   { recorder }: Deployment,
   check: () => Promise<string[]>,
 ): Promise<void> {
-  const deadline = Date.now() + MAX_RECOVERY_MS;
+  const deadline = readClockWithoutLag() + MAX_RECOVERY_MS;
   for (let pollMs = FIRST_POLL_MS; ; pollMs = Math.min(pollMs * 1.3, MAX_POLL_MS)) {
     const violations = await check().catch((error: unknown) => [`no recovery: ${describeError(error)}`]);
     if (violations.length === 0) return;
     recorder.log(`# waiting: ${String(violations[0])}`);
-    if (Date.now() > deadline) {
+    if (readClockWithoutLag() > deadline) {
       for (const violation of violations) recorder.fail(violation);
       throw new ViolationFound();
     }

@@ -1,5 +1,6 @@
 /** Records the history of one seed, its violations, and the pairs of feature and action that it covers. */
 import { RumeurError } from '../../../src/index.ts';
+import { wasSlowWithin } from './machine-lag.ts';
 
 /** The errors that promise that the call changed nothing. */
 const WITHOUT_EFFECT = new Set([
@@ -13,6 +14,11 @@ const WITHOUT_EFFECT = new Set([
   'TRANSACTION_ABORTED',
 ]);
 
+/** The errors that follow from a missed deadline: of a call, a lock, or the heartbeat of a leader. */
+const LATE_ERRORS =
+  /\b(TIMEOUT|OUTCOME_UNKNOWN|QUORUM_NOT_REACHED|LOCK_LOST|NOT_LEADER|BUCKET_UNAVAILABLE|CATCHING_UP|SESSION_BEHIND|KEY_LOCKED|TRANSACTION_ABORTED)\b/;
+/** A call reports a missed deadline at most this long after its cause. */
+const MAX_DEADLINE_MS = 12_000;
 const MAX_LINE_LENGTH = 4000;
 
 export type CallOutcome<T> =
@@ -35,6 +41,8 @@ export function describeError(error: unknown): string {
 export class HistoryRecorder {
   readonly history: string[] = [];
   readonly violations: string[] = [];
+  /** The failures that a slow machine explains. */
+  readonly excused: string[] = [];
   /** Each item is `<feature> <action or fault>`. */
   readonly coveredPairs = new Set<string>();
   /** The actions, faults and takeovers of the passed steps, without those that were impossible. */
@@ -55,6 +63,28 @@ export class HistoryRecorder {
   fail(violation: string): void {
     this.log(`VIOLATION ${violation}`);
     this.violations.push(violation);
+  }
+
+  /**
+   * Records a missed deadline, and returns whether it is a violation. If the machine was slow, that counts as a fault:
+   * the cluster is not healthy until the next checkpoint, which checks the results as usual.
+   */
+  failUnlessSlow(violation: string): boolean {
+    if (!wasSlowWithin(MAX_DEADLINE_MS)) {
+      this.fail(violation);
+      return true;
+    }
+    this.log(`SLOW MACHINE ${violation}`);
+    this.excused.push(violation);
+    this.isHealthy = false;
+    return false;
+  }
+
+  /** Records a failure whose text includes an error code, and returns whether it is a violation. */
+  failWithError(violation: string): boolean {
+    if (LATE_ERRORS.test(violation)) return this.failUnlessSlow(violation);
+    this.fail(violation);
+    return true;
   }
 
   /** Notes that these features have worked during the current step. */
@@ -84,7 +114,7 @@ export class HistoryRecorder {
       const code = error instanceof RumeurError ? error.code : 'INTERNAL';
       const failure = `${call.text} (${Date.now() - startedAt} ms) failed with ${describeError(error)}`;
       const violation = this.#classifyFailure(call, code);
-      if (violation) this.fail(`${violation}: ${failure}`);
+      if (violation) this.failWithError(`${violation}: ${failure}`);
       else this.log(failure);
       return { status: WITHOUT_EFFECT.has(code) ? 'rejected' : 'unknown' };
     }

@@ -10,6 +10,29 @@ import {
 } from './plan.ts';
 import type { PlanResult } from './run-plan.ts';
 
+interface PlanFailure {
+  /** The options that select the plan. */
+  readonly selector: string;
+  readonly violations: readonly string[];
+  readonly steps: readonly PlannedStep[];
+  readonly folder: string;
+}
+
+/** The result of one or more plans, as `--json` prints it. */
+export interface RunSummary {
+  readonly passed: number;
+  readonly failures: readonly PlanFailure[];
+  readonly coveredPairs: readonly string[];
+  readonly performed: readonly string[];
+}
+
+export const mergeSummaries = (summaries: readonly RunSummary[]): RunSummary => ({
+  passed: summaries.reduce((sum, { passed }) => sum + passed, 0),
+  failures: summaries.flatMap(({ failures }) => failures),
+  coveredPairs: [...new Set(summaries.flatMap(({ coveredPairs }) => coveredPairs))].sort(),
+  performed: [...new Set(summaries.flatMap(({ performed }) => performed))].sort(),
+});
+
 const FEATURES = [
   ...WORKLOADS,
   ...AGEING_WORKLOADS,
@@ -60,9 +83,9 @@ export function formatFailure(result: PlanResult): string {
   return `${formatViolations(result.recorder.violations)}\n  From ${result.folder}/history.txt:\n${history}`;
 }
 
-export function formatSteps(seed: number, steps: readonly PlannedStep[]): string {
+export function formatSteps(selector: string, steps: readonly PlannedStep[]): string {
   const numbers = steps.map(({ number }) => number).join() || '0';
-  const command = `  Repeat with: npm run torture -- cluster --seed ${seed} --seeds 1 --steps ${numbers}`;
+  const command = `  Repeat with: npm run torture -- cluster ${selector} --steps ${numbers}`;
   return [...steps.map((step) => `  ${describeStep(step)}`), command].join('\n');
 }
 

@@ -11,6 +11,7 @@ import {
 } from './checkpoint.ts';
 import { Choices } from './choices.ts';
 import { findLoggedBugs } from './logged-bugs.ts';
+import { readClockWithoutLag } from './machine-lag.ts';
 import { type OperatorActionName, type ClusterPlan, describeStep, type PlannedStep } from './plan.ts';
 import { describeError, type HistoryRecorder } from './recorder.ts';
 import * as backupActions from './steps/backup-actions.ts';
@@ -31,6 +32,7 @@ const HEALTHY_WORK_MS = 700;
 const FAULT_DURATIONS_MS = [500, 1500, 3000, 5500];
 const MAX_STEP_MS = 180_000;
 const MAX_CLOSE_MS = 30_000;
+const MAX_ATTEMPTS = 3;
 
 const PREPARE_ACTION: Record<OperatorActionName, OperatorAction> = {
   wait: () => ({ run: () => Promise.resolve() }),
@@ -67,6 +69,8 @@ export interface PlanResult {
   readonly recorder: HistoryRecorder;
   /** After a failure, this folder keeps the history, and the config, log and data of each peer. */
   readonly folder: string;
+  /** Whether a timeout on a slow machine has ended the plan early, without a violation. */
+  readonly isInterrupted: boolean;
 }
 
 async function setUp(context: RunContext): Promise<void> {
@@ -133,19 +137,24 @@ async function runStep(context: StepContext, step: PlannedStep): Promise<void> {
 }
 
 async function limitTime(what: string, limitMs: number, task: Promise<void>): Promise<void> {
-  const timeout = sleep(limitMs, 'late', { ref: false });
-  if ((await Promise.race([task, timeout])) === 'late') throw new Error(`${what} hangs`);
+  const deadline = readClockWithoutLag() + limitMs;
+  for (let leftMs = limitMs; leftMs > 0; leftMs = deadline - readClockWithoutLag()) {
+    const timeout = sleep(leftMs, 'late', { ref: false });
+    if ((await Promise.race([task, timeout])) !== 'late') return;
+  }
+  throw new Error(`${what} hangs`);
 }
 
-export async function runPlan(plan: ClusterPlan): Promise<PlanResult> {
+async function attemptPlan(plan: ClusterPlan): Promise<PlanResult> {
   const deployment = new Deployment(plan);
   const application = new TestApplication(deployment);
   const { recorder, folder } = deployment;
   const backups: TakenBackup[] = [];
   const context = { deployment, application, backups, choose: new Choices(plan.seed) };
   const onError = (error: unknown): void => {
-    if (!(error instanceof ViolationFound)) recorder.fail(`error: ${describeError(error)}`);
+    recorder.fail(`error: ${describeError(error)}`);
   };
+  let isInterrupted = false;
   recorder.log(`# ${JSON.stringify(plan)}`);
   try {
     await limitTime('the set-up', MAX_STEP_MS, setUp(context));
@@ -156,13 +165,29 @@ export async function runPlan(plan: ClusterPlan): Promise<PlanResult> {
     await workWhileHealthy(context);
     await limitTime('the last checkpoint', MAX_STEP_MS, checkpoint(context));
   } catch (error) {
-    onError(error);
+    if (!(error instanceof ViolationFound)) recorder.failWithError(`error: ${describeError(error)}`);
+    isInterrupted = recorder.violations.length === 0;
   }
   recorder.isHealthy = false;
   await limitTime('the application', MAX_CLOSE_MS, application.stop()).catch(onError);
   await limitTime('the shutdown', MAX_CLOSE_MS, deployment.close()).catch(onError);
+  // The shutdown breaks the checks that the interrupted step has left running.
+  if (isInterrupted) recorder.violations.length = 0;
   for (const bug of findLoggedBugs(folder)) recorder.fail(bug);
   if (recorder.violations.length === 0) rmSync(folder, { recursive: true, force: true });
   else writeFileSync(join(folder, 'history.txt'), `${recorder.history.join('\n')}\n`);
-  return { plan, recorder, folder };
+  return { plan, recorder, folder, isInterrupted: isInterrupted && recorder.violations.length === 0 };
+}
+
+/** Starts the plan again if a slow machine interrupts it. */
+export async function runPlan(plan: ClusterPlan): Promise<PlanResult> {
+  for (let attempt = 1; ; attempt++) {
+    const result = await attemptPlan(plan);
+    if (!result.isInterrupted) return result;
+    const text = `too slow: ${String(result.recorder.excused.at(-1))}`;
+    console.error(`seed ${plan.seed} was interrupted, because the machine is ${text}`);
+    if (attempt < MAX_ATTEMPTS) continue;
+    result.recorder.fail(text);
+    return result;
+  }
 }

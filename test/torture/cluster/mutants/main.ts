@@ -7,6 +7,7 @@ import { Command } from 'commander';
 import { selectMutants } from '../../../simulation/long/options.ts';
 import { patchSources } from '../../../simulation/source-patches.ts';
 import { parsePositive } from '../../../tools/parse-positive.ts';
+import type { RunSummary } from '../report.ts';
 import { type ClusterMutant, MUTANTS } from './mutants.ts';
 
 const ROOT = join(import.meta.dirname, '../../../..');
@@ -17,8 +18,9 @@ const options = new Command('npm run torture -- mutants')
   .option('--only <prefixes>', 'the mutants whose names have these comma-separated prefixes')
   .option('--minutes <n>', 'begin no further seed for a mutant after this time', parsePositive, 10)
   .option('--seed <n>', 'the first seed (default: one that suits the mutant)', parsePositive)
+  .option('--cover', 'run the themes once for each mutant, as .ci/run does, instead of seeds')
   .parse()
-  .opts<{ only?: string; minutes: number; seed?: number }>();
+  .opts<{ only?: string; minutes: number; seed?: number; cover?: true }>();
 
 function build(copy: string, { patch }: ClusterMutant): void {
   // Copying removes the previous patch.
@@ -29,29 +31,34 @@ function build(copy: string, { patch }: ClusterMutant): void {
   execFileSync(process.execPath, ['--run', 'bundle'], { cwd: copy, stdio: 'inherit' });
 }
 
-function findViolations(copy: string, seed: number): string[] {
-  const args = ['test/torture/cluster/main.ts', `--seed=${seed}`, '--seeds=1', '--no-shorten', '--json'];
+function findViolations(copy: string, selection: readonly string[]): string[] {
+  const args = ['test/torture/cluster/main.ts', ...selection, '--no-shorten', '--json'];
   const { stdout, stderr } = spawnSync(process.execPath, args, {
     cwd: copy,
     encoding: 'utf8',
     maxBuffer: Infinity,
   });
-  if (stdout === '') throw new Error(`seed ${seed} crashed: ${stderr}`);
-  const { failures } = JSON.parse(stdout) as { failures: { violations: string[]; folder: string }[] };
+  if (stdout === '') throw new Error(`${selection.join(' ')} crashed: ${stderr}`);
+  const { failures } = JSON.parse(stdout) as RunSummary;
   for (const { folder } of failures) rmSync(folder, { recursive: true, force: true });
   return failures.flatMap(({ violations }) => violations);
 }
 
 /** Returns when the mutant was found, or `undefined` if it has survived. */
-function search(copy: string, { expected, firstSeed }: ClusterMutant): string | undefined {
+function searchSeeds(copy: string, { expected, firstSeed }: ClusterMutant): string | undefined {
   const startedAt = Date.now();
   for (let seed = options.seed ?? firstSeed; Date.now() - startedAt < options.minutes * 60_000; seed++) {
-    const violations = findViolations(copy, seed);
+    const violations = findViolations(copy, [`--seed=${seed}`, '--seeds=1']);
     const found = violations.find((violation) => expected.test(violation));
     console.error(`  seed ${seed}: ${found ?? violations[0] ?? 'passed'}`);
     if (found) return `seed ${seed}, after ${Math.round((Date.now() - startedAt) / 1000)} s`;
   }
   return undefined;
+}
+
+function searchThemes(copy: string, { expected }: ClusterMutant): string | undefined {
+  const violations = findViolations(copy, ['--cover']);
+  return violations.some((violation) => expected.test(violation)) ? 'the themes' : undefined;
 }
 
 const copy = mkdtempSync(join(tmpdir(), 'rumeur-mutant-'));
@@ -60,7 +67,7 @@ try {
   for (const mutant of selectMutants(MUTANTS, options.only ?? true)) {
     console.error(`Planting "${mutant.name}"`);
     build(copy, mutant);
-    const found = search(copy, mutant);
+    const found = options.cover ? searchThemes(copy, mutant) : searchSeeds(copy, mutant);
     console.log(`| ${mutant.name} | ${found ?? 'NOT FOUND'} |`);
     if (!found) process.exitCode = 1;
   }

@@ -5,6 +5,7 @@ import { connect } from '../../../../src/client/connect.ts';
 import type { PeerInfo } from '../../../../src/index.ts';
 import { hasHolder, hasQuorum } from '../availability.ts';
 import { MAX_RECOVERY_MS } from '../checkpoint.ts';
+import { readClockWithoutLag } from '../machine-lag.ts';
 import { HttpDataClient } from '../testbed/http-data-client.ts';
 import {
   assertRefused,
@@ -57,9 +58,9 @@ export function checkVisibleWrites(split: Split): FaultCheck {
   const run = (value: string): Promise<unknown> =>
     checkAtEachSite(split, 'a visible write waits only for the reachable holders', async (site) => {
       const key = `${split.prefix}visible/${site.peer.name}`;
-      const startedAt = performance.now();
+      const startedAt = readClockWithoutLag();
       await site.db.set(key, value, { acks: 'visible' });
-      assert.ok(performance.now() - startedAt < MAX_VISIBLE_MS, 'the write has waited too long');
+      assert.ok(readClockWithoutLag() - startedAt < MAX_VISIBLE_MS, 'the write has waited too long');
       for (const { db } of listReachable(split, site)) assert.equal(await db.get(key), value);
     });
   return { atOnce: () => run('early'), afterFailover: () => run('late') };

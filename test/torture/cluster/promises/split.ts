@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Database, type ErrorCode, RumeurError } from '../../../../src/index.ts';
 import type { BucketRoles } from '../availability.ts';
+import { readClockWithoutLag } from '../machine-lag.ts';
 import type { PlannedBucket } from '../plan.ts';
 import { describeError } from '../recorder.ts';
 import type { Deployment } from '../testbed/deployment.ts';
@@ -54,7 +55,7 @@ export async function check({ deployment }: Split, promise: string, test: () => 
     await test();
     recorder.log(`kept: ${promise}`);
   } catch (error) {
-    recorder.fail(`broken promise: ${promise}: ${describeError(error).replaceAll(/\s+/g, ' ')}`);
+    recorder.failWithError(`broken promise: ${promise}: ${describeError(error).replaceAll(/\s+/g, ' ')}`);
   }
 }
 
@@ -69,7 +70,10 @@ export function checkAtEachSite(
 }
 
 export function assertRefused(call: Promise<unknown>, ...codes: ErrorCode[]): Promise<void> {
-  return assert.rejects(call, (error) => error instanceof RumeurError && codes.includes(error.code));
+  return assert.rejects(call, (error) => {
+    if (error instanceof RumeurError && codes.includes(error.code)) return true;
+    throw error;
+  });
 }
 
 export async function assertSoon(
@@ -77,9 +81,9 @@ export async function assertSoon(
   expected: unknown,
   withinMs = MAX_DELIVERY_MS,
 ): Promise<void> {
-  const deadline = performance.now() + withinMs;
+  const deadline = readClockWithoutLag() + withinMs;
   for (;;) {
-    const isLastAttempt = performance.now() > deadline;
+    const isLastAttempt = readClockWithoutLag() > deadline;
     try {
       assert.deepEqual(await read(), expected);
       return;

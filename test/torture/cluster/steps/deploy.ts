@@ -99,7 +99,9 @@ async function runPod(
   pod.wipe();
   const hasHandedOver = pod.exitCode === 0;
   if (!hasHandedOver && deployment.recorder.isHealthy) {
-    deployment.recorder.fail(`failure in a healthy cluster: ${pod.name} did not hand over its writes`);
+    deployment.recorder.failUnlessSlow(
+      `failure in a healthy cluster: ${pod.name} did not hand over its writes`,
+    );
   }
   for (const each of unconfirmed) {
     // A limit: a write is lost with its only copy.

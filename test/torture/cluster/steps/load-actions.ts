@@ -171,7 +171,7 @@ export const burstMessages: OperatorAction = async ({ deployment, choose }) => {
         published = count;
       } catch (error) {
         if (recorder.isHealthy) {
-          recorder.fail(`failure in a healthy cluster: publish: ${describeError(error)}`);
+          recorder.failWithError(`failure in a healthy cluster: publish: ${describeError(error)}`);
         }
       }
     },

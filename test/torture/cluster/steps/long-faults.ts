@@ -1,7 +1,7 @@
 /** The faults that outlast every default timer. Each divides the peers into known groups, and checks each group. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readRoles } from '../availability.ts';
-import { type RunContext, waitUntilStable } from '../checkpoint.ts';
+import { type RunContext, ViolationFound, waitUntilStable } from '../checkpoint.ts';
 import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.ts';
 import { checkBucket } from '../promises/buckets.ts';
 import { checkConflicts } from '../promises/conflicts.ts';
@@ -28,11 +28,14 @@ const QUEUED_READS_MS = 700;
 
 type Groups = readonly (readonly OperatedPeer[])[];
 
-async function findLeader({ peers }: Deployment): Promise<{ leader: OperatedPeer; others: OperatedPeer[] }> {
+async function findLeader(deployment: Deployment): Promise<{ leader: OperatedPeer; others: OperatedPeer[] }> {
+  const { peers, recorder } = deployment;
   const roles = await readRoles(peers, LEADER_BUCKET.name);
   const leader = peers.find(({ name }) => name === roles.leader);
-  if (!leader) throw new Error('a healthy cluster has no leader');
-  return { leader, others: peers.filter((peer) => peer !== leader) };
+  if (leader) return { leader, others: peers.filter((peer) => peer !== leader) };
+  if (recorder.failUnlessSlow('failure in a healthy cluster: it has no leader')) throw new ViolationFound();
+  await waitUntilStable(deployment);
+  return findLeader(deployment);
 }
 
 /** @param groups a peer in none of them will not run */

@@ -43,8 +43,8 @@ export async function operate(
   const describe = (): string =>
     `${peer.name} ${args.join(' ')}: ${JSON.stringify(result.stderr + result.stdout)}`;
   if (result.code === 0) return result;
-  if (deployment.recorder.isHealthy) {
-    deployment.recorder.fail(`command failed in a healthy cluster: ${describe()}`);
+  const { recorder } = deployment;
+  if (recorder.isHealthy && recorder.failWithError(`command failed in a healthy cluster: ${describe()}`)) {
     throw new ViolationFound();
   }
   const wasDoneBefore = doneCode !== undefined && result.stderr.includes(doneCode);

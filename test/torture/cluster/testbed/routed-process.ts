@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { PeerProcess } from '../../../../cli/demo/peer-process.ts';
 import { COMPILE_CACHE_ENV } from '../../../tools/compile-cache.ts';
+import { includeInLag } from '../machine-lag.ts';
 import type { HistoryRecorder } from '../recorder.ts';
 import { DISK_FAULT_VARIABLE } from './faulty-disk.ts';
 import { type ProxyRoutes, ROUTES_VARIABLE } from './routes.ts';
@@ -39,6 +40,7 @@ export class RoutedProcess extends PeerProcess {
     super(nodeArgs, { env, stderr: log });
     closeSync(log);
     children.add(this.child);
+    includeInLag(this.child);
     void this.exited.then(() => children.delete(this.child));
     this.started = this.#watch(options);
   }

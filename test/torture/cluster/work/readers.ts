@@ -102,7 +102,7 @@ class BucketReader {
       recorder.fail(`expired cursor: ${text}`);
       this.#cursor = 'start';
     } else if (recorder.isHealthy) {
-      recorder.fail(`stream ended in a healthy cluster: ${text}`);
+      recorder.failWithError(`stream ended in a healthy cluster: ${text}`);
     } else {
       recorder.log(text);
     }

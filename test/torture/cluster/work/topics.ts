@@ -68,7 +68,7 @@ class TopicWorkload implements ClusterWorkload {
     };
     read().catch((error: unknown) => {
       const text = `subscriber ${client.name} ended with ${describeError(error)}`;
-      if (recorder.isHealthy) recorder.fail(`stream ended in a healthy cluster: ${text}`);
+      if (recorder.isHealthy) recorder.failWithError(`stream ended in a healthy cluster: ${text}`);
       else recorder.log(text);
       // The error has reported the loss of all later messages. The next checkpoint subscribes again.
       this.#subscribers.delete(client);

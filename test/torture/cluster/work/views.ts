@@ -21,7 +21,7 @@ function checkSnapshot({ recorder, plan }: Deployment, { name, bucket, view }: N
   recorder.log(error ? `${text} after ${describeError(error)}` : text);
   if (status === 'live') recorder.use(['view']);
   if (status === 'failed' && recorder.isHealthy) {
-    recorder.fail(`stream ended in a healthy cluster: ${name} ${describeError(error)}`);
+    recorder.failWithError(`stream ended in a healthy cluster: ${name} ${describeError(error)}`);
   }
   const keys = entries.map(({ key }) => key);
   if (keys.join() !== [...new Set(keys)].sort().join()) recorder.fail(`unsorted view: ${text}`);
