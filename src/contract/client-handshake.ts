@@ -44,6 +44,8 @@ export interface CallHeader {
   readonly notAfter?: number | undefined;
   /** A steady upload extends `notAfter`, at most to this time. */
   readonly deadline?: number | undefined;
+  /** How long ago the application made the call, if that was not just now. The call's deadline counts from then. */
+  readonly elapsedMs?: number | undefined;
   readonly requires?: ReplayCondition | undefined;
   /** The token of an explicit session. Without it, the call belongs to the session of its connection. */
   readonly session?: string | undefined;
@@ -85,5 +87,5 @@ export interface SessionUpdate {
  */
 export const TOKEN_EVENT = 'token';
 
-/** A command of the CLI waits for a leader during this share of its timeout, so that the error arrives in time. */
-export const LEADER_WAIT_SHARE = 0.8;
+/** A call waits at a peer for at most this share of its client's timeout, so that the error arrives in time. */
+export const WAIT_SHARE = 0.8;

@@ -55,7 +55,7 @@ export function createLocalInvoker(
     getOwner: () => services.ephemeral.embeddedOwner,
   };
   // The facade repeats a lock request, and needs the error of an attempt to say why the request waits.
-  const lockCaller: FullCaller = { ...caller, leaderWaitMs: DEFAULT_CALL_TIMEOUT_MS };
+  const lockCaller: FullCaller = { ...caller, replyWithinMs: DEFAULT_CALL_TIMEOUT_MS };
   return {
     limits: caller.limits,
     stalls: services.lagGuard,

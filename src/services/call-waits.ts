@@ -1,58 +1,89 @@
 /**
- * How long a call waits at a peer. A library client repeats a call until its own deadline, so each attempt waits
- * only briefly, and the client can move to a better peer. Any other call waits for its `timeoutMs`.
+ * The deadline of a call. Every wait of the call spends from it, at this peer and at a holder.
+ *
+ * The deadline travels in the options, under a key that no client can set. Most calls never wait, so a call gets
+ * its deadline at its first wait. `WaitingCalls` sets it for the stages. Other code that waits calls `withDeadline`
+ * first, and passes the result on.
  */
 import type { Options } from '../contract/shared-options.ts';
+import { WAIT_SHARE } from '../contract/client-handshake.ts';
 
 /** The default of a call's option `timeoutMs`. */
 export const DEFAULT_CALL_TIMEOUT_MS = 5_000;
-/** How long one attempt waits for the writes of its session, in milliseconds. */
-export const MAX_SESSION_WAIT_MS = 1_000;
-/** How long one attempt waits for a holder, in milliseconds. That is enough to dial one. */
-export const MAX_HOLDER_WAIT_MS = 3_000;
-/** A library client can ask this many peers for a leader within a call's own `timeoutMs`. */
-const LEADER_WAITS_PER_TIMEOUT = 4;
+/** A library client repeats a call, so it waits at most this long at one peer, and then tries a better one. */
+export const MAX_ATTEMPT_MS = 1_000;
+/** A library client can try this many peers within a short timeout. */
+const MIN_ATTEMPTS = 4;
 
-/** How long a read waits for a peer that has lagged, if its caller has no shorter deadline. */
-export const MAX_LAG_WAIT_MS = 10_000;
-/** The wait takes three quarters of a deadline. That of a library client is at least four times its `sessionWaitMs`. */
-const LAG_WAITS_PER_SESSION_WAIT = 3;
-export const LAG_WAIT_SHARE = 3 / 4;
+const DEADLINE = Symbol('deadline');
+
+/** Both times are values of `performance.now()`. */
+export interface Deadline {
+  /** The caller made the call at this time or earlier. A retry keeps the start of the first attempt. */
+  readonly startedAt: number;
+  readonly endsAt: number;
+}
+
+type TimedOptions = Options & { readonly [DEADLINE]?: Deadline };
 
 export interface WaitingCaller {
-  /** Present only for a library client, also at a holder: how long one attempt waits for its session. */
-  readonly sessionWaitMs?: number | undefined;
-  /** Present if the caller needs its reply by a deadline, also at a holder: how long a call waits for a leader. */
-  readonly leaderWaitMs?: number | undefined;
+  /** Present if the caller gives up on a call by itself: how long the peer may take to reply. */
+  readonly replyWithinMs?: number | undefined;
+  /** Present only for a library client, also at a holder: the longest wait of one attempt. */
+  readonly attemptMs?: number | undefined;
 }
 
-export const isLibraryClient = (caller: WaitingCaller): boolean => caller.sessionWaitMs !== undefined;
+export const isLibraryClient = (caller: WaitingCaller): boolean => caller.attemptMs !== undefined;
 
-export const getSessionWaitMs = (
-  caller: WaitingCaller,
-  { timeoutMs = DEFAULT_CALL_TIMEOUT_MS }: Options,
-): number => caller.sessionWaitMs ?? timeoutMs;
+/** Returns the `attemptMs` of a library client that waits this long for a call. */
+export const toAttemptMs = (timeoutMs: number): number =>
+  Math.min(MAX_ATTEMPT_MS, Math.ceil(timeoutMs / MIN_ATTEMPTS));
 
-export function getHolderWaitMs(
-  caller: WaitingCaller,
-  { timeoutMs = DEFAULT_CALL_TIMEOUT_MS }: Options,
-): number {
-  return isLibraryClient(caller) ? Math.min(timeoutMs, MAX_HOLDER_WAIT_MS) : timeoutMs;
+/** Returns `undefined` if the call has not waited yet. */
+export const findDeadline = (options: Options): Deadline | undefined => (options as TimedOptions)[DEADLINE];
+
+/** Returns a copy of the options with this deadline. */
+export function setDeadline(options: Options, elapsedMs: number, remainingMs: number): Options {
+  const now = performance.now();
+  const deadline = { startedAt: now - elapsedMs, endsAt: now + remainingMs };
+  const timed: TimedOptions = { ...options, [DEADLINE]: deadline };
+  return timed;
 }
 
-/** Returns `undefined` if only the timeout of the call's proposal limits the wait. */
-export function getLeaderWaitMs(
-  caller: WaitingCaller,
-  { timeoutMs = Infinity }: Options,
-): number | undefined {
-  if (caller.leaderWaitMs === undefined) return undefined;
-  const waits = isLibraryClient(caller) ? LEADER_WAITS_PER_TIMEOUT : 1;
-  return Math.min(caller.leaderWaitMs, timeoutMs / waits);
+/**
+ * Returns options that have the deadline of their call.
+ * @param elapsedMs the time that the call has already spent, in its client or in the transport
+ */
+export function withDeadline(caller: WaitingCaller, options: Options, elapsedMs = 0): Options {
+  if (findDeadline(options)) return options;
+  const { replyWithinMs = DEFAULT_CALL_TIMEOUT_MS } = caller;
+  const { timeoutMs } = options;
+  if (!isLibraryClient(caller))
+    return setDeadline(options, elapsedMs, (timeoutMs ?? replyWithinMs) - elapsedMs);
+  // A library client adds the option to its own timeout. Its last attempt also needs time for the reply.
+  return setDeadline(options, elapsedMs, replyWithinMs + (timeoutMs ?? 0) - WAIT_SHARE * elapsedMs);
 }
 
-/** Returns how long a read may wait after a lag. It then runs anyway, so the wait must end before its deadline. */
-export function getLagWaitMs(caller: WaitingCaller, { timeoutMs = Infinity }: Options): number {
-  const { sessionWaitMs, leaderWaitMs = MAX_LAG_WAIT_MS } = caller;
-  const callerMs = sessionWaitMs === undefined ? leaderWaitMs : LAG_WAITS_PER_SESSION_WAIT * sessionWaitMs;
-  return Math.min(MAX_LAG_WAIT_MS, callerMs, LAG_WAIT_SHARE * timeoutMs);
+const clampToDeadline = (options: Options, waitMs: number): number => {
+  const endsAt = findDeadline(options)?.endsAt;
+  const leftMs = endsAt === undefined ? waitMs : Math.min(waitMs, endsAt - performance.now());
+  return Math.max(1, Math.ceil(leftMs));
+};
+
+/**
+ * Returns the time for a wait that no other peer can take over, such as that for a quorum. It is at least 1 ms.
+ * @param defaultMs the limit of this wait if the call has no `timeoutMs`
+ */
+export const getRemainingMs = (options: Options, defaultMs = DEFAULT_CALL_TIMEOUT_MS): number =>
+  clampToDeadline(options, options.timeoutMs ?? defaultMs);
+
+/**
+ * Returns the time for a wait before the call has any effect. It is at least 1 ms. For a library client it is one
+ * attempt, so the wait must end with an error after which the client repeats the call.
+ */
+export function getWaitMs({ replyWithinMs, attemptMs }: WaitingCaller, options: Options): number {
+  const { timeoutMs = Infinity } = options;
+  if (attemptMs !== undefined) return clampToDeadline(options, Math.min(attemptMs, toAttemptMs(timeoutMs)));
+  const waitMs = Math.min(timeoutMs, replyWithinMs ?? Infinity);
+  return clampToDeadline(options, waitMs === Infinity ? DEFAULT_CALL_TIMEOUT_MS : waitMs);
 }

@@ -100,7 +100,7 @@ export interface RoutedCall<R = Reply> {
    * for it.
    */
   readonly isUnordered?: true;
-  /** How long to wait for a holder. Default: `MAX_HOLDER_WAIT_MS`. */
+  /** How long to wait for a holder. Default: `DEFAULT_HOLDER_WAIT_MS`. */
   readonly timeoutMs?: number | undefined;
   /** Returns the size of the call in bytes. */
   measure?(): number;

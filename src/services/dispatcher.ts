@@ -41,6 +41,7 @@ import type { ArgsOf, Encoding, OperationName, ReplyOf } from '../contract/opera
 export { withReplayCondition } from './placement/replay-condition.ts';
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.ts';
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.ts';
+export { toAttemptMs } from './call-waits.ts';
 export { ConnectionOrder } from './connection-order.ts';
 export { HeldCalls } from './held-calls.ts';
 export { estimateParsedBytes, findMemoryError, parseWithinHeap } from './parse-memory.ts';
@@ -104,6 +105,7 @@ export class Dispatcher {
   /**
    * Runs an operation for a network client.
    * @param receivedAt when the call arrived, on the monotonic clock, if the transport has held it
+   * @param elapsedMs the time that the call had spent in its client before it arrived
    * @throws RumeurError, either synchronously or as a rejection
    */
   dispatch(
@@ -112,9 +114,10 @@ export class Dispatcher {
     args: readonly unknown[],
     rawOptions?: unknown,
     receivedAt?: number,
+    elapsedMs?: number,
   ): MaybePromise<Reply> {
     caller.usage?.countCall(operation);
-    return dispatchCall(this.meter, operation, caller, args, rawOptions, receivedAt);
+    return dispatchCall(this.meter, operation, caller, args, rawOptions, receivedAt, elapsedMs);
   }
 
   /**

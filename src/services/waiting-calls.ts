@@ -13,6 +13,7 @@ import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.ts';
 import { getBucket, type Options } from '../contract/shared-options.ts';
 import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { type WaitingCaller, withDeadline } from './call-waits.ts';
 
 const CHECK_INTERVAL_MS = 50;
 /** A late timer counts at most this much towards `maxWaitMs`, so that a pause of this process does not use it up. */
@@ -20,13 +21,14 @@ const MAX_COUNTED_INTERVAL_MS = 100;
 
 export interface WaitingCall {
   readonly operation: Pick<SpecWithTraits, 'traits'>;
-  readonly caller: {
+  readonly caller: WaitingCaller & {
     readonly auth: { readonly callerId?: string | undefined };
     /** The signal identifies the connection. The calls of the embedded peer have none. */
     disconnectSignal?(): AbortSignal;
   };
   readonly args: readonly unknown[];
-  readonly options: Options;
+  /** The queue replaces them with options that have the deadline. The next stage must use those. */
+  options: Options;
   /** Set while the peer does not know the shards of the call. Only the name of its bucket then orders it. */
   readonly unroutedBucket?: string | undefined;
   /** The queue sets it to the time at which the call first had to wait, from `performance.now`. */
@@ -99,6 +101,7 @@ export class WaitingCalls {
   /** Like `run`, but always returns a promise. */
   hold<C extends WaitingCall, T>(call: C, next: (call: C) => MaybePromise<T>, wait?: Wait): Promise<T> {
     call.heldAt ??= performance.now();
+    call.options = withDeadline(call.caller, call.options);
     return new Promise((resolve, reject) => {
       const settle = (): void => {
         try {

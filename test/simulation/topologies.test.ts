@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { encodeMessage } from '../../src/protocol/codec.ts';
 import { activeLinks } from '../../src/replica/core/replica-core.ts';
-import { MAX_SESSION_WAIT_MS } from '../../src/services/call-waits.ts';
+import { MAX_ATTEMPT_MS } from '../../src/services/call-waits.ts';
 import type { SimPeer } from '../../simulator/sim-peer.ts';
 import { BUCKET, World } from '../../simulator/world.ts';
 
@@ -88,5 +88,5 @@ test('a peer that a prune has cut off gets the next write before its sessions ti
 
   writer.set('second', '1');
   const hasArrived = (): boolean => last.view.get(BUCKET, 'second').length > 0;
-  expect(world.run(world.now + 0.6 * MAX_SESSION_WAIT_MS, hasArrived)).toBe(true);
+  expect(world.run(world.now + 0.6 * MAX_ATTEMPT_MS, hasArrived)).toBe(true);
 });

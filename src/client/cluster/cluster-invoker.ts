@@ -35,6 +35,8 @@ import { findPeerListener } from '../serving-peer.ts';
 const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };
 /** The share of `timeoutMs` that a call keeps in reserve, in case an attempt takes longer than the last one. */
 const RESERVE_SHARE = 0.075;
+/** A younger call saves the bytes of `CallHeader.elapsedMs`. */
+const MIN_STATED_ELAPSED_MS = 100;
 
 type AttemptResult<T> = { readonly value: T } | 'failed' | 'no-endpoint' | 'all-tried';
 
@@ -131,7 +133,9 @@ export class ClusterInvoker implements Invoker {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
       if (isMessage) this.#order.leave(call.ticket);
       const expiry = expires ? endpoint.reserveExpiry(call.ageAtExpiryMs, call.deadline) : undefined;
+      const elapsedMs = Math.floor(performance.now() - call.startedAt);
       const header: CallHeader = {
+        elapsedMs: elapsedMs < MIN_STATED_ELAPSED_MS ? undefined : elapsedMs,
         notAfter: expiry?.notAfter,
         deadline: expiry?.deadline,
         requires: isWrite && isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined,

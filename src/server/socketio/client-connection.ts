@@ -13,6 +13,7 @@ import {
   ConnectionSession,
   ConnectionWatches,
   type Operation,
+  toAttemptMs,
   withReplayCondition,
 } from '../../services/dispatcher.ts';
 import type { WriteResult } from '../../contract/types/rows.ts';
@@ -37,7 +38,7 @@ import {
   PROBE_EVENT,
   SESSION_EVENT,
   type SessionUpdate,
-  LEADER_WAIT_SHARE,
+  WAIT_SHARE,
 } from '../../contract/client-handshake.ts';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.ts';
 import type { Reply } from '../../contract/operation.ts';
@@ -90,8 +91,8 @@ export class ClientConnection implements FullCaller {
   readonly session: ConnectionSession | undefined;
   /** Absent for a library client, which orders its own calls. */
   readonly order: ConnectionOrder | undefined;
-  readonly sessionWaitMs: number | undefined;
-  readonly leaderWaitMs: number | undefined;
+  readonly replyWithinMs: number | undefined;
+  readonly attemptMs: number | undefined;
   readonly #shared: ServerState;
   readonly #socket: Socket;
   readonly #outbox: Outbox;
@@ -145,15 +146,14 @@ export class ClientConnection implements FullCaller {
       if (this.#owner) this.services.ephemeral.closeOwner(this.#owner);
     });
     const timeoutMs = readClientTimeout(socket);
+    this.replyWithinMs = timeoutMs && Math.ceil(WAIT_SHARE * timeoutMs);
     if (!isLibrary) {
       this.order = new ConnectionOrder();
-      this.leaderWaitMs = timeoutMs && Math.ceil(LEADER_WAIT_SHARE * timeoutMs);
       return;
     }
     if (timeoutMs !== undefined) {
-      this.session = new ConnectionSession(this.services.sessions, timeoutMs);
-      this.sessionWaitMs = this.session.waitMs;
-      this.leaderWaitMs = this.session.waitMs;
+      this.session = new ConnectionSession(this.services.sessions);
+      this.attemptMs = toAttemptMs(timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
     this.expiry = new RequestExpiry();
@@ -283,7 +283,7 @@ export class ClientConnection implements FullCaller {
       const header = parseHeader(rawHeader);
       const { args, options } = parseCall(operation, payload, header);
       this.expiry?.check(header);
-      const { requires } = header;
+      const { requires, elapsedMs } = header;
       if (requires) operation = withReplayCondition(this.services.placement, operation, requires);
       const session = this.session?.covers(operation, options) ? this.session : undefined;
       const respond = (body: Reply): void => {
@@ -291,7 +291,7 @@ export class ClientConnection implements FullCaller {
         const sent = session?.recordReply(body) ?? this.#shortenToken(body);
         ack({ ok: true, ...sent });
       };
-      const reply = this.#shared.dispatcher.dispatch(this, operation, args, options, receivedAt);
+      const reply = this.#shared.dispatcher.dispatch(this, operation, args, options, receivedAt, elapsedMs);
       if (reply instanceof Promise) void this.#await(reply, respond, operation, ack);
       else respond(reply);
     } catch (thrown) {

@@ -36,13 +36,14 @@ export function parseCall(
 
 /** The dispatcher validates the field `session`. @throws `ARGUMENT_INVALID` */
 export function parseHeader(header: unknown): CallHeader {
-  const { notAfter = 0, deadline = 0, requires } = toRecord(header, 'header');
+  const { notAfter = 0, deadline = 0, elapsedMs = 0, requires } = toRecord(header, 'header');
   const hasValidTimes = typeof notAfter === 'number' && typeof deadline === 'number';
+  const hasValidAge = Number.isSafeInteger(elapsedMs) && (elapsedMs as number) >= 0;
   const hasValidCondition = requires === undefined || requires === 'leader' || requires === 'own-copy';
-  if (hasValidTimes && hasValidCondition) return header as CallHeader;
+  if (hasValidTimes && hasValidAge && hasValidCondition) return header as CallHeader;
   throw invalidArgument(
     'the header of a call has an invalid field',
-    '"notAfter" and "deadline" must be numbers, and "requires" must be "leader" or "own-copy"',
+    '"notAfter" and "deadline" must be numbers, "elapsedMs" must be a whole number, and "requires" must be "leader" or "own-copy"',
   );
 }
 

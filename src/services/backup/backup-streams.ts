@@ -1,7 +1,7 @@
 import type { BackupDependencies } from './backup-dependencies.ts';
 import type { BackupDownloads } from './backup-downloads.ts';
 import type { CreateOptions } from './create-backup.ts';
-import { LEADER_WAIT_SHARE } from '../../contract/client-handshake.ts';
+import { WAIT_SHARE } from '../../contract/client-handshake.ts';
 
 /** Each download keeps log files on disk, so their number is limited. */
 const MAX_DOWNLOADS = 4;
@@ -48,7 +48,7 @@ export class BackupStreams {
     const leaderDeadline = leaderWaitMs && performance.now() + leaderWaitMs;
     // A holder that gave up early would leave a gap in the backup.
     const isPart = options.buckets !== undefined;
-    const callerTimeoutMs = leaderWaitMs && !isPart ? leaderWaitMs / LEADER_WAIT_SHARE : undefined;
+    const callerTimeoutMs = leaderWaitMs && !isPart ? leaderWaitMs / WAIT_SHARE : undefined;
     yield* createBackup({ ...this.#dependencies, leaderDeadline, callerTimeoutMs }, options);
   }
 }

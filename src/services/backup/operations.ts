@@ -44,7 +44,7 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
       const hasConnection = caller.watches !== undefined || isPeerRequest;
       const disconnected = hasConnection ? caller.disconnectSignal?.() : undefined;
       const { backupStreams } = caller.services;
-      return { value: await backupStreams.startDownload(options, disconnected, caller.leaderWaitMs) };
+      return { value: await backupStreams.startDownload(options, disconnected, caller.replyWithinMs) };
     },
   }),
   defineOperation({

@@ -84,7 +84,7 @@ export class PartFetcher implements BackupParts {
   }
 
   #createLocally(buckets: readonly BucketName[]): AsyncIterable<Uint8Array> {
-    const bytes = this.#backupStreams.create({ buckets }, this.#caller.leaderWaitMs);
+    const bytes = this.#backupStreams.create({ buckets }, this.#caller.replyWithinMs);
     this.#closed.signal.addEventListener('abort', () => void bytes.return());
     return bytes;
   }

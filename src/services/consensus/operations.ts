@@ -16,7 +16,7 @@ import { LOCK_TTL_MS } from '../../contract/lock-retry.ts';
 import { defineOperation, type Operation } from '../define-operation.ts';
 import { parseLockIdentifier } from './bucket-locks.ts';
 import { recoverQuorum, setVoters } from './voters.ts';
-import { getLeaderWaitMs } from '../call-waits.ts';
+import { getWaitMs } from '../call-waits.ts';
 
 const LOCK_NAME: Argument<string> = {
   name: 'name',
@@ -84,7 +84,8 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
       };
       const { locks } = caller.services.consensus.bucket(options.bucket);
       const disconnected = caller.disconnectSignal?.();
-      const grant = await locks.wait(request, disconnected, getLeaderWaitMs(caller, options));
+      const leaderWaitMs = caller.replyWithinMs && getWaitMs(caller, options);
+      const grant = await locks.wait(request, disconnected, leaderWaitMs);
       // The client disconnected before it received the generated id, so it can neither use nor release the
       // lock. Release the lock on its behalf.
       if (disconnected?.aborted && options.id === undefined) await locks.unlock(name, id);

@@ -24,7 +24,7 @@ export async function setVoters(
   voters: unknown,
   { bucket }: { readonly bucket?: string | undefined },
 ): Promise<Leadership> {
-  const { services, leaderWaitMs } = caller;
+  const { services, replyWithinMs } = caller;
   const names = parseList(voters, 'peers').map((peer) => String(PEER.parse(peer)));
   if (names.length === 0 || names.length > MAX_VOTERS) {
     throw invalidArgument(`a bucket must have 1 to ${MAX_VOTERS} voters, got ${names.length}`);
@@ -42,8 +42,8 @@ export async function setVoters(
     if (isDuplicate) throw invalidArgument(`${quote(names[i] as string)} is listed twice as a voter`);
   }
   // A library client sets no deadline for this call, and does not retry it.
-  const hasDeadline = leaderWaitMs !== undefined && !isLibraryClient(caller);
-  if (hasDeadline && !group.isLeaderReady) await group.waitForLeader(leaderWaitMs);
+  const hasDeadline = replyWithinMs !== undefined && !isLibraryClient(caller);
+  if (hasDeadline && !group.isLeaderReady) await group.waitForLeader(replyWithinMs);
   await proposeVoters(group, peers);
   return group.whenReadable(() => group.state.leadership);
 }

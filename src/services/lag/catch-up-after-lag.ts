@@ -1,9 +1,10 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { PeerVectors } from '../../replica/core/inputs-and-effects.ts';
 import type { Engine } from '../../runtime/engine.ts';
-import { MAX_LAG_WAIT_MS } from '../call-waits.ts';
 import { listMissingWrites } from '../cluster/missing-writes.ts';
 
+/** How long one catch-up waits for links, and for writes. */
+export const MAX_LAG_WAIT_MS = 10_000;
 /** How long a neighbour may be silent, as for a visible write. */
 const MAX_SILENCE_MS = 1_000;
 const LIMITS = { idleMs: MAX_SILENCE_MS, withinMs: MAX_LAG_WAIT_MS };

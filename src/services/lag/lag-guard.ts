@@ -11,9 +11,9 @@ import { namesKeys } from '../../contract/operations/operation-table.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
-import { getLagWaitMs, LAG_WAIT_SHARE, MAX_LAG_WAIT_MS, type WaitingCaller } from '../call-waits.ts';
+import { getRemainingMs, getWaitMs, type WaitingCaller } from '../call-waits.ts';
 import type { WaitingCall, WaitingCalls } from '../waiting-calls.ts';
-import { catchUpAfterLag } from './catch-up-after-lag.ts';
+import { catchUpAfterLag, MAX_LAG_WAIT_MS } from './catch-up-after-lag.ts';
 
 /** Beyond this number of waiting calls, further calls run without their catch-up. */
 export const MAX_LAGGED_CALLS = 50_000;
@@ -122,10 +122,11 @@ export class LagGuard implements EngineListener {
     if (!needsCatchUp && !this.#calls.blocks(call)) return next(call);
     if (needsCatchUp) this.#countLaggedRead();
     const round = needsCatchUp ? this.#requestRound() : NO_CATCH_UP;
-    const maxWaitMs = getLagWaitMs(caller, options);
+    const maxWaitMs = getWaitMs(caller, options);
     const connection = caller.disconnectSignal?.();
     const isWrite = operation.traits?.isWrite;
-    const start = isWrite && connection ? refuseIfAbandoned(connection, maxWaitMs, () => next(call)) : next;
+    const start =
+      isWrite && connection ? refuseIfAbandoned(connection, getRemainingMs(options), () => next(call)) : next;
     if (this.#heldCount < MAX_LAGGED_CALLS) return this.#hold(call, round, maxWaitMs, start);
     // The table is full. A wait of 0 ms ends the earlier waits of this connection, which makes room for others.
     this.#calls.notify();
@@ -213,8 +214,8 @@ export class LagGuard implements EngineListener {
 }
 
 /** After a further pause of this process, the client may have given up, and written a newer value elsewhere. */
-function refuseIfAbandoned<T>(connection: AbortSignal, maxWaitMs: number, write: () => T): () => T {
-  const deadline = performance.now() + maxWaitMs / LAG_WAIT_SHARE;
+function refuseIfAbandoned<T>(connection: AbortSignal, remainingMs: number, write: () => T): () => T {
+  const deadline = performance.now() + remainingMs;
   return () => {
     if (!connection.aborted && performance.now() < deadline) return write();
     throw new RumeurError('CATCHING_UP', 'this peer has stalled while the write was waiting', {

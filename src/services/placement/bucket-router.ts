@@ -10,7 +10,7 @@ import { toForwardedSession } from '../sessions/session-request.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.ts';
 import { measureArguments } from '../../contract/measure-arguments.ts';
-import { getHolderWaitMs } from '../call-waits.ts';
+import { getRemainingMs, getWaitMs, withDeadline } from '../call-waits.ts';
 
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
 export class BucketRouter implements Router, EngineListener {
@@ -36,8 +36,10 @@ export class BucketRouter implements Router, EngineListener {
     args: readonly unknown[],
     options: Options,
   ): MaybePromise<R> {
-    const call = this.#createCall(operation, caller, args, options);
-    return this.submit(caller, options.bucket as BucketName, call);
+    const stored = options.bucket as BucketName;
+    const isServed = this.#engine.placement.getCopyState(stored) === 'serving';
+    const timedOptions = isServed ? options : withDeadline(caller, options);
+    return this.submit(caller, stored, this.#createCall(operation, caller, args, timedOptions));
   }
 
   /** @param options `bucket` must be a stored name */
@@ -56,9 +58,11 @@ export class BucketRouter implements Router, EngineListener {
       });
       return formatted;
     };
+    // A library client does not repeat these calls at another peer.
+    const isFinal = operation.traits?.isLong === true || operation.traits?.subject === 'admin';
     return {
       isWrite: operation.access !== 'read',
-      timeoutMs: getHolderWaitMs(caller, options),
+      timeoutMs: isFinal ? getRemainingMs(options) : getWaitMs(caller, options),
       measure: () => measureArguments(format()) + (toForwardedSession(caller, options)?.length ?? 0),
       runLocal: () => operation.execute(caller, rawArgs, options),
       runRemote: (channel) => {

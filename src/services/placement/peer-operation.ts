@@ -7,7 +7,7 @@ import type { Options } from '../../contract/shared-options.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { type Caller, type Definition, buildOperation, type Operation } from '../define-operation.ts';
 import type { ServiceName } from '../services.ts';
-import { getHolderWaitMs } from '../call-waits.ts';
+import { getRemainingMs } from '../call-waits.ts';
 
 /** The fields of a `Definition` that a peer operation sets. The others matter only to clients. */
 type PeerOperationField = 'name' | 'args' | 'options' | 'access' | 'uses' | 'handler';
@@ -40,7 +40,7 @@ export const callHolder = <R extends Reply>(
 ): MaybePromise<R> =>
   caller.router.submit(caller, options.bucket as BucketName, {
     isWrite: false,
-    timeoutMs: getHolderWaitMs(caller, options),
+    timeoutMs: getRemainingMs(options),
     runLocal: () => operation.execute(caller, args, options),
     runRemote: (channel) => channel.call<R>(caller, operation.name, args, options),
   });

@@ -66,9 +66,10 @@ const buildResultSchema = (count: z.ZodType) =>
   });
 
 /** Fails with `NOT_LEADER` before the caller's deadline, which would hide the cause. */
-async function waitForLeader({ services, leaderWaitMs }: Caller<'consensus'>, bucket: string): Promise<void> {
-  const group = services.consensus.buckets.get(bucket);
-  if (leaderWaitMs !== undefined && group && !group.isLeaderReady) await group.waitForLeader(leaderWaitMs);
+async function waitForLeader(caller: Caller<'consensus'>, bucket: string): Promise<void> {
+  const group = caller.services.consensus.buckets.get(bucket);
+  const waitMs = caller.attemptMs ?? caller.replyWithinMs;
+  if (waitMs !== undefined && group && !group.isLeaderReady) await group.waitForLeader(waitMs);
 }
 
 export const RESTORE_OPERATIONS: readonly Operation[] = [

@@ -10,12 +10,9 @@ import { SessionState } from '../../model/base/sessions/session-state.ts';
 import type { Dot } from '../../model/vector/dot.ts';
 import { type CallerSession, formatRequest, type SessionRequest } from './session-request.ts';
 import type { SessionService } from './session-service.ts';
-import { MAX_SESSION_WAIT_MS } from '../call-waits.ts';
 
 /** The cache of requests is cleared after their texts have reached this total length. */
 const MAX_CACHED_REQUEST_LENGTH = 65_536;
-/** A client must have time to ask this many peers, or it would get `TIMEOUT` instead of `SESSION_BEHIND`. */
-const WAITS_PER_TIMEOUT = 4;
 
 /**
  * What a plain client has seen, as far as one connection needs it. A call at this peer uses the rows directly.
@@ -25,8 +22,6 @@ const WAITS_PER_TIMEOUT = 4;
  * The connection must send the result of `takeUpdate` with each packet that has a reply.
  */
 export class ConnectionSession implements CallerSession {
-  /** How long each call of the connection waits for its session, also for an explicit one. */
-  readonly waitMs: number;
   readonly #sessions: SessionService;
   readonly #state = new SessionState();
   /** What the calls have made or read since the last reply packet. */
@@ -39,11 +34,8 @@ export class ConnectionSession implements CallerSession {
   /** The total length of the tokens that were added since the size was last checked. */
   #addedLength = 0;
 
-  /** @param timeoutMs how long the client waits for a reply */
-  constructor(sessions: SessionService, timeoutMs: number) {
+  constructor(sessions: SessionService) {
     this.#sessions = sessions;
-    const timeoutShareMs = Math.max(1, Math.floor(timeoutMs / WAITS_PER_TIMEOUT));
-    this.waitMs = Math.min(MAX_SESSION_WAIT_MS, timeoutShareMs);
   }
 
   /** Applies an untrusted `SessionUpdate` of the client. @throws `SESSION_INVALID` */

@@ -44,7 +44,7 @@ import {
   parseRequest,
   type SessionRequest,
 } from './session-request.ts';
-import { getSessionWaitMs, MAX_SESSION_WAIT_MS, type WaitingCaller } from '../call-waits.ts';
+import { getWaitMs, MAX_ATTEMPT_MS, type WaitingCaller } from '../call-waits.ts';
 import type { WaitingCalls } from '../waiting-calls.ts';
 import { SessionWaiters } from './session-waiters.ts';
 import { TokenScope } from './token-scope.ts';
@@ -62,13 +62,13 @@ interface SessionCaller extends WaitingCaller {
 
 interface SessionCall<R> extends Pick<CompletedCall, 'args'> {
   readonly operation: SpecWithTraits;
-  readonly options: Options;
+  options: Options;
   readonly caller: SessionCaller;
   /** The session of the caller's connection, if the call belongs to it. */
   readonly callerSession: CallerSession | undefined;
   readonly request: SessionRequest;
   readonly bucket: BucketState;
-  readonly handle: () => MaybePromise<R>;
+  readonly handle: (options: Options) => MaybePromise<R>;
 }
 
 export interface SessionDependencies {
@@ -119,6 +119,7 @@ export class SessionService implements EngineListener {
 
   /**
    * Runs the handler of an operation that accesses keys, in the session that `options.session` names.
+   * @param handle receives the options, with their deadline if the call has waited
    * @throws `SESSION_INVALID`, `SESSION_BEHIND`, `BUCKET_UNKNOWN`; the handler has not run in these cases
    */
   run<R extends Reply>(
@@ -126,7 +127,7 @@ export class SessionService implements EngineListener {
     caller: SessionCaller,
     args: readonly unknown[],
     options: Options,
-    handle: () => MaybePromise<R>,
+    handle: (options: Options) => MaybePromise<R>,
   ): MaybePromise<R> {
     const callerSession = findCallerSession(caller, options);
     const request = callerSession?.getRequest(getBucket(options)) ?? this.#parse(options.session);
@@ -177,7 +178,7 @@ export class SessionService implements EngineListener {
     const wait = {
       bucket: call.bucket.name,
       weight: Math.max(1, Math.ceil(request.text.length / MAX_TOKEN_LENGTH)),
-      waitMs: getSessionWaitMs(caller, call.options),
+      waitMs: getWaitMs(caller, call.options),
       isReady: this.#createReadyCheck(call),
       onTimeout: () => {
         if (!this.#recognizes(request.session)) this.#scope.rejectIfForeign();
@@ -209,11 +210,13 @@ export class SessionService implements EngineListener {
   }
 
   #execute<R extends Reply>(call: SessionCall<R>): MaybePromise<R> {
-    const { operation, request, bucket, handle } = call;
+    const { operation, options, request, bucket, handle } = call;
     this.#rejectLostWrites(call);
     const isGossipWrite = operation.access === 'write' && !bucket.policy.usesConsensus;
     const recordsCauses = isGossipWrite && !request.isPlain;
-    const reply = recordsCauses ? this.#writeCauses.run(request.session, bucket, handle) : handle();
+    const reply = recordsCauses
+      ? this.#writeCauses.run(request.session, bucket, handle.bind(undefined, options))
+      : handle(options);
     // The changes that a stream delivers do not extend the session.
     if (operation.httpStream) return reply;
     if (reply instanceof Promise) return reply.then((settled) => this.#extend(call, settled));
@@ -421,7 +424,7 @@ export class SessionService implements EngineListener {
     }
     // A write without ops resolves after all earlier writes. Reads must continue if the disk fails or stalls.
     const flushed = this.#engine.write(bucket, [], () => undefined).catch(() => undefined);
-    return waitAtMost(flushed, MAX_SESSION_WAIT_MS).then(record);
+    return waitAtMost(flushed, MAX_ATTEMPT_MS).then(record);
   }
 
   #isDurable(bucket: BucketName, { writerId, seq }: Dot): boolean {

@@ -8,8 +8,8 @@ import type { StepReply, TransactionStep } from '../../model/transactions/transa
 import { createResponseSchema } from '../../protocol/forwarded-command-codec.ts';
 import type { Caller, RoutedCall } from '../define-operation.ts';
 import type { ServiceName } from '../services.ts';
-import { proposeStep, TRANSACTION_STEP } from './step-operation.ts';
-import { getHolderWaitMs } from '../call-waits.ts';
+import { isFirstRound, proposeStep, TRANSACTION_STEP } from './step-operation.ts';
+import { getRemainingMs, getWaitMs } from '../call-waits.ts';
 
 const RESPONSE = createResponseSchema();
 
@@ -24,10 +24,10 @@ export interface SentStep {
 
 /** Returns a caller whose steps continue if the client disconnects. */
 export function withoutConnection<S extends ServiceName>(caller: Caller<S | 'kv'>): Caller<S | 'kv'> {
-  const { services, router, auth, limits, codec, session, sessionWaitMs, leaderWaitMs } = caller;
+  const { services, router, auth, limits, codec, session, attemptMs, replyWithinMs } = caller;
   const write: Caller['write'] = (...args) => services.kv.write(...args);
   const trackWrite: Caller['trackWrite'] = (_bytes, run) => run();
-  return { services, router, auth, limits, codec, session, sessionWaitMs, leaderWaitMs, write, trackWrite };
+  return { services, router, auth, limits, codec, session, attemptMs, replyWithinMs, write, trackWrite };
 }
 
 /**
@@ -44,12 +44,12 @@ export async function sendStep(
   const options = { ...stepOptions, bucket };
   const call: RoutedCall<Reply<CommandResult>> = {
     isWrite: command.do === 'commit' || command.do === 'prepare' || command.do === 'decide',
-    timeoutMs: getHolderWaitMs(caller, options),
+    timeoutMs: isFirstRound(command) ? getWaitMs(caller, options) : getRemainingMs(options),
     measure: () => JSON.stringify(command).length,
     runLocal: () =>
       options.session === undefined
         ? proposeStep(caller, args, options)
-        : sessions.run(TRANSACTION_STEP, caller, args, options, () => proposeStep(caller, args, options)),
+        : sessions.run(TRANSACTION_STEP, caller, args, options, (timed) => proposeStep(caller, args, timed)),
     runRemote: async (channel) => {
       const reply = await channel.call(caller, TRANSACTION_STEP.name, args, options);
       return { ...reply, value: RESPONSE.parse(reply.value) };

@@ -5,7 +5,7 @@ import type { CommandResult, LeaderCommand } from '../../model/consensus/leader-
 import { createTransactionCommandSchema } from '../../protocol/forwarded-command-codec.ts';
 import type { Caller } from '../define-operation.ts';
 import { definePeerOperation } from '../placement/peer-operation.ts';
-import { getLeaderWaitMs } from '../call-waits.ts';
+import { getWaitMs } from '../call-waits.ts';
 
 const STEP_ARGUMENT = defineArgument({
   name: 'command',
@@ -15,6 +15,12 @@ const STEP_ARGUMENT = defineArgument({
 });
 const STEP_OPTIONS = pickOptions('bucket', 'timeoutMs');
 
+/** A later round must outlast an election and the deadline of its call, because the keys are locked by then. */
+export const isFirstRound = (
+  command: LeaderCommand,
+): command is Extract<LeaderCommand, { do: 'commit' | 'prepare' }> =>
+  command.do === 'commit' || command.do === 'prepare';
+
 /** Submits a step to the leader of a bucket that this peer serves. */
 export async function proposeStep(
   caller: Caller<'consensus' | 'kv'>,
@@ -23,12 +29,11 @@ export async function proposeStep(
 ): Promise<Reply<CommandResult>> {
   const command = step as LeaderCommand;
   const group = caller.services.consensus.bucket(options.bucket);
-  // A later round must outlast an election, because the keys are locked by then.
-  const isFirstRound = command.do === 'commit' || command.do === 'prepare';
-  const waitMs = isFirstRound || command.do === 'pause' ? getLeaderWaitMs(caller, options) : undefined;
-  if (waitMs !== undefined && !group.isLeaderReady) await group.waitForLeader(waitMs);
+  const mayFailEarly =
+    caller.replyWithinMs !== undefined && (isFirstRound(command) || command.do === 'pause');
+  if (mayFailEarly && !group.isLeaderReady) await group.waitForLeader(getWaitMs(caller, options));
   const proposed = group.propose(command, options.timeoutMs);
-  if (isFirstRound) caller.services.kv.pendingValues.trackOps(group.name, command.ops, proposed);
+  if (isFirstRound(command)) caller.services.kv.pendingValues.trackOps(group.name, command.ops, proposed);
   return { value: await proposed };
 }
 

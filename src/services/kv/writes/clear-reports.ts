@@ -4,7 +4,7 @@ import type { ReplyOf } from '../../../contract/operations/operation-map.ts';
 import { getBucket, type Options } from '../../../contract/shared-options.ts';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
-import { getHolderWaitMs } from '../../call-waits.ts';
+import { getRemainingMs } from '../../call-waits.ts';
 import type { CallRouter, FullCaller, Operation } from '../../caller.ts';
 import { createUnsafeReplayError, type RoutingOptions } from '../../placement/replay-condition.ts';
 import { fanOut } from '../../placement/route-call.ts';
@@ -43,7 +43,7 @@ export const routeClear: CallRouter<ClearReply> = async (call) => {
   const runShard = (options: RoutingOptions): MaybePromise<ClearReply> =>
     caller.router.submit(caller, options.bucket as BucketName, {
       isWrite: true,
-      timeoutMs: getHolderWaitMs(caller, options),
+      timeoutMs: getRemainingMs(options),
       runLocal: () => countAttempt(operation.execute(caller, args, options)),
       runRemote: (channel) => {
         if (options.staysLocal) return Promise.reject(createUnsafeReplayError());

@@ -1,8 +1,9 @@
 import type { Reply } from '../../../contract/operation.ts';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.ts';
 import type { Channel, RoutedCall } from '../../define-operation.ts';
-import { MAX_HOLDER_WAIT_MS } from '../../call-waits.ts';
 
+/** That is enough to dial a holder. */
+const DEFAULT_HOLDER_WAIT_MS = 3_000;
 const RETRY_MS = 20;
 /** A call fails only after this many attempts, so that a pause of this process does not use up its time. */
 const MIN_ATTEMPTS = 25;
@@ -105,7 +106,7 @@ export class CallQueue {
     let error: RumeurError | undefined;
     this.#waiting = [];
     for (const queued of calls) {
-      const { timeoutMs = MAX_HOLDER_WAIT_MS } = queued.call;
+      const { timeoutMs = DEFAULT_HOLDER_WAIT_MS } = queued.call;
       queued.deadline ??= now + timeoutMs;
       queued.attempts++;
       if (queued.attempts < MIN_ATTEMPTS || now < queued.deadline) {

@@ -8,6 +8,7 @@ import { isStoredName, toUserName } from '../../../model/placement/stored-names.
 import type { Engine } from '../../../runtime/engine.ts';
 import { ALLOW_ALL } from '../../auth/allow-all.ts';
 import { isSubject } from '../../auth/end-user-rules.ts';
+import { DEFAULT_CALL_TIMEOUT_MS, setDeadline } from '../../call-waits.ts';
 import { VERIFY_COPY } from '../../cluster/verify-buckets.ts';
 import { READ_VOTERS } from '../../consensus/read-voters.ts';
 import type { Caller, Operation } from '../../define-operation.ts';
@@ -73,7 +74,7 @@ export class HolderChannel {
 
   /** Runs a call on this peer's copy, and sends its reply. The caller must send any error. */
   execute(call: PacketOf<'call'>): MaybePromise<void> {
-    const { name, callerId, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
+    const { name, callerId, owner, deadline, maxPageBytes = MAX_PAGE_BYTES } = call;
     const operation = PEER_OPERATIONS.find((candidate) => candidate.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
     if (!isBackupCall(name, options)) this.#admit(operation, options.bucket, callerId);
@@ -87,12 +88,13 @@ export class HolderChannel {
       },
       codec: MARKING_CODEC,
       maxPageBytes: Math.min(maxPageBytes, MAX_PAGE_BYTES),
-      sessionWaitMs: call.sessionWaitMs,
-      leaderWaitMs: call.leaderWaitMs,
+      attemptMs: call.sessionWaitMs,
+      replyWithinMs: call.sessionWaitMs === undefined ? call.leaderWaitMs : DEFAULT_CALL_TIMEOUT_MS,
       disconnectSignal: () => this.#closed.signal,
       ...(owner && { getOwner: () => new LocalOwner(owner, undefined) }),
     };
-    const reply = operation.execute(caller, call.args, options);
+    const timedOptions = deadline ? setDeadline(options, deadline.elapsedMs, deadline.remainingMs) : options;
+    const reply = operation.execute(caller, call.args, timedOptions);
     // The link may fill up while a read waits, as a linearizable read or the pull of a feed does.
     const isWaitingRead = operation.access === 'read' && reply instanceof Promise;
     if (isWaitingRead) return reply.then((result) => this.#sendWhenRoom(call, result));

@@ -2,6 +2,7 @@ import type { Reply } from '../../../contract/operation.ts';
 import type { Options } from '../../../contract/shared-options.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import { CALL_PROTECTION_MS } from '../../../protocol/link-state.ts';
+import { findDeadline } from '../../call-waits.ts';
 import type { Caller, Channel } from '../../define-operation.ts';
 import { toForwardedSession } from '../../sessions/session-request.ts';
 import { decodeMarked } from './marked-values.ts';
@@ -62,6 +63,8 @@ export class OriginChannel implements Channel {
     if (this.#closedError) throw this.#closedError;
     const id = nextCall++;
     const owner = 'ephemeral' in options ? caller.getOwner?.() : undefined;
+    const sentAt = performance.now();
+    const callDeadline = findDeadline(options);
     this.#stream.send({
       type: 'call',
       channel: this.id,
@@ -74,10 +77,13 @@ export class OriginChannel implements Channel {
       subjectGrants: caller.auth.subjectGrants,
       owner: owner?.id,
       maxPageBytes: caller.maxPageBytes,
-      sessionWaitMs: caller.sessionWaitMs,
-      leaderWaitMs: caller.leaderWaitMs,
+      sessionWaitMs: caller.attemptMs,
+      leaderWaitMs: caller.attemptMs ?? caller.replyWithinMs,
+      deadline: callDeadline && {
+        elapsedMs: Math.floor(sentAt - callDeadline.startedAt),
+        remainingMs: Math.ceil(callDeadline.endsAt - sentAt),
+      },
     });
-    const sentAt = performance.now();
     const deadline = sentAt + Math.min(options.timeoutMs ?? Infinity, OVERDUE_MS);
     const reply = await new Promise((resolve, reject) =>
       this.#pending.set(id, { resolve, reject, sentAt, deadline }),

@@ -60,8 +60,12 @@ const packet = z.discriminatedUnion('type', [
     /** The owner of an ephemeral write. Its host is the forwarding peer. */
     owner: ownerSchema.readonly().optional(),
     maxPageBytes: z.int().positive().optional(),
+    /** The `attemptMs` of the caller, or else its `replyWithinMs`. */
     leaderWaitMs: z.int().positive().optional(),
+    /** The `attemptMs` of the caller. */
     sessionWaitMs: z.int().positive().optional(),
+    /** The deadline of the call, counted from the time of sending. Protocol 18 lacks it. */
+    deadline: z.object({ elapsedMs: z.int().nonnegative(), remainingMs: z.int() }).optional(),
   }),
   z.object({ type: z.literal('close'), channel: id }),
   // The holder sends these.

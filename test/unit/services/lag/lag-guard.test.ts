@@ -27,7 +27,7 @@ function holdRead() {
     tables: new TableRegistry(),
   });
   const connection = new AbortController();
-  const caller = { auth: {}, sessionWaitMs: 1_000, disconnectSignal: () => connection.signal };
+  const caller = { auth: {}, attemptMs: 1_000, disconnectSignal: () => connection.signal };
   const call = (name: 'get' | 'set', bucket = 'default') =>
     guard.run(
       { operation: { traits: OPERATION_TABLE[name] }, caller, args: ['k'], options: { bucket } },
