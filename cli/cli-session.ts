@@ -21,6 +21,7 @@ import type { OptionalFields } from '../src/contract/shared-arguments.ts';
 import type { Options } from '../src/contract/shared-options.ts';
 import { retry } from '../src/plumbing/async/retry.ts';
 import type { EndpointPool } from '../src/client/cluster/endpoint-pool.ts';
+import { RETRY_KEY_PREFIX } from '../src/contract/retry-key-prefix.ts';
 
 /** Delay between attempts to reconnect. */
 const RECONNECT_DELAY_MS = 200;
@@ -254,7 +255,7 @@ export class CliSession {
     options: OptionsOf<N>,
   ): Promise<ReplyOf<N>> {
     const deadline = performance.now() + this.options.timeoutMs;
-    const idempotencyKey = crypto.randomUUID();
+    const idempotencyKey = RETRY_KEY_PREFIX + crypto.randomUUID();
     let client = await this.connect();
     const attempt = async (): Promise<ReplyOf<N>> => {
       if (!client.isOpen) client = await this.connect({ onlyUrl: client.url });
