@@ -76,6 +76,7 @@ export const COMMIT_FLAGS = [
     'wait until this many peers have stored the write: a number, majority, all, or zones:2 for peers in two zones. With visible, wait until the other peers can read it',
   ],
   ['--idempotency-key <key>', 'a retry with the same key within ten minutes returns the original result'],
+  ['--consistency <level>', "stale: check the conditions of the write on this peer's own copy"],
 ] as const;
 
 /** This part of the command's timeout is reserved for the peer's own flush and for the round trip. */

@@ -25,7 +25,7 @@ import type {
 import { OPERATION_TABLE } from '../contract/operations/operation-table.ts';
 import type { Lifetime } from './lifetime.ts';
 import { isRecord } from '../model/base/is-json.ts';
-import { selectDefaults } from './bucket-defaults.ts';
+import { selectDefaults } from '../contract/operations/select-defaults.ts';
 import { findPrefixAccess, listCallKeys } from '../contract/operations/call-keys.ts';
 import { CallOrder, type KeyAccess } from '../contract/operations/call-order.ts';
 

@@ -14,6 +14,7 @@ import type {
   BulkDeleteOptions,
   ClearOptions,
   CommitOptions,
+  ConditionOption,
   FeedItem,
   EntryOptions,
   FeedOptions,
@@ -133,7 +134,7 @@ export interface KeyValueStore extends KeyReader {
    */
   setMany<R extends readonly [key: string, value: unknown]>(
     rows: Iterable<R & readonly [key: string, value: AsValue<R[1]>]>,
-    options?: BucketOption & CommitOptions,
+    options?: BucketOption & CommitOptions & ConditionOption,
   ): Promise<SetResult[]>;
   /**
    * Writes and deletes up to 1,000 keys in one commit, and returns one result for each. If one condition
@@ -143,7 +144,7 @@ export interface KeyValueStore extends KeyReader {
    */
   batch<C extends KeyChange>(
     changes: Iterable<C & { readonly value?: AsValue<Exclude<C['value'], undefined>> }>,
-    options?: BucketOption & CommitOptions,
+    options?: BucketOption & CommitOptions & ConditionOption,
   ): Promise<MutationResult[]>;
   /**
    * Deletes a key. `found` reports whether the key existed. Deleting a set removes the members that this peer
@@ -198,7 +199,11 @@ export interface KeyValueStore extends KeyReader {
    * @param by an integer, default 1; negative to decrement
    * @throws the errors of `set`, and `VALUE_INVALID` if the sum would not be a safe integer
    */
-  incr(key: string, by?: number, options?: BucketOption & IncrementOptions): Promise<IncrementResult>;
+  incr(
+    key: string,
+    by?: number,
+    options?: BucketOption & IncrementOptions & ConditionOption,
+  ): Promise<IncrementResult>;
   /**
    * Adds up to 1,000 members to a set in a bucket with the policy `set` or `leader`.
    * @returns the number of members that were new
@@ -254,7 +259,7 @@ export interface KeyValueStore extends KeyReader {
 }
 
 /** The options of `sadd` and `srem`. */
-export type MemberOptions = BucketOption & Pick<CommitOptions, 'idempotencyKey'>;
+export type MemberOptions = BucketOption & ConditionOption & Pick<CommitOptions, 'idempotencyKey'>;
 
 /** The options of a `Bucket` method. They match the `Database` method's options, minus `bucket`. */
 export type WithoutBucket<O extends BucketOption = BucketOption> = Omit<O, 'bucket'>;
@@ -299,12 +304,12 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
   /** See {@link KeyValueStore.setMany}. */
   setMany(
     rows: Iterable<readonly [key: string, value: Input]>,
-    options?: AbortOption & CommitOptions,
+    options?: AbortOption & CommitOptions & ConditionOption,
   ): Promise<SetResult[]>;
   /** See {@link KeyValueStore.batch}. */
   batch(
     changes: Iterable<KeyChange<Input>>,
-    options?: AbortOption & CommitOptions,
+    options?: AbortOption & CommitOptions & ConditionOption,
   ): Promise<MutationResult[]>;
   /** See {@link KeyValueStore.delete}. */
   delete(key: string, options?: WithoutBucket<Omit<WriteOptions, 'ttlMs' | 'tags'>>): Promise<MutationResult>;
@@ -319,7 +324,11 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
   /** See {@link KeyValueStore.siblings}. */
   siblings(key: string, options?: AbortOption): Promise<SiblingValues<T>>;
   /** See {@link KeyValueStore.incr}. */
-  incr(key: string, by?: number, options?: AbortOption & IncrementOptions): Promise<IncrementResult>;
+  incr(
+    key: string,
+    by?: number,
+    options?: AbortOption & IncrementOptions & ConditionOption,
+  ): Promise<IncrementResult>;
   /** See {@link KeyValueStore.sadd}. */
   sadd(
     key: string,

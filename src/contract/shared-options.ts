@@ -1,6 +1,7 @@
 /* Options that are shared by several features, or that the transports or the authorizer need to read. */
 import * as z from 'zod';
 import { DEFAULT_BUCKET } from '../model/base/ids.ts';
+import { MAX_ACKS } from '../model/base/acks.ts';
 import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_TTL_MS, MAX_TIMER_MS } from './limits.ts';
 import {
   boundedString,
@@ -15,8 +16,6 @@ import {
 const MAX_TEXT_LENGTH = 255;
 const MAX_GRANTS = 64;
 const MAX_TAGS = 16;
-/** The largest number in the option `acks`. */
-const MAX_ACKS = 1024;
 
 export const OPTIONS = {
   bucket: textOption('the bucket to use; default: `default`, or a leader bucket for locks and voters'),
@@ -116,6 +115,14 @@ export const OPTIONS = {
   }),
   dryRun: flagOption(
     'returns the number of keys that the call would delete at this peer, and deletes nothing',
+  ),
+};
+
+/** The option `consistency` of a write that may have a condition. */
+export const CONDITION_OPTIONS = {
+  consistency: defineOption<'linearizable' | 'stale'>(
+    '`stale`: outside a leader bucket, this peer checks the conditions of the write on its own copy, so two peers may both accept one',
+    () => z.enum(['stale']),
   ),
 };
 

@@ -77,7 +77,8 @@ interface Lookup<CallOptions, Value, SiblingsValue> {
 
 type NoOptions = object;
 type Shared<Names extends OptionName> = Pick<Options, Names>;
-type CommitOptions = Shared<'bucket' | 'idempotencyKey' | 'acks' | 'timeoutMs'>;
+type ConditionOptions = Shared<'bucket' | 'idempotencyKey' | 'consistency'>;
+type CommitOptions = ConditionOptions & Shared<'acks' | 'timeoutMs'>;
 type RangeOptions = Shared<'bucket' | 'prefix' | 'from' | 'to'>;
 type PageOptions = RangeOptions & Shared<'after' | 'reverse' | 'limit' | 'consistency'>;
 type HolderOptions = Shared<'bucket'> & { id?: string };
@@ -126,8 +127,8 @@ interface OperationMap<E extends Encoding = 'json'> {
   lease: Call<[key: string], Shared<'bucket' | 'tags'>, { lease: string }>;
   incr: CounterCall;
   decr: CounterCall;
-  sadd: Call<SetMemberArgs, Shared<'bucket' | 'idempotencyKey'>, { added: number }>;
-  srem: Call<SetMemberArgs, Shared<'bucket' | 'idempotencyKey'>, { removed: number }>;
+  sadd: Call<SetMemberArgs, ConditionOptions, { added: number }>;
+  srem: Call<SetMemberArgs, ConditionOptions, { removed: number }>;
   smembers: Call<[key: string], Shared<'bucket' | 'after' | 'limit' | 'consistency'>, string[]>;
   txn: Call<
     [items: readonly TransactionItem[]],

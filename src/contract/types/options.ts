@@ -52,8 +52,17 @@ export interface ReadOptions extends BucketOption {
   readonly consistency?: 'linearizable' | 'stale' | undefined;
 }
 
+/** The option of a write that may depend on what a key holds. */
+export interface ConditionOption {
+  /**
+   * With `stale`, the peer checks the conditions of the write, such as `ifVersion`, on its own copy. That saves a
+   * round trip, but two peers may both accept a condition. In a leader bucket, the leader always checks them.
+   */
+  readonly consistency?: 'stale' | undefined;
+}
+
 /** The options of a write or a delete. */
-export interface WriteOptions extends BucketOption, CommitOptions {
+export interface WriteOptions extends BucketOption, CommitOptions, ConditionOption {
   /**
    * The causal context that a read returned, for a `siblings` bucket. The write replaces the values that the
    * read returned. Values written since then remain as siblings. Without a context, the write replaces all
@@ -146,7 +155,10 @@ export interface CommitOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-/** The options that a bucket handle adds to each call that can take them. An option of the call itself wins. */
+/**
+ * The options that a bucket handle adds to each call that can take them. An option of the call itself wins. The
+ * handle in turn wins over `buckets.<name>.acks` and `buckets.<name>.consistency` in the config of the peer.
+ */
 export interface BucketDefaults extends Pick<CommitOptions, 'acks'>, Pick<ReadOptions, 'consistency'> {}
 
 /** The options of `clear`, besides its range. */

@@ -16,7 +16,7 @@ import {
 import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limits.ts';
 import { andThen } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
-import { getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
+import { CONDITION_OPTIONS, getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
 import type { Argument } from '../../contract/parameter-builders.ts';
 import { parseList } from '../../contract/key-value-validation.ts';
 import { listVisibleBuckets } from '../auth/allow-all.ts';
@@ -56,7 +56,7 @@ const KEYS: Argument<string[]> = {
 
 const RANGE = ['prefix', 'from', 'to'] as const;
 const PAGE = [...RANGE, 'after', 'reverse', 'limit'] as const;
-const COMMIT = ['idempotencyKey', 'acks', 'timeoutMs'] as const;
+const COMMIT_OPTIONS = { ...pickOptions('idempotencyKey', 'acks', 'timeoutMs'), ...CONDITION_OPTIONS };
 
 const NOT_FOUND = { value: null, found: false } as const;
 
@@ -68,7 +68,7 @@ const defineCounterOperation = (name: 'incr' | 'decr', summary: string, sign: 1 
     name,
     summary,
     args: [KEY, AMOUNT],
-    options: pickOptions('bucket', 'ttlMs', 'expiresAt', 'min', ...COMMIT),
+    options: { ...pickOptions('bucket', 'ttlMs', 'expiresAt', 'min'), ...COMMIT_OPTIONS },
     output: ({ reply, written, ackedBy }) =>
       reply(z.strictObject({ value: z.int(), expiresAt: z.number().exactOptional(), ...written, ackedBy })),
     access: 'write',
@@ -106,7 +106,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
     summary: 'writes a value',
     args: [KEY, STORED_VALUE],
     options: {
-      ...pickOptions('bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', 'lease', ...COMMIT),
+      ...pickOptions('bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', 'lease'),
+      ...COMMIT_OPTIONS,
       ...EPHEMERAL_OPTIONS,
     },
     output: ({ reply, written, ackedBy }) =>
@@ -140,7 +141,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'delete',
     summary: 'deletes a key',
     args: [KEY],
-    options: pickOptions('bucket', 'context', 'ifVersion', ...COMMIT),
+    options: { ...pickOptions('bucket', 'context', 'ifVersion'), ...COMMIT_OPTIONS },
     output: ({ reply, changed, ackedBy }) => reply(z.strictObject({ ...changed, ackedBy })),
     access: 'write',
     resource: 'key',
@@ -241,7 +242,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'setMany',
     summary: 'writes up to 1,000 values in one commit',
     args: [PAIRS],
-    options: pickOptions('bucket', 'raw', ...COMMIT),
+    options: { ...pickOptions('bucket', 'raw'), ...COMMIT_OPTIONS },
     output: ({ reply, count, written, ackedBy }) =>
       reply(z.strictObject({ count, results: z.array(z.strictObject({ ...written, ackedBy })) })),
     access: 'write',
@@ -253,7 +254,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'batch',
     summary: 'writes and deletes up to 1,000 keys atomically, in one commit',
     args: [CHANGES],
-    options: pickOptions('bucket', 'raw', ...COMMIT),
+    options: { ...pickOptions('bucket', 'raw'), ...COMMIT_OPTIONS },
     output: ({ reply, count, changed, ackedBy }) =>
       reply(z.strictObject({ count, results: z.array(z.strictObject({ ...changed, ackedBy })) })),
     access: 'write',
@@ -333,7 +334,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'sadd',
     summary: 'adds members to a set',
     args: [KEY, SET_MEMBERS],
-    options: pickOptions('bucket', 'idempotencyKey'),
+    options: { ...pickOptions('bucket', 'idempotencyKey'), ...CONDITION_OPTIONS },
     output: ({ reply, count }) => reply(z.strictObject({ added: count })),
     access: 'write',
     resource: 'content',
@@ -349,7 +350,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'srem',
     summary: 'removes members from a set',
     args: [KEY, SET_MEMBERS],
-    options: pickOptions('bucket', 'idempotencyKey'),
+    options: { ...pickOptions('bucket', 'idempotencyKey'), ...CONDITION_OPTIONS },
     output: ({ reply, count }) => reply(z.strictObject({ removed: count })),
     access: 'write',
     resource: 'content',

@@ -134,8 +134,7 @@ export class SessionService implements EngineListener {
     const isRecognized = this.#recognizes(request.session);
     const bucket = this.#engine.bucket(getBucket(options));
     const call: SessionCall<R> = { operation, args, options, caller, callerSession, request, bucket, handle };
-    // A stale read gives up the guarantees, and a linearizable read has its own barrier.
-    if (options.consistency !== undefined) return this.#execute(call);
+    if (ignoresSession(call)) return this.#execute(call);
     // A call must not overtake a waiting one.
     if (!isRecognized || !this.#waiters.isEmpty) return this.#executeWhenReady(call);
     // A leader orders each write after all earlier ones.
@@ -224,10 +223,11 @@ export class SessionService implements EngineListener {
   }
 
   /** The vector of a recovered leader bucket covers its lost writes, so no call waits for them. */
-  #rejectLostWrites({ options, request, bucket }: SessionCall<Reply>): void {
+  #rejectLostWrites(call: SessionCall<Reply>): void {
+    const { request, bucket } = call;
     const { name, skippedIndexes } = bucket;
-    // A plain client gives up lost writes, and a call with `consistency` does not rely on the session.
-    if (!skippedIndexes || request.isPlain || options.consistency !== undefined) return;
+    // A plain client gives up lost writes.
+    if (!skippedIndexes || request.isPlain || ignoresSession(call)) return;
     const { writerId, lost } = skippedIndexes;
     const isLost = (row: SessionRow): boolean =>
       row.bucket === name && row.writerId === writerId && has(lost, highest(row.seqs));
@@ -445,3 +445,7 @@ function mustWaitForCatchUp({ operation, options, request }: SessionCall<Reply>)
   // Every HTTP write starts a session, and a stream that resumes waits for its cursor instead.
   return operation.access === 'read' && options.since === undefined;
 }
+
+/** A stale read gives up the guarantees, and a linearizable read has its own barrier. */
+const ignoresSession = ({ operation, options }: SessionCall<Reply>): boolean =>
+  options.consistency !== undefined && operation.access !== 'write';

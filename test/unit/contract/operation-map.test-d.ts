@@ -46,7 +46,7 @@ export function checkHandler(): void {
     name: 'sadd',
     summary: 'adds members to a set',
     args: [KEY, SET_MEMBERS],
-    options: pickOptions('bucket', 'idempotencyKey'),
+    options: pickOptions('bucket', 'idempotencyKey', 'consistency'),
     output: () => z.object({ value: z.object({ added: z.int() }) }),
     access: 'write',
     resource: 'content',
@@ -74,7 +74,7 @@ export function checkHandler(): void {
   // @ts-expect-error a missing option
   defineOperation({ ...valid, options: pickOptions('bucket') });
   // @ts-expect-error an option that the map lacks
-  defineOperation({ ...valid, options: pickOptions('bucket', 'idempotencyKey', 'ttlMs') });
+  defineOperation({ ...valid, options: pickOptions('bucket', 'idempotencyKey', 'consistency', 'ttlMs') });
 }
 
 export async function checkCli(session: CliSession): Promise<void> {
