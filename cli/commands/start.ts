@@ -64,6 +64,7 @@ export const command: CommandModule = {
     const config = await cliSession.config();
     startDiskWatchdog();
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
+    const { toConfigInput } = await import('../../src/config/config.ts');
     const { Peer } = await import('../../src/index.ts');
     const { setFixFormat } = await import('../../src/runtime/logger.ts');
     const { leaveRoomForBuffers } = await import('../heap-growth.ts');
@@ -76,9 +77,11 @@ export const command: CommandModule = {
     // One file can serve several peers that get their names from the environment.
     const configFile = process.env['RUMEUR_NAME'] ? undefined : findConfigFile(cliSession);
     const options = { restoreFrom: source === '' ? undefined : source, generation, commandLine, configFile };
-    const peer = await Peer.open({ ...config, ifCopied }, options).catch(async (error: unknown) => {
-      throw await blameOtherPeer(error, config);
-    });
+    const peer = await Peer.open({ ...toConfigInput(config), ifCopied }, options).catch(
+      async (error: unknown) => {
+        throw await blameOtherPeer(error, config);
+      },
+    );
     leaveRoomForBuffers();
     const { name, id } = peer;
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.

@@ -1,9 +1,7 @@
 /** The options that a bucket handle adds to its calls. Peers store nothing about them. */
-import type { OperationTraits } from '../contract/operations/operation-table.ts';
 import type { BucketDefaults } from '../contract/types/options.ts';
+import { NAMED_ACKS } from '../model/base/acks.ts';
 import { invalidArgument } from '../model/base/errors.ts';
-
-const NAMED_ACKS = /^(visible|majority|all|zones:[1-9]\d?)$/;
 
 /** @throws `ARGUMENT_INVALID` */
 export function parseDefaults({ acks, consistency }: BucketDefaults): BucketDefaults {
@@ -18,13 +16,4 @@ export function parseDefaults({ acks, consistency }: BucketDefaults): BucketDefa
     throw invalidArgument('option "consistency" must be "linearizable" or "stale"');
   }
   return Object.freeze({ acks, consistency });
-}
-
-/** Returns the defaults that an operation can take. */
-export function selectDefaults(
-  { defaults }: OperationTraits,
-  { acks, consistency }: BucketDefaults,
-): BucketDefaults | undefined {
-  if (defaults === 'consistency') return consistency && { consistency };
-  return acks && (defaults === 'acks' || defaults === acks) ? { acks } : undefined;
 }

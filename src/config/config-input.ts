@@ -110,6 +110,10 @@ export interface ConfigInput {
             readonly voters?: readonly (string | number)[] | number | undefined;
             /** Leader buckets only. Whether this peer forwards writes to the leader while it is a follower. If false, it rejects them with NOT_LEADER. Default: true. */
             readonly forward?: boolean | undefined;
+            /** The option `acks` of the writes that this peer receives, unless the call or its bucket handle sets it. With 1, a write waits for no other peer. In a leader bucket, it may then be lost. Default: wait until the near holders can read the write, or for a majority of the voters. */
+            readonly acks?: number | string | undefined;
+            /** The option `consistency` of the calls that this peer receives, unless the call or its bucket handle sets it. With stale, the peer reads and checks conditions on its own copy. Default: linearizable in a leader bucket. */
+            readonly consistency?: 'linearizable' | 'stale' | undefined;
           }
         >
       >

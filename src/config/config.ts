@@ -2,6 +2,8 @@ import type * as z from 'zod';
 import { isSameAddress } from '../model/base/address-checks.ts';
 import { parsePeerUrl } from '../model/base/addresses.ts';
 import { DEFAULT_BUCKET, SYSTEM_BUCKETS } from '../model/base/ids.ts';
+import type { PolicyName } from '../model/policies/policy.ts';
+import type { ConfigInput } from './config-input.ts';
 import { parseDnsEntry } from './dns-peers.ts';
 import { EnvironmentOverrides } from './environment.ts';
 import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.ts';
@@ -16,7 +18,7 @@ import {
 import { getPolicy } from '../model/policies/get-policy.ts';
 import { isRecord } from '../model/base/is-json.ts';
 
-export type { ConfigInput } from './config-input.ts';
+export type { ConfigInput };
 
 /** Like `Readonly`, but also for nested objects and arrays. */
 type ReadonlyDeep<T> = T extends object ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> } : T;
@@ -32,13 +34,22 @@ export type JwtConfig = NonNullable<Fields['security']['jwt']>;
 export type LogConfig = Fields['log'];
 
 type BucketFields = Fields['buckets'][string];
-type NormalizedBucket = Omit<BucketFields, 'voters'> & { readonly voters?: readonly string[] | number };
+type BucketDefaults = Pick<BucketFields, 'acks' | 'consistency'>;
+
+interface NormalizedBucket extends Omit<BucketFields, 'policy' | 'voters' | keyof BucketDefaults> {
+  readonly policy: PolicyName;
+  readonly voters?: readonly string[] | number;
+}
+
+const DEFAULT_POLICY = 'lww';
 
 /** A validated config with all defaults filled in. `docs/reference/config.md` describes each field. */
 export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | 'cluster'> {
   readonly cluster: ClusterConfig;
-  /** The buckets by name. A list of voters is normalised to canonical URLs. */
+  /** The buckets that the config defines, by name. A list of voters is normalised to canonical URLs. */
   readonly buckets: Readonly<Record<string, NormalizedBucket>>;
+  /** The fields `acks` and `consistency` of `buckets`, if there are any. Other peers never see them. */
+  readonly bucketDefaults?: Readonly<Record<string, BucketDefaults>>;
   readonly name: string;
   /**
    * The URL that the peer advertises, in canonical form. If undefined, the peer advertises an `http://` URL
@@ -75,7 +86,11 @@ export function parseConfig(
   const input = environment.applyTo(rawConfig);
   const checked = configSchema.safeParse(input, { reportInput: true });
   const problems = checked.success
-    ? [...findLeaderProblems(checked.data), ...findSecurityProblems(checked.data)]
+    ? [
+        ...findLeaderProblems(checked.data),
+        ...findConsistencyProblems(checked.data),
+        ...findSecurityProblems(checked.data),
+      ]
     : toProblems(checked.error.issues, configSchema);
   problems.push(...findCrossFieldProblems(input));
   const attributed = problems.map((problem) => environment.attributeToVariable(problem));
@@ -96,6 +111,7 @@ export function parseConfig(
     dataDir: fields.dataDir ?? `.rumeur/${name}`,
     durability: fields.durability ?? defaultDurability,
     buckets: normalizeBuckets(fields.buckets),
+    ...extractBucketDefaults(fields.buckets),
   };
   const excesses = findLimitProblems(config).map((problem) => environment.attributeToVariable(problem));
   if (excesses.length > 0) throw configError(source, excesses);
@@ -104,13 +120,36 @@ export function parseConfig(
 
 /** Adds the default bucket, and converts the addresses of voters to canonical URLs. */
 function normalizeBuckets(buckets: Fields['buckets']): Config['buckets'] {
-  const normalized: Record<string, NormalizedBucket> = { default: { policy: 'lww' } };
-  for (const [name, { voters, ...rest }] of Object.entries(buckets)) {
-    if (voters === undefined) normalized[name] = rest;
-    else if (typeof voters === 'number') normalized[name] = { ...rest, voters };
-    else normalized[name] = { ...rest, voters: voters.map(parsePeerUrl) };
+  const normalized: Record<string, NormalizedBucket> = { default: { policy: DEFAULT_POLICY } };
+  for (const [name, { acks, consistency, ...definition }] of Object.entries(buckets)) {
+    // Such an entry may be meant for a bucket that was created at run time. A second definition would conflict.
+    const hasOnlyDefaults = hasValues({ acks, consistency }) && !hasValues(definition);
+    if (hasOnlyDefaults) continue;
+    const { policy = DEFAULT_POLICY, voters, ...rest } = definition;
+    if (voters === undefined) normalized[name] = { policy, ...rest };
+    else if (typeof voters === 'number') normalized[name] = { policy, ...rest, voters };
+    else normalized[name] = { policy, ...rest, voters: voters.map(parsePeerUrl) };
   }
   return normalized;
+}
+
+const hasValues = (fields: object): boolean => Object.values(fields).some((value) => value !== undefined);
+
+function extractBucketDefaults(buckets: Fields['buckets']): Pick<Config, 'bucketDefaults'> {
+  const bucketDefaults: Record<string, BucketDefaults> = {};
+  for (const [name, { acks, consistency }] of Object.entries(buckets)) {
+    if (hasValues({ acks, consistency })) bucketDefaults[name] = { acks, consistency };
+  }
+  return hasValues(bucketDefaults) ? { bucketDefaults } : {};
+}
+
+/** Returns a config in the shape of a file, which `parseConfig` accepts again. */
+export function toConfigInput({ bucketDefaults = {}, ...config }: Config): ConfigInput {
+  const buckets = new Map<string, BucketFields>(Object.entries(config.buckets));
+  for (const [name, defaults] of Object.entries(bucketDefaults)) {
+    buckets.set(name, { ...buckets.get(name), ...defaults });
+  }
+  return { ...config, buckets: Object.fromEntries(buckets) };
 }
 
 /** Validates the election timing, and the fields that apply only to some buckets. */
@@ -123,7 +162,9 @@ function findLeaderProblems({
     const text = `found ${electionTimeoutMs}, expected at least twice heartbeatMs, which is ${heartbeatMs}`;
     problems.push({ path: ['leader', 'electionTimeoutMs'], text });
   }
-  for (const [name, { policy, voters, forward, shards, replicas }] of Object.entries(buckets)) {
+  for (const [name, { policy = DEFAULT_POLICY, voters, forward, shards, replicas }] of Object.entries(
+    buckets,
+  )) {
     if (shards !== undefined && getPolicy(policy).usesConsensus) {
       problems.push({
         path: ['buckets', name, 'shards'],
@@ -162,6 +203,19 @@ function findLeaderProblems({
     }
   }
   return problems;
+}
+
+/** Every read of a gossip bucket would fail with `linearizable`. */
+function findConsistencyProblems({ buckets }: Fields): ConfigProblem[] {
+  const gossipBuckets = Object.entries(normalizeBuckets(buckets)).filter(
+    ([, { policy }]) => !getPolicy(policy).usesConsensus,
+  );
+  return gossipBuckets
+    .filter(([name]) => buckets[name]?.consistency === 'linearizable')
+    .map(([name]) => ({
+      path: ['buckets', name, 'consistency'],
+      text: 'found "linearizable", expected it only with the policy "leader"',
+    }));
 }
 
 /**

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { connectorDefinition } from '../contract/connectors/definition.ts';
+import { MAX_ACKS, NAMED_ACKS, type NamedAcks } from '../model/base/acks.ts';
 import { isHost, isWebOrigin, findUrlProblem } from '../model/base/address-checks.ts';
 import {
   enumField,
@@ -69,12 +70,15 @@ const advertise = z.string({ error: 'a URL such as "http://shop.example:3001"' }
 
 const VOTERS = `a number from 1 to ${MAX_VOTERS}, or a list of that many addresses`;
 
+const ACKS = `a number from 1 to ${MAX_ACKS}, "visible", "majority", "all" or "zones:<n>"`;
+const namedAcks = z.string().regex(NAMED_ACKS, { error: ACKS }) as unknown as z.ZodType<NamedAcks, NamedAcks>;
+
 const bucket = section(
   {
     policy: enumField(
       BUCKET_POLICIES,
-      'How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order.',
-    ).default('lww'),
+      'How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order. Default: `"lww"`.',
+    ).optional(),
     on: z
       .array(z.string({ error: SELECTOR_FORMAT }).regex(SELECTOR, { error: SELECTOR_FORMAT }), {
         error: 'a list of selectors',
@@ -109,8 +113,18 @@ const bucket = section(
     forward: booleanField(
       'Leader buckets only. Whether this peer forwards writes to the leader while it is a follower. If false, it rejects them with NOT_LEADER. Default: true.',
     ).optional(),
+    acks: z
+      .union([z.int().min(1, { error: ACKS }).max(MAX_ACKS, { error: ACKS }), namedAcks], { error: ACKS })
+      .optional()
+      .describe(
+        'The option `acks` of the writes that this peer receives, unless the call or its bucket handle sets it. With 1, a write waits for no other peer. In a leader bucket, it may then be lost. Default: wait until the near holders can read the write, or for a majority of the voters.',
+      ),
+    consistency: enumField(
+      ['linearizable', 'stale'],
+      'The option `consistency` of the calls that this peer receives, unless the call or its bucket handle sets it. With stale, the peer reads and checks conditions on its own copy. Default: linearizable in a leader bucket.',
+    ).optional(),
   },
-  'One bucket.',
+  'One bucket. An entry with only `acks` or `consistency` creates no bucket, and applies to the bucket that has this name.',
 );
 
 const buckets = z

@@ -219,8 +219,10 @@ export function buildOperation<
       ...spec,
       isRouted,
       execute: (caller, args, options) => executeCall(implementation, caller as FullCaller, args, options),
-      run: (caller, args, options) =>
-        startCall(implementation, operation, caller as FullCaller, args, options),
+      run(caller, args, requested) {
+        const options = (caller as FullCaller).services.configuredDefaults.apply(spec.traits, requested);
+        return startCall(implementation, operation, caller as FullCaller, args, options);
+      },
     };
     return operation;
   };

@@ -1,6 +1,6 @@
 /** Decides which configs several processes can share, and whether two processes have the same one. */
 import { configError } from '../../config/config-errors.ts';
-import { type ConfigInput, parseConfig } from '../../config/config.ts';
+import { type ConfigInput, parseConfig, toConfigInput } from '../../config/config.ts';
 import { addPortDefault } from '../../config/load-config.ts';
 import { isSink } from '../../contract/connectors/definition.ts';
 import { RumeurError } from '../../model/base/errors.ts';
@@ -40,7 +40,7 @@ export function digestConfig(config: EmbeddedConfig): ConfigDigest {
   const defaults = new Map(listFields(defaultConfig));
   // Two paths can lead to one data directory. A rolling restart must be able to remove `ifCopied`.
   const comparable = {
-    ...config,
+    ...toConfigInput(config),
     $schema: undefined,
     dataDir: undefined,
     configFile: undefined,
