@@ -61,7 +61,7 @@ export type ReplayCondition = 'leader' | 'own-copy';
 /** The `details` of the error for an attempt that did not meet its `ReplayCondition`, and had no effect. */
 export const CONDITION_NOT_MET = { reason: 'replay-condition' } as const;
 
-/** The `details` of an `OVERLOADED` error for a request that was late or that reached a stopping peer. */
+/** The `details` of an error for a request that was late, or that reached a peer that is stopping or catching up. */
 export const NOT_STARTED = { started: false } as const;
 
 /** Requests a `PeerReport`. Its argument says whether the report must list the other peers. */

@@ -125,7 +125,7 @@ const MAX_QUEUE_WAIT_MS = 60_000;
  */
 export function scheduleCalls(
   invoker: Invoker,
-  { engine, placement }: Services,
+  { engine, placement, lagGuard }: Services,
   pendingWrites: number,
 ): Invoker {
   const calls = Math.min(MAX_EMBEDDED_CALLS, WINDOW_SHARE * pendingWrites);
@@ -144,7 +144,9 @@ export function scheduleCalls(
       const traits = OPERATION_TABLE[name];
       // The scheduler would add a fifth to the cost of a local call, so it starts only under load.
       const hasRoom = !traits.isWrite || (namesKeys(traits) && engine.writeLoad < WINDOW_SHARE);
-      if (hasRoom && scheduler.mayBypass(options)) return invoker.call(name, args, options, context);
+      const isCrowded = lagGuard.heldCount >= calls;
+      if (hasRoom && !isCrowded && scheduler.mayBypass(options))
+        return invoker.call(name, args, options, context);
       return schedule(name, args, options, context);
     },
     async close(pendingCalls) {

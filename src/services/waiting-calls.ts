@@ -13,10 +13,10 @@ import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { listKeys, namesKeys, type SpecWithTraits } from '../contract/operations/operation-table.ts';
 import { getBucket, type Options } from '../contract/shared-options.ts';
 import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
-import { type WaitingCaller, withDeadline } from './call-waits.ts';
+import { getWaitMs, type WaitingCaller, withDeadline } from './call-waits.ts';
 
 const CHECK_INTERVAL_MS = 50;
-/** A late timer counts at most this much towards `maxWaitMs`, so that a pause of this process does not use it up. */
+/** A late timer counts at most this much as running time, so that a pause of this process uses up no wait. */
 const MAX_COUNTED_INTERVAL_MS = 100;
 
 export interface WaitingCall {
@@ -43,8 +43,12 @@ export interface Wait {
    * this one has a wait that ends no earlier.
    */
   readonly holdsKeys: boolean;
-  /** After this much running time, the wait ends anyway. It also ends the connection's earlier timed waits. */
-  readonly maxWaitMs?: number;
+  /**
+   * If present, the call fails with this error once it has waited for `getWaitMs`, also for an earlier call. Only the
+   * time in which the process runs counts.
+   */
+  readonly createTimeoutError?: () => RumeurError;
+  /** Runs when the call leaves the queue. */
   readonly onEnd?: () => void;
 }
 
@@ -61,11 +65,12 @@ interface Claims {
 interface Entry extends Claims {
   readonly connection: Connection;
   readonly callerId: string | undefined;
-  /** On the clock of `WaitingCalls.#runningMs`. Absent if the wait has no `maxWaitMs`. */
-  readonly deadline: number | undefined;
-  /** Absent once the call waits only for earlier calls. */
-  wait: Wait | undefined;
-  error?: RumeurError;
+  readonly wait: Wait | undefined;
+  /** On the clock of `WaitingCalls.#runningMs`. */
+  readonly timeoutAt: number;
+  /** False once the call waits only for earlier calls. */
+  isWaiting: boolean;
+  error?: RumeurError | undefined;
   /** Runs the next stage, or rejects the call with `error`. */
   readonly settle: () => void;
 }
@@ -104,6 +109,7 @@ export class WaitingCalls {
     call.options = withDeadline(call.caller, call.options);
     return new Promise((resolve, reject) => {
       const settle = (): void => {
+        wait?.onEnd?.();
         try {
           if (entry.error) reject(entry.error);
           else resolve(next(call));
@@ -115,7 +121,10 @@ export class WaitingCalls {
         ...listClaims(call),
         connection: call.caller.disconnectSignal?.(),
         callerId: call.caller.auth.callerId,
-        deadline: wait?.maxWaitMs === undefined ? undefined : this.#runningMs + wait.maxWaitMs,
+        timeoutAt: wait?.createTimeoutError
+          ? this.#runningMs + getWaitMs(call.caller, call.options)
+          : Infinity,
+        isWaiting: wait !== undefined,
         wait,
         settle,
       };
@@ -161,24 +170,28 @@ export class WaitingCalls {
   }
 
   #check(entries: readonly Entry[]): void {
-    const overdueConnections = new Set<Connection>();
     let hasEnded = false;
-    // Go from the newest call to the oldest, because an overdue call also ends the waits before it.
-    for (const entry of entries.toReversed()) {
-      const { deadline, connection, wait } = entry;
-      if (deadline !== undefined && deadline <= this.#runningMs) overdueConnections.add(connection);
-      if (!wait) continue;
-      try {
-        const isOverdue = deadline !== undefined && overdueConnections.has(connection);
-        if (!isOverdue && !wait.isOver()) continue;
-      } catch (thrown) {
-        entry.error = toRumeurError(thrown);
-      }
-      entry.wait = undefined;
-      wait.onEnd?.();
-      hasEnded = true;
+    for (const entry of entries) {
+      if (this.#update(entry)) hasEnded = true;
     }
     if (hasEnded) this.#startCalls();
+  }
+
+  /** Returns whether the wait of the entry has just ended, or its time has run out. */
+  #update(entry: Entry): boolean {
+    const { wait, isWaiting, timeoutAt } = entry;
+    try {
+      if (isWaiting && wait?.isOver()) {
+        entry.isWaiting = false;
+        return true;
+      }
+    } catch (thrown) {
+      entry.error = toRumeurError(thrown);
+      return true;
+    }
+    if (this.#runningMs < timeoutAt) return false;
+    entry.error = wait?.createTimeoutError?.();
+    return true;
   }
 
   /** Rebuilds the queue in order. A call that starts, and that its next stage holds again, thus keeps its place. */
@@ -189,7 +202,7 @@ export class WaitingCalls {
     this.#keyless.clear();
     this.#isStarting = true;
     for (const entry of entries) {
-      const mustWait = entry.wait !== undefined || this.#isHeld(entry.connection, entry);
+      const mustWait = entry.isWaiting || this.#isHeld(entry.connection, entry);
       if (mustWait && !entry.error) this.#add(entry);
       else entry.settle();
     }
@@ -201,7 +214,7 @@ export class WaitingCalls {
 
   #add(entry: Entry): void {
     this.#entries.push(entry);
-    if (entry.wait?.holdsKeys === false) {
+    if (entry.isWaiting && entry.wait?.holdsKeys === false) {
       this.#keyless.getOrInsertComputed(entry.callerId, () => []).push(entry);
       return;
     }

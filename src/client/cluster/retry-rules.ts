@@ -51,7 +51,7 @@ export const isConditionNotMet = (error: RumeurError): boolean =>
 export function classifyError(error: RumeurError, route: CallRoute, isLeaderBucket: boolean): RetryVerdict {
   const { code, retryable } = error;
   const { isWrite, isLong, effect } = route.traits;
-  if (isNotStarted(error)) return 'retry';
+  if (isNotStarted(error)) return code === 'CATCHING_UP' ? 'wait' : 'retry';
   if (code === 'SESSION_BEHIND') return 'wait';
   if (needsVoters(error)) return 'elsewhere';
   // The caller repeats a lock request, with the waiting time that remains.

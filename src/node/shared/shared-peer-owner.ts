@@ -24,8 +24,6 @@ const SERVING_STATUS = 200;
 const BUSY_STATUS = 503;
 /** The limit keeps a silent peer or a long transfer from using up the deadlines of the waiting calls. */
 const CATCH_UP_WAIT = { intervalMs: 10, timeoutMs: 2_000 };
-/** After one host has responded, the owner waits this long for the others. */
-const MAX_SILENT_HOST_WAIT_MS = 250;
 
 export class SharedPeerOwner {
   readonly #lock: DirectoryLock;
@@ -62,9 +60,8 @@ export class SharedPeerOwner {
     // Publish the address first, so that the other processes can distinguish a long start from a frozen owner.
     await directory.writeOwner(record);
     const node = await PeerNode.open(config, () => Date.now(), { trustedServer: this.#trustedServer });
-    // The other processes are already serving users. Without this wait, they would read outdated web sessions,
-    // and their messages would reach no other host.
-    await waitForCatchUp(node);
+    // The other processes are already serving users. Without this wait, their messages would reach no other host.
+    await pollUntil(() => !node.services.catchUp.delaysReads, CATCH_UP_WAIT);
     this.#node = node;
     node.logger.info({ event: 'shared-owner' }, `process ${record.pid} runs the shared peer`);
     return record;
@@ -99,22 +96,6 @@ export class SharedPeerOwner {
       await node?.close();
     }
   }
-}
-
-async function waitForCatchUp(node: PeerNode): Promise<void> {
-  let silenceDeadline = Infinity;
-  const isOver = (): boolean => {
-    const { source, isWaiting, hasClusterData } = node.services.engine.inspector.measureCatchUp();
-    // A host that responds is awaited until this peer has its writes.
-    if (source !== undefined) return false;
-    if (!isWaiting) return true;
-    // Without the writes of any host, a silent one may be the only source of the latest web sessions.
-    if (!hasClusterData) return false;
-    // The neighbour that has responded also had the visible writes of the silent hosts.
-    silenceDeadline = Math.min(silenceDeadline, performance.now() + MAX_SILENT_HOST_WAIT_MS);
-    return performance.now() >= silenceDeadline;
-  };
-  await pollUntil(isOver, CATCH_UP_WAIT);
 }
 
 export type OwnerState =

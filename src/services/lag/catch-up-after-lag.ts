@@ -3,16 +3,22 @@ import type { PeerVectors } from '../../replica/core/inputs-and-effects.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import { listMissingWrites } from '../cluster/missing-writes.ts';
 
-/** How long one catch-up waits for links, and for writes. */
-export const MAX_LAG_WAIT_MS = 10_000;
+/** How long a catch-up waits for new links. With the next catch-up, that fits the default deadline. */
+export const MAX_RELINK_WAIT_MS = 3_000;
 /** How long a neighbour may be silent, as for a visible write. */
 const MAX_SILENCE_MS = 1_000;
-const LIMITS = { idleMs: MAX_SILENCE_MS, withinMs: MAX_LAG_WAIT_MS };
+/** The vectors may be behind a long backlog. The limit is for a neighbour whose vectors do not fit in a message. */
+const VECTOR_LIMITS = { idleMs: MAX_SILENCE_MS, withinMs: 60_000 };
+/** After either limit, the catch-up checks whether the neighbours still respond. */
+const WRITE_LIMITS = { idleMs: MAX_SILENCE_MS, withinMs: 10_000 };
+/** How often a catch-up waits for writes that no link offers, such as those that a wrong clock has deferred. */
+const MAX_FRUITLESS_WAITS = 3;
 /** The waits of this module count polls, so that a further pause of this process does not use them up. */
 const POLL_MS = 20;
 
 /**
- * Resolves when this peer has the writes that its neighbours have now, or when it cannot get them.
+ * Resolves when this peer has the writes that its neighbours have now, or when it cannot get them. It lasts as long
+ * as a neighbour responds, and has writes that this peer can fetch.
  * @param expectsLinks whether the stall may have closed all links. A neighbour may then have to dial this peer.
  * @param onAwaitingLinks called while the peer waits for links, which a long stall has closed
  * @throws the error in `Engine.failure`
@@ -24,18 +30,22 @@ export async function catchUpAfterLag(
 ): Promise<void> {
   const isLinking = (): boolean => engine.inspector.measureCatchUp().isWaiting;
   let waitedMs = 0;
-  let maxWaitMs = MAX_LAG_WAIT_MS;
+  let maxWaitMs = expectsLinks ? MAX_RELINK_WAIT_MS : MAX_SILENCE_MS;
+  let fruitlessWaits = 0;
   while (waitedMs < maxWaitMs) {
     const wasLinking = isLinking();
     const fetched = await engine.request({
       kind: 'fetchVectors',
       scope: 'neighbours',
       skipsSuspects: true,
-      ...LIMITS,
+      ...VECTOR_LIMITS,
     });
     const isCovered = await awaitWrites(engine, fetched.peers);
-    const hasRunOut = fetched.silent.length > 0 || !isCovered;
-    if (hasRunOut) return drainInbox(engine);
+    if (!isCovered) {
+      if (!engine.inspector.isBehind()) fruitlessWaits++;
+      if (engine.inspector.canStore && fruitlessWaits < MAX_FRUITLESS_WAITS) continue;
+    }
+    if (!isCovered || fetched.silent.length > 0) return drainInbox(engine);
     const hasNeighbour = fetched.peers.length > 0;
     const areLinksSettled = fetched.isComplete && !wasLinking && !isLinking();
     if (areLinksSettled && (hasNeighbour || !expectsLinks)) return;
@@ -53,7 +63,7 @@ async function awaitWrites(engine: Engine, peers: readonly PeerVectors[]): Promi
   const serving = engine.inspector.listBuckets().filter(({ copy }) => copy === 'serving');
   const target = listMissingWrites(serving, peers);
   if (target.length === 0) return true;
-  const { isCovered } = await engine.request({ kind: 'awaitCovered', target, ...LIMITS });
+  const { isCovered } = await engine.request({ kind: 'awaitCovered', target, ...WRITE_LIMITS });
   return isCovered;
 }
 

@@ -1,87 +1,86 @@
 /**
- * Keeps a peer that has lagged from answering reads with outdated values. See "After a lag" in
+ * Keeps a peer that is starting or has lagged from answering with outdated values. See "After a lag" in
  * docs/internals/gossip.md.
  *
- * Visible writes skip a holder that needs more than a second. After a lag, a plain read therefore waits for a
- * catch-up that starts after its arrival. Links deliver in order, so the vectors of the neighbours then include
- * every write that was confirmed before the read. The wait is bounded, and never fails a read.
+ * A call that depends on the local copy first waits for the catch-up of a starting peer.
+ *
+ * Visible writes skip a holder that needs more than a second. After a lag, such a call therefore waits for a
+ * catch-up that starts after the call. Links deliver in order, so the vectors of the neighbours then include
+ * every write that was confirmed before the call.
+ *
+ * Both catch-ups give up on silent peers. A call whose time runs out earlier fails with `CATCHING_UP`.
  */
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
-import { namesKeys } from '../../contract/operations/operation-table.ts';
+import { NOT_STARTED } from '../../contract/client-handshake.ts';
+import { getBucket, type Options } from '../../contract/shared-options.ts';
 import { RumeurError } from '../../model/base/errors.ts';
+import { FairShare } from '../../model/base/fair-share.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
-import { getRemainingMs, getWaitMs, type WaitingCaller } from '../call-waits.ts';
+import { findDeadline, getRemainingMs } from '../call-waits.ts';
 import type { WaitingCall, WaitingCalls } from '../waiting-calls.ts';
-import { catchUpAfterLag, MAX_LAG_WAIT_MS } from './catch-up-after-lag.ts';
+import { catchUpAfterLag, MAX_RELINK_WAIT_MS } from './catch-up-after-lag.ts';
+import { dependsOnCopy, mayDependOnCopy } from './depends-on-copy.ts';
 
-/** Beyond this number of waiting calls, further calls run without their catch-up. */
+/** Beyond this number of waiting calls, a further one fails. */
 export const MAX_LAGGED_CALLS = 50_000;
-/** A lag matters for this long. By then, the peer has had time to reconnect, and to catch up by itself. */
-const MAX_LAG_AGE_MS = MAX_LAG_WAIT_MS;
+/** A lag matters for this long after its first catch-up. By then, the writers await this peer again. */
+const MAX_LAG_AGE_MS = 10_000;
 
-/** A visible write waits this long for new links, which fits the default deadline of every client. */
-const MAX_RELINK_WAIT_MS = 3_000;
-/** The round of a call that only follows a waiting read. */
-const NO_CATCH_UP = 0;
-
-type GuardedCall = WaitingCall & { readonly caller: WaitingCaller };
+/** The wait of a call that only follows a waiting one. */
+const IS_OVER = (): boolean => true;
 
 /** Describes a wait of the peer itself, which names no keys. */
-const createOwnCall = (connection?: AbortSignal): WaitingCall => ({
-  operation: {},
-  caller: { auth: {}, ...(connection && { disconnectSignal: () => connection }) },
-  args: [],
-  options: {},
-});
+const createOwnCall = (): WaitingCall => ({ operation: {}, caller: { auth: {} }, args: [], options: {} });
 
 export interface LagGuardDependencies {
   readonly engine: Engine;
-  readonly catchUp: { readonly isPending: boolean };
+  readonly catchUp: { readonly isPending: boolean; readonly delaysReads: boolean };
   readonly waitingCalls: WaitingCalls;
   readonly tables: TableRegistry;
 }
 
 export class LagGuard implements EngineListener {
-  /** The number of reads that have waited. */
+  /** The number of calls that have waited after a lag. */
   laggedReads = 0;
   readonly #engine: Engine;
   readonly #startup: LagGuardDependencies['catchUp'];
   readonly #calls: WaitingCalls;
   readonly #caughtUpListeners = new Set<() => void>();
   readonly #linkWaitListeners: (() => void)[] = [];
-  #heldCount = 0;
+  readonly #share = new FairShare(MAX_LAGGED_CALLS);
   /** The catch-up that started last, the one that ended last, and the last one that a call needs. */
   #round = 0;
   #endedRound = 0;
   #neededRound = 0;
   #isRunning = false;
+  #roundStartedAt = -Infinity;
   /** The start of the last catch-up during which no writer skipped this peer. It ends each earlier lag. */
   #lastFullCatchUpAt = -Infinity;
   /** The start of the last catch-up that has ended. */
   #lastCatchUpAt = -Infinity;
+  /** The end of the first catch-up after the last lag. */
+  #recoveredAt = -Infinity;
   #stalledReadAt = -Infinity;
 
   constructor({ engine, catchUp, waitingCalls, tables }: LagGuardDependencies) {
     this.#engine = engine;
     this.#startup = catchUp;
     this.#calls = waitingCalls;
-    tables.register('lagged_calls', MAX_LAGGED_CALLS, () => this.#heldCount);
+    tables.register('lagged_calls', MAX_LAGGED_CALLS, () => this.heldCount);
+  }
+
+  get heldCount(): number {
+    return this.#share.total;
   }
 
   /** Whether the call must pass through `run`. It is cheap enough for the path of a request. */
   mayDelay(call: WaitingCall): boolean {
-    return this.#heldCount > 0 || this.#needsCatchUp(call);
+    return this.heldCount > 0 || (mayDependOnCopy(call) && this.#isBehind);
   }
 
-  #needsCatchUp({ operation: { traits }, options }: WaitingCall): boolean {
-    if (!traits) return false;
-    const { subject, isWrite } = traits;
-    // A stale read gives up the guarantee, and a linearizable read has its own barrier.
-    const isPlainRead = !isWrite && options.consistency === undefined;
-    // `clear` deletes the keys that it finds in the local copy.
-    const readsCopy = subject === 'prefix' || (isPlainRead && (namesKeys(traits) || subject === 'range'));
-    return readsCopy && this.#needsCatchUpFor(this.#engine.lag.laggedAt);
+  get #isBehind(): boolean {
+    return this.#startup.delaysReads || this.#needsCatchUpFor(this.#engine.lag.laggedAt);
   }
 
   /** Whether this peer has stalled, and has not caught up yet. */
@@ -107,46 +106,70 @@ export class LagGuard implements EngineListener {
   }
 
   #needsCatchUpFor(laggedAt: number): boolean {
-    if (laggedAt <= this.#lastFullCatchUpAt || performance.now() - laggedAt > MAX_LAG_AGE_MS) return false;
+    if (laggedAt <= this.#lastFullCatchUpAt) return false;
+    const isInFirstCatchUp = this.#isRunning && laggedAt > this.#lastCatchUpAt;
+    const ageMs = performance.now() - Math.max(laggedAt, this.#recoveredAt);
+    if (ageMs > MAX_LAG_AGE_MS && !isInFirstCatchUp) return false;
     const { inspector } = this.#engine;
     // A peer that cannot store cannot catch up.
     if (!inspector.canStore) return false;
-    // A starting peer answers plain reads at once, because its first transfer may take minutes.
+    // The catch-up of a starting peer comes first.
     return !this.#startup.isPending || inspector.measureCatchUp().hasClusterData;
   }
 
-  /** Runs `next` once the call may start, synchronously if possible. */
-  run<C extends GuardedCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
-    const { operation, caller, options } = call;
-    const needsCatchUp = this.#needsCatchUp(call);
-    if (!needsCatchUp && !this.#calls.blocks(call)) return next(call);
-    if (needsCatchUp) this.#countLaggedRead();
-    const round = needsCatchUp ? this.#requestRound() : NO_CATCH_UP;
-    const maxWaitMs = getWaitMs(caller, options);
-    const connection = caller.disconnectSignal?.();
-    const isWrite = operation.traits?.isWrite;
-    const start =
-      isWrite && connection ? refuseIfAbandoned(connection, getRemainingMs(options), () => next(call)) : next;
-    if (this.#heldCount < MAX_LAGGED_CALLS) return this.#hold(call, round, maxWaitMs, start);
-    // The table is full. A wait of 0 ms ends the earlier waits of this connection, which makes room for others.
-    this.#calls.notify();
-    return this.#hold(call, round, 0, start);
+  /** Runs `next` once the call may start, synchronously if possible. @throws `CATCHING_UP` */
+  run<C extends WaitingCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
+    if (mayDependOnCopy(call) && this.#isBehind) {
+      const { policy } = this.#engine.bucket(getBucket(call.options));
+      if (dependsOnCopy(call, policy)) return this.#awaitStart(call, next);
+      // An increment returns the sum. After a lag, its wait would slow down a busy counter.
+      const isIncrement = call.operation.traits?.effect === 'increment' && !policy.usesConsensus;
+      if (isIncrement && this.#startup.delaysReads) return this.#awaitStart(call, next);
+    }
+    return this.#follow(call, next);
   }
 
-  /** Waits as a plain read of the embedded peer does. */
+  /** Waits as a plain read of the embedded peer does. @throws `CATCHING_UP` */
   whenCaughtUp(): MaybePromise<void> {
-    if (!this.#needsCatchUpFor(this.#engine.lag.laggedAt)) return;
+    return this.#awaitStart(createOwnCall(), () => undefined);
+  }
+
+  #awaitStart<C extends WaitingCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
+    if (!this.#startup.delaysReads) return this.#awaitRound(call, next);
+    // A long transfer is a lag too, during which the writers may have skipped this peer.
+    const resume = (): MaybePromise<T> => this.#awaitRound(call, next);
+    return this.#hold(call, resume, () => !this.#startup.delaysReads);
+  }
+
+  #awaitRound<C extends WaitingCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
+    if (!this.#needsCatchUpFor(this.#engine.lag.laggedAt)) return this.#follow(call, next);
+    const round = this.#selectRound(call.options);
+    if (round <= this.#endedRound) return this.#follow(call, next);
     this.#countLaggedRead();
-    return this.#hold(createOwnCall(), this.#requestRound(), MAX_LAG_WAIT_MS, () => undefined);
+    return this.#hold(call, next, () => round <= this.#endedRound);
+  }
+
+  /** Returns a catch-up that starts after the call. The retry of a client thus continues its wait. */
+  #selectRound(options: Options): number {
+    const startedAt = findDeadline(options)?.startedAt ?? Infinity;
+    if (startedAt < this.#lastCatchUpAt) return this.#endedRound;
+    return startedAt < this.#roundStartedAt ? this.#round : this.#requestRound();
+  }
+
+  #follow<C extends WaitingCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
+    return this.#calls.blocks(call) ? this.#hold(call, next, IS_OVER) : next(call);
   }
 
   /** After a stall that may have closed the links, resolves when there are new ones. Otherwise returns `undefined`. */
   whenRelinked(): Promise<void> | undefined {
     const { timedOutAt } = this.#engine.lag;
     if (timedOutAt <= this.#lastCatchUpAt || !this.#needsCatchUpFor(timedOutAt)) return undefined;
-    // On the connection of the embedded peer, this short wait would end the waits of its reads.
-    const call = createOwnCall(new AbortController().signal);
-    return this.#hold(call, this.#requestRound(), MAX_RELINK_WAIT_MS, () => undefined);
+    const round = this.#requestRound();
+    const isOver = (): boolean => round <= this.#endedRound;
+    const call = { ...createOwnCall(), options: { timeoutMs: MAX_RELINK_WAIT_MS } };
+    const wait = { isOver, createTimeoutError: createCatchingUpError, holdsKeys: true };
+    // The wait never fails a write.
+    return this.#calls.hold(call, () => undefined, wait).catch(() => undefined);
   }
 
   #countLaggedRead(): void {
@@ -157,20 +180,18 @@ export class LagGuard implements EngineListener {
 
   #hold<C extends WaitingCall, T>(
     call: C,
-    round: number,
-    maxWaitMs: number,
     next: (call: C) => MaybePromise<T>,
+    isOver: () => boolean,
   ): Promise<T> {
-    this.#heldCount++;
-    const start = (): MaybePromise<T> => {
-      this.#heldCount--;
-      return next(call);
-    };
-    return this.#calls.hold(call, start, {
-      isOver: () => round <= this.#endedRound,
-      maxWaitMs,
-      holdsKeys: true,
-    });
+    const { callerId } = call.caller.auth;
+    if (!this.#share.hasRoom(callerId, 1)) throw createCatchingUpError();
+    this.#share.charge(callerId, 1);
+    const onEnd = (): void => this.#share.charge(callerId, -1);
+    const connection = call.caller.disconnectSignal?.();
+    const isRemoteWrite = connection && call.operation.traits?.isWrite;
+    const start = isRemoteWrite ? refuseIfAbandoned(connection, call.options, () => next(call)) : next;
+    const wait = { isOver, onEnd, createTimeoutError: createCatchingUpError, holdsKeys: true };
+    return this.#calls.hold(call, start, wait);
   }
 
   /** The feeds of this peer wait for the catch-up too, and they make no calls. */
@@ -201,11 +222,13 @@ export class LagGuard implements EngineListener {
 
   async #catchUp(): Promise<void> {
     const startedAt = performance.now();
+    this.#roundStartedAt = startedAt;
     const wasSkipped = this.#engine.inspector.isSkippedByWriters;
     const expectsLinks = this.#engine.lag.timedOutAt > this.#lastCatchUpAt;
     const onAwaitingLinks = (): void => this.#linkWaitListeners.forEach((listener) => listener());
     // After a failure of the store or the replica, the reads report that failure themselves.
     await catchUpAfterLag(this.#engine, expectsLinks, onAwaitingLinks).catch(() => undefined);
+    if (this.#engine.lag.laggedAt > this.#lastCatchUpAt) this.#recoveredAt = performance.now();
     this.#lastCatchUpAt = startedAt;
     // While a writer skips this peer, it confirms writes that are still in transit.
     const isSkipped = this.#engine.inspector.isSkippedByWriters;
@@ -214,12 +237,21 @@ export class LagGuard implements EngineListener {
 }
 
 /** After a further pause of this process, the client may have given up, and written a newer value elsewhere. */
-function refuseIfAbandoned<T>(connection: AbortSignal, remainingMs: number, write: () => T): () => T {
-  const deadline = performance.now() + remainingMs;
+function refuseIfAbandoned<T>(connection: AbortSignal, options: Options, write: () => T): () => T {
+  const deadline = performance.now() + getRemainingMs(options);
   return () => {
-    if (!connection.aborted && performance.now() < deadline) return write();
-    throw new RumeurError('CATCHING_UP', 'this peer has stalled while the write was waiting', {
-      hint: 'the write was not applied: retry, or use another peer',
-    });
+    if (connection.aborted || performance.now() >= deadline) throw createCatchingUpError();
+    return write();
   };
 }
+
+/** The details make a library client repeat the call until its deadline, at any peer. */
+const createCatchingUpError = (): RumeurError =>
+  new RumeurError(
+    'CATCHING_UP',
+    'this peer has not fetched the writes that it missed before its start or during a stall',
+    {
+      hint: "the call had no effect: retry, use another peer, or pass consistency: 'stale' to accept outdated values",
+      details: NOT_STARTED,
+    },
+  );

@@ -1,5 +1,5 @@
 /**
- * Decides whether this peer has caught up since its start. Readiness, sessions, feeds and views all ask here.
+ * Decides whether this peer has caught up since its start. Reads, readiness, sessions, feeds and views all ask here.
  * docs/guides/monitoring.md lists the rules.
  *
  * A peer that has caught up stays so until it stops, so that the failure of other peers leaves it in service.
@@ -8,10 +8,12 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Config } from '../../config/config.ts';
+import { NOT_STARTED } from '../../contract/client-handshake.ts';
 import type { DnsStatus, NotReady } from '../../contract/schemas/status.ts';
 import { describeWait } from '../../reporting/wait-errors.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
+import type { CatchUpProgress } from '../../runtime/inspection/catch-up-tracker.ts';
 import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
@@ -20,8 +22,12 @@ export const CATCHING_UP_TEXT = 'the peer is still catching up';
 const ONLY_NEW_PEERS_TEXT =
   'only new peers. Start all of their seeds and its own, or remove the absent ones with removePeer';
 const POLL_MS = 20;
+/** How long reads wait for peers that are silent. */
+const MAX_SILENCE_MS = 2_000;
+/** The same, after one neighbour has supplied its writes. It had nearly all writes of the others. */
+const MAX_FURTHER_SILENCE_MS = 1_000;
 /** The details of an error that the catch-up of a starting peer may cure. The call has changed nothing. */
-export const STARTING = { reason: 'starting' } as const;
+export const STARTING = { reason: 'starting', ...NOT_STARTED } as const;
 
 export const describeVersionRefusal = (urls: readonly string[]): NotReady =>
   describeWait(
@@ -45,6 +51,9 @@ interface CatchUpDependencies {
   readonly onWait: () => void;
 }
 
+const isResolving = (dns: CatchUpDependencies['dns']): boolean =>
+  dns?.status.some(({ resolvedAt }) => resolvedAt === null) ?? false;
+
 export class CatchUpState implements EngineListener {
   /** The start of the peer, or the last time at which it was known to lack writes, in milliseconds since 1970. */
   lastBehindAt: number;
@@ -53,6 +62,9 @@ export class CatchUpState implements EngineListener {
   /** Whether this peer has never caught up. Its own writes, or half a transfer, do not make it a useful copy. */
   #isNew: boolean;
   #isDone = false;
+  #delaysReads = false;
+  /** The time since a neighbour was last ahead. It counts polls, so that a pause of this process adds nothing. */
+  #silentMs = 0;
   #timer: NodeJS.Timeout | undefined;
 
   /** Construct it before the peer accepts a write. */
@@ -70,6 +82,11 @@ export class CatchUpState implements EngineListener {
   /** Whether this peer is waiting for its catch-up. It is cheap enough for the path of a request. */
   get isPending(): boolean {
     return this.#timer !== undefined;
+  }
+
+  /** Whether the catch-up is pending, and other peers may still supply their writes. It is as cheap as `isPending`. */
+  get delaysReads(): boolean {
+    return this.#delaysReads;
   }
 
   /** Whether this peer is waiting for its catch-up, but has a useful copy from an earlier run. */
@@ -92,16 +109,35 @@ export class CatchUpState implements EngineListener {
   /** Measures the progress, and returns why this peer has not caught up. */
   update(): NotReady | undefined {
     if (this.#isDone) return undefined;
-    const problem = this.#findProblem();
+    const progress = this.#dependencies.engine.inspector.measureCatchUp();
+    if (progress.source !== undefined) this.#silentMs = 0;
+    this.#delaysReads = this.#expectsWrites(progress);
+    const problem = this.#findProblem(progress);
     if (problem === undefined) {
       this.#finish();
       return undefined;
     }
     if (this.#dependencies.engine.closedError || this.isPending) return problem;
     // Poll, so that a finished catch-up is recorded before its link closes.
-    this.#timer = setInterval(() => this.update(), POLL_MS).unref();
+    this.#timer = setInterval(() => this.#poll(), POLL_MS).unref();
     this.#dependencies.onWait();
     return problem;
+  }
+
+  #poll(): void {
+    this.#silentMs += POLL_MS;
+    this.update();
+  }
+
+  #expectsWrites({ source, isWaiting, hasSyncedLink, hasClusterData }: CatchUpProgress): boolean {
+    const { engine, dns } = this.#dependencies;
+    // A peer that cannot store cannot catch up.
+    if (engine.closedError || !engine.inspector.canStore) return false;
+    if (source !== undefined) return true;
+    if (this.#silentMs >= (hasClusterData ? MAX_FURTHER_SILENCE_MS : MAX_SILENCE_MS)) return false;
+    // A neighbour that is new may be about to fetch the writes itself.
+    const hasOnlyNewNeighbours = this.#isNew && hasSyncedLink && !hasClusterData;
+    return isWaiting || hasOnlyNewNeighbours || isResolving(dns);
   }
 
   /** Runs `addPeer` or `join`. A peer that was empty and alone has had nothing to serve, so it starts over as new. */
@@ -110,6 +146,7 @@ export class CatchUpState implements EngineListener {
     const result = await add();
     if (isEmpty && !expectsOthers) {
       this.#isDone = false;
+      this.#silentMs = 0;
       this.#markNew();
     }
     this.update();
@@ -118,11 +155,11 @@ export class CatchUpState implements EngineListener {
 
   onClose(): void {
     clearInterval(this.#timer);
+    this.#delaysReads = false;
   }
 
-  #findProblem(): NotReady | undefined {
+  #findProblem(progress: CatchUpProgress): NotReady | undefined {
     const { engine, dns, wallClock } = this.#dependencies;
-    const progress = engine.inspector.measureCatchUp();
     const { source, isWaiting, expectsOthers, hasSyncedLink, hasClusterData, reportsNew, isEmpty } = progress;
     const needsSync = expectsOthers && !hasSyncedLink;
     if (needsSync && isEmpty && !this.#isNew) this.#markNew();
@@ -146,9 +183,9 @@ export class CatchUpState implements EngineListener {
       return describeWait(`${CATCHING_UP_TEXT}: it is new, and reaches ${reached}`, waitingFor);
     }
     // The remaining problems depend on other peers, so the wait for them is bounded.
-    if (wallClock() - this.lastBehindAt >= MAX_UNREACHABLE_WAIT_MS) return undefined;
-    const isResolving = dns?.status.some(({ resolvedAt }) => resolvedAt === null);
-    if (!isWaiting && !needsSync && !isResolving) return undefined;
+    const isOverdue = wallClock() - this.lastBehindAt >= MAX_UNREACHABLE_WAIT_MS;
+    if (isOverdue && !this.#delaysReads) return undefined;
+    if (!isWaiting && !needsSync && !isResolving(dns)) return undefined;
     return describeWait(`${CATCHING_UP_TEXT}: it is waiting for other peers`, waitingFor);
   }
 
@@ -163,6 +200,7 @@ export class CatchUpState implements EngineListener {
 
   #finish(): void {
     this.#isDone = true;
+    this.#delaysReads = false;
     clearInterval(this.#timer);
     this.#timer = undefined;
     if (!this.#isNew) return;

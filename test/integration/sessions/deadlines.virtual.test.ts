@@ -59,6 +59,21 @@ test.each(['default', 'forwarded'])(
   },
 );
 
+test('a forwarded call has only the time that the wait for its holder has left', async () => {
+  await holder.close();
+  await eventually('the link has closed', async () => {
+    const peers = await front.getPeers();
+    return peers.every(({ state }) => state !== 'connected');
+  });
+  const run = jest.spyOn(SessionWaiters.prototype, 'run');
+  const written = front.session().set('k', 1, { bucket: 'forwarded', timeoutMs: 30_000 });
+  await sleep(10_000);
+  holder = await openHolder();
+  await written;
+  expect(run.mock.lastCall?.[1].waitMs).toBeLessThanOrEqual(20_000);
+  await holder.whenReady();
+});
+
 test('calls with time left outlast the restart of the only holder', async () => {
   await using client = await connect(front.url, { timeoutMs: 60_000 });
   await holder.close();

@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { findTraits } from '../../../src/contract/operations/operation-table.ts';
+import { RumeurError } from '../../../src/model/base/errors.ts';
+import { getRemainingMs } from '../../../src/services/call-waits.ts';
 import { type Wait, type WaitingCall, WaitingCalls } from '../../../src/services/waiting-calls.ts';
 
 let calls: WaitingCalls;
@@ -82,22 +84,43 @@ test('a call keeps its place if its next stage makes it wait again', async () =>
   expect(started).toEqual(['set a', 'get a']);
 });
 
-test('a call whose wait runs out ends the limited waits before it, and no other', () => {
-  run('get a', waitFor('lag', { maxWaitMs: 10_000 }));
-  run('set b', waitFor('room'));
-  run('get c', waitFor('lag', { maxWaitMs: 200 }));
-  run('get d', waitFor('lag', { maxWaitMs: 10_000 }));
-  jest.advanceTimersByTime(199);
+const TIMED = { createTimeoutError: () => new RumeurError('CATCHING_UP', 'the time has run out') };
+
+/** Runs a call with a timeout, and lists it as `<text> failed` if it fails. */
+function runWithin(timeoutMs: number, text: string, reason: string): void {
+  const call = describeCall(text, { options: { timeoutMs } });
+  calls
+    .hold(call, () => started.push(text), waitFor(reason, TIMED))
+    .catch(() => started.push(`${text} failed`));
+}
+
+test('a call fails at its own deadline, also behind an earlier call', async () => {
+  ended.add('nothing');
+  runWithin(10_000, 'get a', 'lag');
+  runWithin(200, 'set a', 'nothing');
+  runWithin(200, 'get c', 'lag');
+  await jest.advanceTimersByTimeAsync(199);
   expect(started).toEqual([]);
-  jest.advanceTimersByTime(1);
-  expect(started).toEqual(['get a', 'get c']);
+  await jest.advanceTimersByTimeAsync(1);
+  expect(started).toEqual(['set a failed', 'get c failed']);
+  await end('lag');
+  expect(started.at(-1)).toBe('get a');
 });
 
-test('a pause of the process does not use up a wait', () => {
-  run('get a', waitFor('lag', { maxWaitMs: 1_000 }));
+test('the next stage gets only the time that the wait has left', async () => {
+  const call = describeCall('set a', { options: { timeoutMs: 1_000 } });
+  const remainingMs = calls.hold(call, ({ options }) => getRemainingMs(options), waitFor('lag'));
+  jest.advanceTimersByTime(700);
+  await end('lag');
+  expect(await remainingMs).toBe(300);
+});
+
+test('a pause of the process does not use up a wait', async () => {
+  runWithin(1_000, 'get a', 'lag');
   const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 30_000);
   jest.advanceTimersToNextTimer();
   clock.mockRestore();
+  await jest.advanceTimersByTimeAsync(0);
   expect(started).toEqual([]);
 });
 

@@ -1,7 +1,7 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.ts';
 import { TableRegistry } from '../../../../src/model/base/table-registry.ts';
+import { lww } from '../../../../src/model/policies/lww.ts';
 import type { Engine } from '../../../../src/runtime/engine.ts';
 import { NO_LAG } from '../../../../src/runtime/lag-detector.ts';
 import { LagGuard, MAX_LAGGED_CALLS } from '../../../../src/services/lag/lag-guard.ts';
@@ -18,16 +18,17 @@ function holdRead() {
   const engine = {
     lag: { ...NO_LAG, laggedAt: performance.now() },
     inspector: { canStore: true, measureCatchUp: () => ({}) },
+    bucket: () => ({ policy: lww }),
     request: () => catchUp,
   } as unknown as Engine;
   const guard = new LagGuard({
     engine,
-    catchUp: { isPending: false },
+    catchUp: { isPending: false, delaysReads: false },
     waitingCalls: new WaitingCalls(),
     tables: new TableRegistry(),
   });
   const connection = new AbortController();
-  const caller = { auth: {}, attemptMs: 1_000, disconnectSignal: () => connection.signal };
+  const caller = { auth: { callerId: 'app' }, attemptMs: 1_000, disconnectSignal: () => connection.signal };
   const call = (name: 'get' | 'set', bucket = 'default') =>
     guard.run(
       { operation: { traits: OPERATION_TABLE[name] }, caller, args: ['k'], options: { bucket } },
@@ -63,16 +64,14 @@ test.each(['disconnected', 'timed out'])(
   },
 );
 
-test('a connection that fills the table loses its own waits, and the other connections keep theirs', async () => {
+test('a caller that fills its share of the table is refused, and other callers still wait', async () => {
   const { call, readElsewhere, endCatchUp } = holdRead();
-  const burst = Array.from({ length: MAX_LAGGED_CALLS }, (_, i) => Promise.resolve(call('get', `b${i}`)));
-  await burst.at(-1);
-  let hasRun = false;
-  const other = Promise.resolve(readElsewhere()).then(() => {
-    hasRun = true;
-  });
-  await nextTurn();
-  expect(hasRun).toBe(false);
+  const burst = Array.from({ length: MAX_LAGGED_CALLS / 2 - 1 }, (_, i) =>
+    Promise.resolve(call('get', `b${i}`)),
+  );
+  expect(() => call('get', 'last')).toThrow(expect.objectContaining({ code: 'CATCHING_UP' }));
+  const other = readElsewhere();
+  expect(other).toBeInstanceOf(Promise);
   endCatchUp();
-  await other;
+  await Promise.all([...burst, other]);
 });
