@@ -141,7 +141,8 @@ export class CallGuard {
   ): MaybePromise<Reply> {
     const traits = OPERATION_TABLE[name];
     const defaults = this.defaults && selectDefaults(traits, this.defaults);
-    const allOptions = defaults && isRecord(options) ? { ...defaults, ...options } : options;
+    const allOptions =
+      defaults && (options === undefined || isRecord(options)) ? { ...defaults, ...options } : options;
     const context = signal && { signal };
     const mayFollowTake = this.lifetime.takeOrder?.size && !(TAKE_STEP in (Object(userOptions) as object));
     const reply = mayFollowTake

@@ -358,8 +358,8 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
  *
  * Get one from `Peer.open`, `openShared` or `connect`, share it across your program, and call `close` when you are done,
  * or declare it with `await using`.
- * End each stream that you stop reading, by leaving its loop or calling `return`. Reads return the peer's
- * local data, which may be stale, unless you pass `consistency: 'linearizable'` in a leader bucket. A
+ * End each stream that you stop reading, by leaving its loop or calling `return`. In a healthy cluster, a
+ * read sees the acknowledged writes of near peers, and in a leader bucket those of all peers. A
  * remote client reads no data that is older than what it has written or read, unless those writes are lost.
  *
  * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument,

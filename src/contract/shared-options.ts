@@ -20,7 +20,7 @@ const MAX_TAGS = 16;
 export const OPTIONS = {
   bucket: textOption('the bucket to use; default: `default`, or a leader bucket for locks and voters'),
   consistency: defineOption(
-    '`linearizable`: the read sees every acknowledged write. Works at any peer; requires a leader bucket. `stale`: the read does not wait for the writes of its session',
+    '`stale`: the peer answers from its own copy, and waits for no leader, catch-up or session. `linearizable`: the default in a leader bucket, and refused in any other',
     () => z.enum(['linearizable', 'stale']),
   ),
   session: textOption(

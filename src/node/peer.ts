@@ -154,7 +154,9 @@ function createPeer(node: PeerNode): Peer {
         const snapshotServices = { ...services, kv: reads } as unknown as Services;
         const invoker = createLocalInvoker(dispatcher, close, snapshotServices);
         const observed = observeCalls(invoker, services, node.config.name);
-        const reader = createKeyReader(new CallGuard(observed, guard.lifetime));
+        // A snapshot is a copy of this peer, also in a leader bucket.
+        const snapshotGuard = new CallGuard(observed, guard.lifetime, undefined, { consistency: 'stale' });
+        const reader = createKeyReader(snapshotGuard);
         return traceCalls({ ...refuseCallbacks(reader), close: end, [Symbol.dispose]: end });
       }),
   });

@@ -143,7 +143,12 @@ export interface Router {
 
 /** The part of `ConnectionOrder` that the stages of a call use. */
 interface CallSequencer {
-  run(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): MaybePromise<Reply>;
+  run(
+    operation: Operation,
+    caller: FullCaller,
+    args: readonly unknown[],
+    options: Options,
+  ): MaybePromise<Reply>;
 }
 
 /** The client or program that calls a handler. `S` names the services that the receiving code may use. */

@@ -50,7 +50,7 @@ export class FakeService {
 
   /** Returns this object as the implementation of every service. */
   get services(): Services {
-    const names = ['kv', 'watch', 'pubsub', 'consensus', 'cluster', 'status', 'diagnostics'] as const;
+    const names = ['kv', 'watch', 'pubsub', 'cluster', 'status', 'diagnostics'] as const;
     const services = Object.fromEntries(names.map((name) => [name, this as unknown]));
     const list = (): object[] =>
       [...this.#buckets.keys()].map((name) => ({ name, label: name, policy: lww, storedNames: [name] }));
@@ -58,10 +58,12 @@ export class FakeService {
       this.#rows(name);
       return name;
     };
-    const placement = { isPlain: () => true, list, resolveOne };
+    const placement = { isPlain: () => true, hasLeader: () => false, list, resolveOne };
     return {
       ...services,
       placement,
+      consensus: { buckets: new Map(), bucket: this.bucket.bind(this), findDefaultName: () => undefined },
+      configuredDefaults: { apply: (_traits: unknown, options: unknown) => options },
       catchUp: { isPending: false, addSeed: (add: () => unknown) => add() },
       engine: { state: { error: undefined } },
       lagGuard: { mayDelay: () => false },
@@ -92,10 +94,6 @@ export class FakeService {
 
   bucket(bucket = 'default'): never {
     throw this.#unsupportedError(bucket);
-  }
-
-  findDefaultName(): undefined {
-    return undefined;
   }
 
   cursor(): string {

@@ -44,10 +44,9 @@ export interface BucketOption extends AbortOption {
 /** The options of a read. */
 export interface ReadOptions extends BucketOption {
   /**
-   * Set to `linearizable` to see every acknowledged write. Works at any peer, and requires a leader bucket.
-   * The read fails with `NOT_LEADER` or `TIMEOUT` unless a majority of the voters is reachable. Set to
-   * `stale` to read the peer's local data even if it lacks writes that the session has seen. Default: read
-   * the peer's local data, once it includes those writes.
+   * With `stale`, the peer answers from its own copy, even if that lacks acknowledged writes or those of the
+   * session. `linearizable` is the default in a leader bucket, and other buckets refuse it. Such a read works at
+   * any peer, and fails with `NOT_LEADER` or `TIMEOUT` unless a majority of the voters is reachable.
    */
   readonly consistency?: 'linearizable' | 'stale' | undefined;
 }

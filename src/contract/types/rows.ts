@@ -80,7 +80,7 @@ export interface Reads {
    * @param keys the keys whose prepared transactions must finish first. Default: all keys
    * @throws `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`, `TIMEOUT`
    */
-  readBarrier(bucket: string, keys?: readonly string[]): Promise<unknown>;
+  readBarrier(bucket: string, keys?: readonly string[], timeoutMs?: number): Promise<unknown>;
   /** Lists the members of a set in UTF-8 byte order. */
   members(bucket: string, key: string, range: SetMemberRange): MaybePromise<Page<string>>;
   /**

@@ -244,8 +244,8 @@ export class KvService implements Reads, EngineListener {
     return andThen(this.#engine.whenApplied(keys), read);
   }
 
-  readBarrier(bucket: string, keys?: readonly string[]): Promise<unknown> {
-    return this.#consensus.bucket(bucket).readBarrier(keys);
+  readBarrier(bucket: string, keys?: readonly string[], timeoutMs?: number): Promise<unknown> {
+    return this.#consensus.bucket(bucket).readBarrier(keys, timeoutMs);
   }
 
   /** Takes a snapshot of all buckets. The caller must end it. @throws `LIMIT_REACHED` */

@@ -79,8 +79,8 @@ export const MUTANTS: readonly ClusterMutant[] = [
     name: 'linearizable: a peer reads its own copy',
     patch: [
       'services/consensus/linearizable-read',
-      'return reads.readBarrier(bucket, keys).then(read);',
-      'return keys ? read() : reads.readBarrier(bucket).then(read);',
+      'return reads.readBarrier(',
+      'return keys ? read() : reads.readBarrier(',
     ],
     expected: /^wrong (read.*linearizable|total)/,
     firstSeed: 200,
