@@ -6,7 +6,7 @@ x-node: &node
 
 x-common: &common # Security is off in this example: any client that reaches a port can read and write.
   RUMEUR_SECURITY_MODE: 'off'
-  RUMEUR_BUCKETS: '{"default":{"policy":"leader","forward":false}}'
+  RUMEUR_BUCKETS: '{"default":{"policy":"leader","forward":false,"consistency":"stale"}}'
   # These variables are passed through from the shell, if they are set there.
   HEARTBEAT_MS:
   ELECTION_TIMEOUT_MS:

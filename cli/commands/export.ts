@@ -2,10 +2,12 @@ import { AtomicFile } from '../../src/backup/targets/atomic-file.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.ts';
 import type { Connection } from '../../src/client/connection.ts';
+import type { Options } from '../../src/contract/shared-options.ts';
 import { isControlBucket } from '../../src/services/restore/control-state.ts';
 import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.ts';
 import { getSignalExitCode } from '../lock/run-with-lock.ts';
 import { printDiagnostic, print, warnIfPattern } from '../output.ts';
+import { catchUpWithLeader } from '../import-export/catch-up-with-leader.ts';
 import {
   type BucketSummaries,
   canListAllBuckets,
@@ -64,16 +66,12 @@ export const command: CommandModule = {
         'warning: the peer is not ready, so the export may lack keys and buckets of its cluster',
       );
     }
-    const selection: ExportSelection = {
-      policies: new Map([...buckets].map(([name, { policy }]) => [name, policy])),
-      prefix: getTextOption(context, 'prefix') ?? '',
-      // When several buckets are exported, --consistency applies only to the leader buckets.
-      readOptions: (name) => {
-        if (consistency === undefined) return {};
-        const applies = buckets.size === 1 || buckets.get(name)?.policy === 'leader';
-        return applies ? { consistency } : {};
-      },
-    };
+    const selection = await prepareReads(
+      client,
+      buckets,
+      getTextOption(context, 'prefix') ?? '',
+      consistency,
+    );
     const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
     const progress = new TransferProgress({ label: 'export', total });
     const warn = (text: string): void => progress.log(formatLossWarning(text));
@@ -99,6 +97,26 @@ export const command: CommandModule = {
     return undefined;
   },
 };
+
+/** When several buckets are exported, `consistency` applies only to the leader buckets. */
+async function prepareReads(
+  client: Connection,
+  buckets: BucketSummaries,
+  prefix: string,
+  consistency: Options['consistency'],
+): Promise<ExportSelection> {
+  const policies = new Map([...buckets].map(([name, { policy }]) => [name, policy]));
+  const hasLeader = (name: string): boolean => policies.get(name) === 'leader';
+  if (consistency === undefined) {
+    const leaderBuckets = [...policies.keys()].filter(hasLeader);
+    await Promise.all(leaderBuckets.map((name) => catchUpWithLeader(client, name, prefix)));
+  }
+  const readOptions: ExportSelection['readOptions'] = (name) => {
+    if (hasLeader(name)) return { consistency: consistency ?? 'stale' };
+    return buckets.size === 1 ? { consistency } : {};
+  };
+  return { policies, prefix, readOptions };
+}
 
 const formatLossWarning = (text: string): string =>
   `warning: ${text}; --format ndjson without --key exports everything`;

@@ -44,7 +44,7 @@ export function runInteractiveLeaderDemo(cluster: DemoCluster, ports: readonly n
         NODE_ID: name,
         PORT: String(port),
         PEERS: seedPorts.map((seedPort) => `127.0.0.1:${seedPort}`).join(),
-        RUMEUR_BUCKETS: '{"default":{"policy":"leader","forward":false}}',
+        RUMEUR_BUCKETS: '{"default":{"policy":"leader","forward":false,"consistency":"stale"}}',
         RUMEUR_DATA_DIR: join(cluster.folder, name),
       },
       onOutput: () => log(`running on port ${port}, pid ${node.child?.pid}`),

@@ -3,6 +3,7 @@ import type { ClusterInvoker } from '../../src/client/cluster/cluster-invoker.ts
 import { createRemoteClient, type RemoteClient } from '../../src/client/cluster/remote-client.ts';
 import { Connection } from '../../src/client/connection.ts';
 import type { Reply } from '../../src/contract/operation.ts';
+import { OPERATION_TABLE } from '../../src/contract/operations/operation-table.ts';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
 import { getOrCreate } from '../../src/model/base/collections.ts';
 import { clearLoginProof, getLoginProof } from './login.ts';
@@ -81,8 +82,10 @@ export class ConsoleClient {
     if (performance.now() - this.#disconnectedAt < REDIAL_DELAY_MS) throw this.#createOutageError();
     this.#invoker ??= this.#open();
     const invoker = await this.#invoker;
+    // The console shows the copy of one peer, also while a leader bucket has no majority.
+    const isDataRead = OPERATION_TABLE[name].defaults === 'consistency';
     try {
-      return await invoker.call(name, args, options);
+      return await invoker.call(name, args, isDataRead ? { consistency: 'stale', ...options } : options);
     } catch (error) {
       const { code, message } = toRumeurError(error);
       if (code === 'CLOSED') throw this.#createOutageError();

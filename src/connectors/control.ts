@@ -21,12 +21,14 @@ import {
 
 /** A runner whose status is older than this is reported as stopped. */
 const MAX_STATUS_AGE_MS = 30_000;
+/** An operator needs the reports most when the state bucket has no majority. */
+const OWN_COPY = { consistency: 'stale' } as const;
 
 /** Lists the connectors that have run in the cluster, sorted by name. */
 export async function listConnectors(db: Database, options: AbortOption = {}): Promise<ConnectorStatus[]> {
   const bucket = await findStateBucket(db, options);
   if (!bucket) return [];
-  const rows = await bucket.entries({ prefix: toStatusKey(''), ...options }).toArray();
+  const rows = await bucket.entries({ prefix: toStatusKey(''), ...OWN_COPY, ...options }).toArray();
   const statuses = rows.map(({ value }) => connectorStatus.safeParse(value).data);
   return statuses.filter((status) => status !== undefined).map(accountForAge);
 }
@@ -69,7 +71,7 @@ export async function listDeadLetters(
   options: AbortOption = {},
 ): Promise<DeadLetter[]> {
   const bucket = await openState(db, name, options);
-  const rows = await bucket.entries({ prefix: toDeadLetterPrefix(name), ...options }).toArray();
+  const rows = await bucket.entries({ prefix: toDeadLetterPrefix(name), ...OWN_COPY, ...options }).toArray();
   const letters = rows.map(({ value }) => deadLetter.safeParse(value).data);
   return letters.filter((letter) => letter !== undefined);
 }

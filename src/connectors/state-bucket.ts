@@ -72,8 +72,9 @@ function computeCreateDelayMs(ownId: string, peers: readonly { readonly id: stri
 /** Whether a connector has run with a newer definition of the state bucket. */
 export async function hasRivalClaim(db: Database, name: string, signal: AbortSignal): Promise<boolean> {
   const { conflicts } = await db.showBucket(CONNECTORS_BUCKET, { signal });
+  // A rival may never get a majority.
   const claims = conflicts.map((rival) =>
-    db.has(toCheckpointKey(name), { bucket: toQualifiedName(rival), signal }),
+    db.has(toCheckpointKey(name), { bucket: toQualifiedName(rival), consistency: 'stale', signal }),
   );
   const results = await Promise.all(claims);
   return results.includes(true);

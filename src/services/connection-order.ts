@@ -26,8 +26,14 @@ export class ConnectionOrder {
   readonly #order = new CallOrder();
 
   /** Runs an authorized call in its turn, synchronously if possible. The arguments need not be valid. */
-  run(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): MaybePromise<Reply> {
-    const ticket = operation.traits && this.#enter(operation.traits, args[0], getBucketOption(options));
+  run(
+    operation: Operation,
+    caller: Caller<'placement'>,
+    args: readonly unknown[],
+    options: Options,
+  ): MaybePromise<Reply> {
+    const { traits } = operation;
+    const ticket = traits && this.#enter(traits, args[0], getBucketOption(options), caller);
     if (!ticket) return operation.run(caller, args, options);
     const start = (): MaybePromise<Reply> => operation.run(caller, args, options);
     const leave = (): void => this.#order.leave(ticket);
@@ -42,9 +48,18 @@ export class ConnectionOrder {
   }
 
   /** Returns `undefined` for a call that accesses no keys. */
-  #enter(traits: OperationTraits, argument: unknown, bucket: string): OrderTicket | undefined {
+  #enter(
+    traits: OperationTraits,
+    argument: unknown,
+    bucket: string,
+    { services }: Caller<'placement'>,
+  ): OrderTicket | undefined {
     const { subject, isWrite, changes } = traits;
-    if (namesKeys(traits)) return this.#enterKeys(argument, bucket, 'write');
+    if (namesKeys(traits)) {
+      // A read of a leader bucket first asks the leader, so a later write could overtake it.
+      const isLeaderRead = !isWrite && services.placement.hasLeader(bucket);
+      return this.#enterKeys(argument, bucket, isLeaderRead ? 'read' : 'write');
+    }
     if (subject === 'transaction' || changes === 'entries') {
       return this.#enterKeys(argument, bucket, 'exclusive');
     }

@@ -4,6 +4,7 @@ import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { BucketLocks } from './bucket-locks.ts';
+import { SharedBarrier } from './shared-barrier.ts';
 import type { ConsensusState, Engine } from '../../runtime/engine.ts';
 import { findCopyError } from '../kv/reads/find-copy-error.ts';
 import { createCatchingUpError } from '../../model/placement/not-serving-error.ts';
@@ -21,6 +22,8 @@ export class ConsensusBucket {
   readonly #engine: Engine;
   /** Resumes each call that waits for a leader, oldest first. */
   readonly #leaderWaits = new Set<() => void>();
+  readonly #barrierOfAllKeys = new SharedBarrier((timeoutMs) => this.propose({ do: 'read' }, timeoutMs));
+  readonly #barrierOfNoKey = new SharedBarrier((timeoutMs) => this.#catchUpWithLeader(timeoutMs));
 
   constructor(name: BucketName, engine: Engine, peerName: string, defaultTimeoutMs: number) {
     this.name = name;
@@ -82,11 +85,26 @@ export class ConsensusBucket {
 
   /**
    * Resolves when reads at this peer include every write that the leader has acknowledged so far.
+   * Concurrent callers share a round trip.
    * @param keys the keys whose prepared transactions must finish first. Default: all keys
    */
-  readBarrier(keys?: readonly string[]): Promise<unknown> {
-    if (!keys) return this.propose({ do: 'read' });
-    return this.propose({ do: 'read', keys });
+  readBarrier(keys?: readonly string[], timeoutMs = this.defaultTimeoutMs): Promise<unknown> {
+    if (!keys) return this.#barrierOfAllKeys.join(timeoutMs);
+    const deadline = performance.now() + timeoutMs;
+    return this.#barrierOfNoKey.join(timeoutMs).then((hasPreparedWrites) => {
+      // The shared request names no key, so that one locked key cannot delay the reads of the others.
+      if (!hasPreparedWrites || !this.state.hasPreparedWrite({ keys })) return undefined;
+      return this.propose({ do: 'read', keys }, Math.max(1, deadline - performance.now()));
+    });
+  }
+
+  /**
+   * Reaches the leader's commit index, and returns whether a prepared transaction writes any key. A transaction
+   * that was acknowledged before the call has either finished by that index, or has its prepare record there.
+   */
+  async #catchUpWithLeader(timeoutMs: number): Promise<boolean> {
+    await this.propose({ do: 'read', keys: [] }, timeoutMs);
+    return this.whenReadable(() => this.state.hasPreparedWrite({ range: {} }), timeoutMs);
   }
 
   /** Makes this peer the only voter. @throws `INVALID_STATE` while a majority is reachable, `CATCHING_UP` */

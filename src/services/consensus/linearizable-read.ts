@@ -1,11 +1,11 @@
 import { nanoid } from 'nanoid';
 import { RumeurError } from '../../model/base/errors.ts';
-import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
 import type { ReadSet } from '../../model/base/key-range.ts';
 import type { Reads } from '../../contract/types/rows.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
-import type { Options } from '../../contract/shared-options.ts';
+import { getBucket, type Options } from '../../contract/shared-options.ts';
 import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.ts';
+import { findDeadline, getRemainingMs } from '../call-waits.ts';
 import type { Services } from '../services.ts';
 import type { ConsensusBucket } from './consensus-bucket.ts';
 
@@ -18,12 +18,12 @@ const FIRST_PAUSE_MS = 250;
  */
 export function readWithConsistency<T>(
   reads: Reads,
-  { consistency, bucket = DEFAULT_BUCKET }: Pick<Options, 'bucket' | 'consistency'>,
+  options: Options,
   read: () => MaybePromise<T>,
   keys?: readonly string[],
 ): MaybePromise<T> {
-  if (consistency !== 'linearizable') return read();
-  return reads.readBarrier(bucket, keys).then(read);
+  if (options.consistency !== 'linearizable') return read();
+  return reads.readBarrier(getBucket(options), keys, findRemainingMs(options)).then(read);
 }
 
 /**
@@ -33,12 +33,13 @@ export function readWithConsistency<T>(
  */
 export function readManyWithConsistency<T extends object>(
   services: Pick<Services, 'consensus' | 'kv'>,
-  { consistency, bucket = DEFAULT_BUCKET }: Pick<Options, 'bucket' | 'consistency'>,
+  options: Options,
   read: () => MaybePromise<T>,
   readSet: ReadSet,
 ): MaybePromise<T> {
-  if (consistency !== 'linearizable') return read();
-  return services.kv.readBarrier(bucket, toBarrierKeys(readSet)).then(async () => {
+  if (options.consistency !== 'linearizable') return read();
+  const bucket = getBucket(options);
+  return services.kv.readBarrier(bucket, toBarrierKeys(readSet), findRemainingMs(options)).then(async () => {
     const group = services.consensus.bucket(bucket);
     const result = await tryRead(group, read, readSet);
     return result ?? readDuringPause(group, read, readSet);
@@ -88,6 +89,10 @@ async function readDuringPause<T>(
     hint: 'try again; `status` lists the pending transactions',
   });
 }
+
+/** A call that has not waited yet has the default time of its bucket, which outlasts an election. */
+const findRemainingMs = (options: Options): number | undefined =>
+  findDeadline(options) && getRemainingMs(options, Infinity);
 
 /** A read barrier cannot name a range, so that of a scan covers all keys. */
 const toBarrierKeys = (readSet: ReadSet): readonly string[] | undefined =>

@@ -56,6 +56,12 @@ export class BucketNames {
     return this.#engine.placement.isPlain(name);
   }
 
+  /** Whether a name selects a leader bucket. */
+  hasLeader(userName: string): boolean {
+    if (this.isPlain(userName)) return this.#engine.bucket(userName).policy.usesConsensus;
+    return this.find(userName).some(({ policy }) => policy.usesConsensus);
+  }
+
   /**
    * Whether this peer runs the reads and writes of a key in the order of their arrival. In other buckets, a call
    * may wait for a holder, a leader or a causal context, or take several turns.

@@ -30,7 +30,7 @@ beforeAll(async () => {
       NODE_ID: node.name,
       PORT: String(port),
       PEERS: ports.filter((other) => other !== port).join(),
-      RUMEUR_BUCKETS: '{ "default": { "policy": "leader", "forward": false } }',
+      RUMEUR_BUCKETS: '{ "default": { "policy": "leader", "forward": false, "consistency": "stale" } }',
       // A long election timeout prevents spurious elections on a busy machine, so node1 leads until it is
       // killed.
       ELECTION_TIMEOUT_MS: '2000',

@@ -73,7 +73,7 @@ test('the commands for one peer write a value, and read it at the published port
 
 test('the invitations for Compose leave three ready peers', async () => {
   const ports = await findFreePorts(3);
-  const buckets = { default: { policy: 'leader', forward: false } };
+  const buckets = { default: { policy: 'leader', forward: false, consistency: 'stale' } };
   for (const [i, port] of ports.entries()) {
     startDetached(`node${i + 1}`, { port, peers: ports.toSpliced(i, 1), buckets });
   }

@@ -1,4 +1,5 @@
 import { withIdempotencyKey } from '../../../contract/shared-arguments.ts';
+import type { Options } from '../../../contract/shared-options.ts';
 import type { CommitOptions, IncrementResult } from '../../../contract/types/options.ts';
 import type { WriteResult } from '../../../contract/types/rows.ts';
 import type {
@@ -10,6 +11,7 @@ import type {
 } from '../../../model/consensus/leader-command-types.ts';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.ts';
 import type { Engine } from '../../../runtime/engine.ts';
+import { getRemainingMs } from '../../call-waits.ts';
 import type { ConsensusBucket } from '../../consensus/consensus-bucket.ts';
 import type { LatencyTracker } from '../../status/latency-tracker.ts';
 import { type BucketEngine, requireFeature } from './bucket-engine.ts';
@@ -60,7 +62,8 @@ export class ConsensusEngine implements BucketEngine {
 
   #commit(ops: readonly LeaderOp[], options?: CommitOptions): Promise<OpResultRow[]> {
     const command: LeaderCommand = { do: 'write', ops, leaderOnlyAck: options?.acks === 1 };
-    const proposal = this.#bucket.propose(command, options?.timeoutMs);
+    const timeoutMs = options?.timeoutMs && getRemainingMs(options as Options);
+    const proposal = this.#bucket.propose(command, timeoutMs);
     return this.#latency.track(proposal).then(getRows);
   }
 }
