@@ -2,6 +2,7 @@ import type { BucketName, LinkId, PeerId, PeerSessionId } from '../model/base/id
 import type { CopyState } from '../model/placement/copy-state.ts';
 import type { VersionVector } from '../model/vector/version-vector.ts';
 import { PUSH_WINDOW_BYTES } from './limits.ts';
+import { LinkDistance } from './link-distance.ts';
 import type { Hello } from './messages.ts';
 import type { PeerIdentity } from './authenticated-peer-identity.ts';
 import { LinkPatches } from './vector-patches.ts';
@@ -52,6 +53,7 @@ export interface Link {
   newHops: number | undefined;
   rttMs: number | null;
   readonly rtt: RttEstimator;
+  readonly distance: LinkDistance;
   /**
    * The last clock measurement, in milliseconds. Both values are relative to the local monotonic clock, which
    * cannot jump. `lead` is the remote wall clock minus the local monotonic clock. `gap` is the local wall
@@ -211,6 +213,7 @@ export function openLink(
     newHops: undefined,
     rttMs: null,
     rtt: new RttEstimator(),
+    distance: new LinkDistance(),
     clock: { lead: 0, gap: NaN },
     flow: {
       sent: 0,

@@ -1,4 +1,5 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
+import { isQuorum } from '../../model/quorum.ts';
 import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.ts';
 import { needsVoters } from '../../plumbing/async/retry.ts';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';
@@ -75,9 +76,8 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   if (isLong) return 'fail';
   // The delete of a set may already have made its first commit. After `BUCKET_UNAVAILABLE`, it is safe to repeat.
   if (effect === 'delete' && !isLeaderBucket && code !== 'BUCKET_UNAVAILABLE') return 'fail';
-  // The wait for a quorum follows the write. The wait for `visible` never fails.
-  const { acks } = route.options;
-  if (code === 'CATCHING_UP' && acks !== undefined && acks !== 'visible') return 'fail';
+  // The wait for a quorum follows the write.
+  if (code === 'CATCHING_UP' && isQuorum(route.options['acks'])) return 'fail';
   return NOT_EXECUTED[code] ?? 'fail';
 }
 

@@ -391,28 +391,6 @@ export class KvService implements Reads, EngineListener {
     return { ...failure, zones };
   }
 
-  /** Waits until the in-sync holders can read the writes of `target`. */
-  async awaitVisible(name: string, target: QuorumTarget): Promise<void> {
-    await this.#awaitLinkedHolders(name, target);
-    // A long stall of this peer has closed its links, so the wait has missed holders that are healthy.
-    const relinked = this.#dependencies.lagGuard.whenRelinked();
-    if (!relinked) return;
-    await relinked;
-    await this.#awaitLinkedHolders(name, target);
-  }
-
-  async #awaitLinkedHolders(name: string, target: QuorumTarget): Promise<void> {
-    if (this.#engine.inspector.linkCount === 0) return;
-    try {
-      const bucket = this.#engine.bucket(name);
-      const dots = await this.#findDotsToConfirm(bucket, target);
-      if (dots.size > 0) await this.#engine.request({ kind: 'awaitVisible', bucket: bucket.name, dots });
-    } catch (thrown) {
-      // The write has succeeded. A peer that stops or drops its copy now only ends the wait.
-      if (!(thrown instanceof RumeurError)) throw thrown;
-    }
-  }
-
   async #findDotsToConfirm(bucket: BucketState, target: QuorumTarget): Promise<VersionVector> {
     const collect = (): Promise<VersionVector> => collectDots(this.#reads.reader, bucket, target);
     try {
