@@ -36,6 +36,7 @@ import type {
   SetResult,
   SiblingValues,
   StreamOptions,
+  VisibilityOption,
   WriteOptions,
 } from './types/options.ts';
 import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.ts';
@@ -166,7 +167,10 @@ export interface KeyValueStore extends KeyReader {
    * delete or invalidation at another peer overrides the renewal.
    * @throws the errors of `set`
    */
-  touch(key: string, options?: BucketOption & Pick<WriteOptions, 'ttlMs'>): Promise<MutationResult>;
+  touch(
+    key: string,
+    options?: BucketOption & VisibilityOption & Pick<WriteOptions, 'ttlMs'>,
+  ): Promise<MutationResult>;
   /**
    * Deletes all keys in a range, 1,000 per commit, and returns how many were deleted. If the call fails, some
    * keys may already be deleted. `{ all: true }` deletes every key in the bucket. `{ dryRun: true }` counts
@@ -186,7 +190,7 @@ export interface KeyValueStore extends KeyReader {
    * @returns the number of matching values that this peer stored
    * @throws the errors of `delete`, and `RATE_LIMITED` after too many different invalidations within a minute
    */
-  invalidate(filter: BucketOption & InvalidateFilter & BulkDeleteOptions): Promise<number>;
+  invalidate(filter: BucketOption & InvalidateFilter & BulkDeleteOptions & VisibilityOption): Promise<number>;
   /**
    * Returns all concurrent values of a key in a bucket with the policy `siblings`, and their causal context.
    * Pass the context to `set` to replace exactly these values.
@@ -259,7 +263,10 @@ export interface KeyValueStore extends KeyReader {
 }
 
 /** The options of `sadd` and `srem`. */
-export type MemberOptions = BucketOption & ConditionOption & Pick<CommitOptions, 'idempotencyKey'>;
+export type MemberOptions = BucketOption &
+  ConditionOption &
+  VisibilityOption &
+  Pick<CommitOptions, 'idempotencyKey'>;
 
 /** The options of a `Bucket` method. They match the `Database` method's options, minus `bucket`. */
 export type WithoutBucket<O extends BucketOption = BucketOption> = Omit<O, 'bucket'>;
@@ -316,11 +323,14 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
   /** See {@link KeyValueStore.take}. */
   take(key: string, options?: AbortOption): Promise<T | undefined>;
   /** See {@link KeyValueStore.touch}. */
-  touch(key: string, options?: AbortOption & Pick<WriteOptions, 'ttlMs'>): Promise<MutationResult>;
+  touch(
+    key: string,
+    options?: AbortOption & VisibilityOption & Pick<WriteOptions, 'ttlMs'>,
+  ): Promise<MutationResult>;
   /** See {@link KeyValueStore.clear}. */
   clear(range: WithoutBucket<KeyRange> & ClearOptions): Promise<number>;
   /** See {@link KeyValueStore.invalidate}. */
-  invalidate(filter: AbortOption & InvalidateFilter & BulkDeleteOptions): Promise<number>;
+  invalidate(filter: AbortOption & InvalidateFilter & BulkDeleteOptions & VisibilityOption): Promise<number>;
   /** See {@link KeyValueStore.siblings}. */
   siblings(key: string, options?: AbortOption): Promise<SiblingValues<T>>;
   /** See {@link KeyValueStore.incr}. */

@@ -93,7 +93,7 @@ export const OPTIONS = {
     () => boundedString(MAX_TEXT_LENGTH),
   ),
   acks: defineOption(
-    'how many peers, including this one, must have the write on disk before the reply. `zones:2` asks for holders in two zones. The call waits up to `timeoutMs` (default: 5 s). In a leader bucket, the default is a majority of the voters; `acks: 1` is faster, but the write may be lost. `visible` instead waits up to a second until the other holders can read the write, and never fails',
+    'what the reply waits for. By default, the near holders can read the write, and in a leader bucket a majority of the voters has it. `1` waits for no other peer, so reads there may be stale, and a leader bucket may lose the write. `visible` waits up to a second until all holders in this zone can read it, and never fails. A larger number, `majority`, `all` or `zones:2` also waits up to `timeoutMs` (default: 5 s) until that many peers or zones have it on disk',
     () =>
       z.union([
         z.int().min(1).max(MAX_ACKS),
@@ -123,6 +123,14 @@ export const CONDITION_OPTIONS = {
   consistency: defineOption<'linearizable' | 'stale'>(
     '`stale`: outside a leader bucket, this peer checks the conditions of the write on its own copy, so two peers may both accept one',
     () => z.enum(['stale']),
+  ),
+};
+
+/** The option `acks` of a write that supports no quorum. */
+export const VISIBILITY_OPTIONS = {
+  acks: defineOption<NonNullable<Options['acks']>>(
+    '`1`: reply without waiting until the near holders can read the write. `visible`: wait for all holders in this zone',
+    () => z.union([z.int().min(1).max(1), z.enum(['visible'])]),
   ),
 };
 

@@ -363,12 +363,14 @@ export const MESSAGE_TABLE = {
     withOptional(record({ ...transientHeader, level: ackLevel, writes: requestedWrites, timeoutMs: uint }), {
       zone: text,
       skipped: peers,
+      exempt: peers,
     }),
   ],
   ackResponse: [
     31,
     withOptional(record({ to: session, peer, level: ackLevel, buckets: vectors }), {
       holders: byBucket(eachMember(namedPeer)),
+      far: peers,
     }),
   ],
   seenSeqs: [

@@ -13,7 +13,7 @@ const HOLD_MS = 10;
 /**
  * Sends the replica's messages, in order for each link. The pushes of a turn share a socket write. Under load,
  * so do those of several turns, which also saves turns at the receivers. A message of any other turn is sent at
- * once, after the waiting ones.
+ * once, after the waiting ones. So is a push whose caller waits for other peers.
  *
  * Call `flush` before closing a link, and `clear` when the replica stops.
  */
@@ -30,8 +30,15 @@ export class LinkOutbox {
     this.#mayHold = mayHold;
   }
 
-  /** @param now the monotonic time of the turn */
-  send({ sends, writeOutcomes }: Pick<Effects, 'sends' | 'writeOutcomes'>, now: number): void {
+  /**
+   * @param now the monotonic time of the turn
+   * @param isAwaited whether a caller of this turn may wait for other peers
+   */
+  send(
+    { sends, writeOutcomes }: Pick<Effects, 'sends' | 'writeOutcomes'>,
+    now: number,
+    isAwaited: boolean,
+  ): void {
     if (sends.length === 0) return;
     const writes = writeOutcomes?.length ?? 0;
     // A lone write has one push for each link, so there is nothing to bundle.
@@ -43,7 +50,8 @@ export class LinkOutbox {
     const isUnderLoad = isBusy && now - this.#busyAt <= LOAD_WINDOW_MS;
     if (isBusy) this.#busyAt = now;
     const hasRoom = this.#enqueue(sends);
-    if (this.#mayHold && isUnderLoad && hasRoom) this.#timer ??= setTimeout(() => this.flush(), HOLD_MS);
+    const mayHold = this.#mayHold && !isAwaited;
+    if (mayHold && isUnderLoad && hasRoom) this.#timer ??= setTimeout(() => this.flush(), HOLD_MS);
     else this.flush();
   }
 
@@ -60,6 +68,7 @@ export class LinkOutbox {
   }
 
   flush(): void {
+    if (this.#waiting.size === 0) return;
     for (const [link, { messages }] of this.#waiting) {
       const bundled = messages.length === 1 ? messages : bundlePushes(messages);
       for (const bytes of bundled) this.#transport.send(link, bytes);

@@ -106,7 +106,11 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
     { bootstrapConfig: null, awaitsSeed: true },
   ],
   ping: [{ newHops: 0 }],
-  ackRequest: [{ level: 'applied', zone: 'eu', skipped: [PEER] }],
+  ackRequest: [
+    { level: 'applied', zone: 'eu', skipped: [PEER] },
+    { level: 'applied', exempt: [PEER] },
+  ],
+  ackResponse: [{ level: 'applied', far: [PEER] }],
   vectorReport: [{ copies: null, buckets: [] }],
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ patches }],

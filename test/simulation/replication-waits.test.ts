@@ -199,7 +199,7 @@ test('a holder knows for how long visible writes skip it', () => {
     const dots = VersionVector.fromDots([
       { writerId: writer.replica.core.writerId, seq: writer.bucket.ownSeq },
     ]);
-    send(writer, { kind: 'awaitVisible', bucket: BUCKET, dots })();
+    send(writer, { kind: 'awaitVisible', bucket: BUCKET, dots, scope: 'zone' })();
     pass(100);
   };
   write();

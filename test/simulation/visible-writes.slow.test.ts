@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../simulator/sim-peer.ts';
 import { BUCKET, World } from '../../simulator/world.ts';
 import { VersionVector } from '../../src/model/vector/version-vector.ts';
+import type { HolderScope } from '../../src/replica/core/inputs-and-effects.ts';
 import type { ReplicaSettings } from '../../src/replica/replica.ts';
 
 /** A few trips over the simulated links. */
@@ -32,7 +33,7 @@ function addPeers(count: number, settings: Partial<ReplicaSettings> = {}): [SimP
 }
 
 /** Returns how long the write has waited, and the running peers that cannot read it at that moment. */
-function write(writer: SimPeer): { ms: number; stale: string[] } {
+function write(writer: SimPeer, scope: HolderScope = 'zone'): { ms: number; stale: string[] } {
   const startedAt = world.now;
   lastRequest++;
   writer.set('cart', String(lastRequest));
@@ -42,6 +43,7 @@ function write(writer: SimPeer): { ms: number; stale: string[] } {
     request: lastRequest,
     bucket: BUCKET,
     dots: VersionVector.fromDots([dot]),
+    scope,
   });
   expect(world.run(world.now + 5000, () => answered.has(lastRequest))).toBe(true);
   const stale = world.running.filter(({ bucket }) => !bucket.vector.covers(dot));
@@ -148,4 +150,71 @@ test('plain writes cause no acks, except in the two seconds after a visible writ
   writer.set('plain', '2');
   pass(3000);
   expect(countAckMessages()).toBe(before);
+});
+
+describe('a write that waits for the near holders', () => {
+  const FAR_MS = 50;
+  const countAcks = (): number => world.network.sent.get('ackResponse') ?? 0;
+
+  /** The last peer is far from the others. */
+  function addSite(count: number, settings: Partial<ReplicaSettings> = {}): [SimPeer, SimPeer, SimPeer] {
+    world.network.getDistanceMs = (from, to) =>
+      [from, to].includes(world.peers[count - 1] as SimPeer) ? FAR_MS : 0;
+    return addPeers(count, settings);
+  }
+
+  test('skips a far holder, which sends no acks', () => {
+    const [writer, , site] = addSite(3);
+    const { ms, stale } = write(writer, 'near');
+    expect(ms).toBeLessThan(FAR_MS);
+    expect(stale).toEqual([site.url]);
+    pass(500);
+    const before = countAcks();
+    write(writer, 'near');
+    pass(200);
+    expect(countAcks() - before).toBe(1);
+    expect(write(writer, 'zone').stale).toEqual([]);
+    expect(write(writer, 'near').ms).toBeLessThan(FAR_MS);
+  });
+
+  test('sends no request at a peer that has only far neighbours', () => {
+    const [, , site] = addSite(3);
+    expect(write(site, 'near').ms).toBe(0);
+    pass(3000);
+    expect(countAckMessages()).toBe(0);
+  });
+
+  test('follows the near links of other holders, but not their far ones', () => {
+    const [writer] = addSite(4, { discovery: false });
+    expect(write(writer, 'near').stale).toEqual([world.peers[3]?.url]);
+  });
+
+  test('skips another zone, also while a write waits for the whole cluster', () => {
+    const [writer] = addPeers(2, { labels: { zone: 'eu' } });
+    const [other] = addPeers(1, { labels: { zone: 'us' } });
+    other.stop(300);
+    expect(write(writer, 'cluster').stale).toEqual([]);
+    other.stop(300);
+    expect(write(writer, 'near').stale).toEqual([other.url]);
+  });
+
+  test('awaits a holder that was slow only during its first seconds', () => {
+    const [writer] = addPeers(2);
+    world.network.getDistanceMs = () => FAR_MS;
+    world.addPeer({ peers: [writer.url] });
+    pass(2000);
+    world.network.getDistanceMs = () => 0;
+    pass(2000);
+    world.peers[2]?.stop(300);
+    expect(write(writer, 'near').stale).toEqual([]);
+  });
+
+  test('awaits a holder that has been slow for minutes, until its link has clearly changed', () => {
+    const [writer] = addPeers(2);
+    world.network.getDistanceMs = () => FAR_MS;
+    pass(300_000);
+    expect(write(writer, 'near').stale).toEqual([]);
+    pass(400_000);
+    expect(write(writer, 'near').ms).toBe(0);
+  });
 });

@@ -79,6 +79,7 @@ type NoOptions = object;
 type Shared<Names extends OptionName> = Pick<Options, Names>;
 type ConditionOptions = Shared<'bucket' | 'idempotencyKey' | 'consistency'>;
 type CommitOptions = ConditionOptions & Shared<'acks' | 'timeoutMs'>;
+type VisibilityOptions = Shared<'acks'>;
 type RangeOptions = Shared<'bucket' | 'prefix' | 'from' | 'to'>;
 type PageOptions = RangeOptions & Shared<'after' | 'reverse' | 'limit' | 'consistency'>;
 type HolderOptions = Shared<'bucket'> & { id?: string };
@@ -123,12 +124,12 @@ interface OperationMap<E extends Encoding = 'json'> {
     { count: number; results: MutationResult[] }
   >;
   delete: Call<[key: string], CommitOptions & Shared<'context' | 'ifVersion'>, MutationResult>;
-  touch: Call<[key: string], Shared<'bucket' | 'ttlMs'>, MutationResult>;
+  touch: Call<[key: string], Shared<'bucket' | 'ttlMs'> & VisibilityOptions, MutationResult>;
   lease: Call<[key: string], Shared<'bucket' | 'tags'>, { lease: string }>;
   incr: CounterCall;
   decr: CounterCall;
-  sadd: Call<SetMemberArgs, ConditionOptions, { added: number }>;
-  srem: Call<SetMemberArgs, ConditionOptions, { removed: number }>;
+  sadd: Call<SetMemberArgs, ConditionOptions & VisibilityOptions, { added: number }>;
+  srem: Call<SetMemberArgs, ConditionOptions & VisibilityOptions, { removed: number }>;
   smembers: Call<[key: string], Shared<'bucket' | 'after' | 'limit' | 'consistency'>, string[]>;
   txn: Call<
     [items: readonly TransactionItem[]],
@@ -141,12 +142,12 @@ interface OperationMap<E extends Encoding = 'json'> {
   keys: Call<[], PageOptions, string[]>;
   entries: Call<[], PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'>, EntriesRow<E>[]>;
   sizes: Call<[], Shared<'bucket' | 'prefix' | 'after' | 'limit'>, Schemas.KeySize[]>;
-  clear: Call<
+  clear: Call<[], RangeOptions & Shared<'all' | 'dryRun'> & VisibilityOptions, { count: number }>;
+  invalidate: Call<
     [],
-    RangeOptions & Shared<'all' | 'dryRun'> & { readonly acks?: 'visible' | undefined },
+    Shared<'bucket' | 'tag' | 'prefix' | 'pattern' | 'all' | 'dryRun'> & VisibilityOptions,
     { count: number }
   >;
-  invalidate: Call<[], Shared<'bucket' | 'tag' | 'prefix' | 'pattern' | 'all' | 'dryRun'>, { count: number }>;
 
   // Streams
   watch: Call<

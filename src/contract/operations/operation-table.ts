@@ -64,7 +64,7 @@ export interface OperationTraits {
    * and that all subjects together cannot fill a table that it uses.
    */
   readonly allowsJwt: boolean;
-  /** The default that a call takes from its bucket handle. With `visible`, it takes only `acks: 'visible'`. */
+  /** The default that a call takes from its bucket handle. With `visible`, it takes `acks`, unless that is a quorum. */
   readonly defaults?: 'consistency' | 'acks' | 'visible' | undefined;
   /** The position of the options among the arguments, if the trace of a call names its bucket. */
   readonly optionsAt?: number | undefined;
@@ -118,12 +118,12 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   setMany: write('keyList', JWT, 'acks', 1, 'batch'),
   batch: write('keyList', JWT, 'acks', 1, 'batch'),
   delete: write('key', JWT, 'acks', 1, 'delete'),
-  touch: write('key', NO_JWT, NONE, 1, 'renew'),
+  touch: write('key', NO_JWT, 'visible', 1, 'renew'),
   lease: write('key', NO_JWT, NONE, 1, 'lease'),
   incr: write('key', JWT, 'acks', 2, 'increment'),
   decr: write('key', JWT, 'acks', 2, 'increment'),
-  sadd: write('key', JWT, NONE, 2, 'addMembers'),
-  srem: write('key', JWT, NONE, 2, 'removeMembers'),
+  sadd: write('key', JWT, 'visible', 2, 'addMembers'),
+  srem: write('key', JWT, 'visible', 2, 'removeMembers'),
   txn: write('transaction', NO_JWT),
   lostKeys: read('connection', JWT),
 
@@ -131,7 +131,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   entries: { ...read('range', JWT, 'consistency', 0), isScan: true },
   sizes: read('range', NO_JWT, NONE, 0),
   clear: { ...write('prefix', NO_JWT, 'visible', 0), isLong: true },
-  invalidate: { ...write('range', NO_JWT, NONE, 0), changes: 'range', isLong: true },
+  invalidate: { ...write('range', NO_JWT, 'visible', 0), changes: 'range', isLong: true },
 
   watch: read('feed', JWT),
   unwatch: read('connection', JWT),

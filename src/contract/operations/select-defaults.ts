@@ -1,3 +1,4 @@
+import { isQuorum } from '../../model/quorum.ts';
 import type { BucketDefaults } from '../types/options.ts';
 import type { OperationTraits } from './operation-table.ts';
 
@@ -7,7 +8,8 @@ export function selectDefaults(
   { acks, consistency }: BucketDefaults,
 ): BucketDefaults | undefined {
   if (defaults === 'consistency') return consistency && { consistency };
-  const ofAcks = acks && (defaults === 'acks' || defaults === acks) ? { acks } : undefined;
+  const takesAcks = defaults === 'acks' || (defaults && !isQuorum(acks));
+  const ofAcks = acks && takesAcks ? { acks } : undefined;
   const mayHaveCondition = effect && effect !== 'renew' && effect !== 'lease';
   return mayHaveCondition && consistency === 'stale' ? { ...ofAcks, consistency } : ofAcks;
 }

@@ -25,7 +25,7 @@ export const changed = {
 export const ackedBy = z
   .array(peerRef)
   .exactOptional()
-  .describe('returned if `acks` was set, except to `visible`: the peers that have the write on disk');
+  .describe('returned if `acks` asks for a quorum: the peers that have the write on disk');
 
 const writtenAt = z
   .number()

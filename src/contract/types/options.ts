@@ -128,22 +128,19 @@ export interface CommitOptions {
    */
   readonly idempotencyKey?: string | undefined;
   /**
-   * How many peers, including this one, must have the write on disk before the call resolves. `majority` and
-   * `all` are computed over the holders of the bucket, including those that are offline. If too few peers confirm,
-   * the call fails with `QUORUM_NOT_REACHED`, but the write is not undone. This option adds durability, not
-   * isolation: other clients can still write concurrently.
+   * What the call waits for. By default, it resolves when this peer has stored the write, and the near holders can
+   * read it. That wait never fails a write. A holder that takes a second is not awaited until it catches up.
    *
-   * `zones:2` waits for holders with two different `zone` labels. A holder without that label does not count.
-   *
-   * If a delete has nothing to write, as for an absent counter, the call still waits. It resolves once the key's
-   * existing entries are replicated, or once the quorum responds.
+   * - `1` waits for no other peer, so a read at another peer may miss the write.
+   * - `visible` waits for every holder in this zone, also a far one.
+   * - A larger number, `majority`, `all` or `zones:2` is a quorum: that many peers, including this one, must also have
+   *   the write on disk. `majority` and `all` count the offline holders too, and `zones:2` counts different `zone`
+   *   labels. If too few confirm, the call fails with `QUORUM_NOT_REACHED`, but the write is not undone. A delete
+   *   that has nothing to write waits for the existing entries of its key.
    *
    * In a leader bucket the default is a majority of the voters. With `acks: 1`, the call resolves once the
    * leader has the write on disk. Such a write may be lost, and it becomes readable only when a majority has
    * it.
-   *
-   * `visible` instead waits until every in-sync holder in this zone can read the write, temporary peers included.
-   * It adds no durability, and never fails the write. A holder that takes a second is not awaited until it catches up.
    */
   readonly acks?: number | 'majority' | 'all' | 'visible' | `zones:${number}` | undefined;
   /**
@@ -160,11 +157,14 @@ export interface CommitOptions {
  */
 export interface BucketDefaults extends Pick<CommitOptions, 'acks'>, Pick<ReadOptions, 'consistency'> {}
 
-/** The options of `clear`, besides its range. */
-export interface ClearOptions extends BulkDeleteOptions {
-  /** Waits until the other holders have the deletes. See {@link CommitOptions.acks}. */
-  readonly acks?: 'visible' | undefined;
+/** The option of a write that supports no quorum. */
+export interface VisibilityOption {
+  /** See {@link CommitOptions.acks}. */
+  readonly acks?: 1 | 'visible' | undefined;
 }
+
+/** The options of `clear`, besides its range. */
+export interface ClearOptions extends BulkDeleteOptions, VisibilityOption {}
 
 /** The options of `entry`. */
 export interface EntryOptions extends ReadOptions {
@@ -233,7 +233,7 @@ export interface ScanOptions extends KeyRange, ReadOptions {
 export interface SetResult {
   readonly version: string;
   readonly timestamp: string;
-  /** The peers that have the write on disk. Present only with `acks` other than `visible`. */
+  /** The peers that have the write on disk. Present only if `acks` is a quorum. */
   readonly ackedBy?: readonly PeerRef[];
 }
 

@@ -105,6 +105,8 @@ export type ReplicaEvent =
   | { readonly kind: 'clockJumped' }
   /** A component needs a ping on the link, for a current round-trip time or to report `newHops`. */
   | { readonly kind: 'rttWanted'; readonly link: Link }
+  /** A link has become near or far. */
+  | { readonly kind: 'distanceChanged' }
   /** A caller is waiting for missing writes, which the remote peer may have. */
   | { readonly kind: 'behind'; readonly link: Link }
   /** A component needs the current vectors of a neighbour. `onAnswer` is not called if the link closes. */

@@ -40,6 +40,9 @@ export interface WaitLimits {
 /** `cluster` includes every peer that a chain of links reaches. */
 export type VectorScope = 'neighbours' | 'cluster';
 
+/** The holders for which a write waits: the near ones, those of this peer's zone, or all. */
+export type HolderScope = 'near' | 'zone' | 'cluster';
+
 /** A copy of a bucket at another peer. */
 export interface PeerCopy {
   readonly policy: string;
@@ -156,6 +159,7 @@ export type ReplicaInput =
       readonly request: number;
       readonly bucket: BucketName;
       readonly dots: VersionVector;
+      readonly scope: HolderScope;
     }
   /** Sends a transient message to the subscribers on all peers. Replies when the links have taken it. */
   | { readonly kind: 'publish'; readonly request: number; readonly topic: string; readonly message: string }

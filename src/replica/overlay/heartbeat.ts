@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../model/base/collections.ts';
 import type { LinkId } from '../../model/base/ids.ts';
-import type { Link, PendingPing } from '../../protocol/link-state.ts';
+import { isCrossZone, type Link, type PendingPing } from '../../protocol/link-state.ts';
 import type { Hello, Ping, Pong } from '../../protocol/messages.ts';
 import { getClockOffset } from '../core/clock-offset.ts';
 import { findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.ts';
@@ -112,7 +112,15 @@ export class Heartbeat {
     const { pingSentAt, heardAt } = link;
     const intervalMs = this.isIdle(link) ? IDLE_PING_INTERVALS * options.pingMs : options.pingMs;
     const silentAt = Math.max(pingSentAt, pauses.toMonotonicTime(heardAt)) + intervalMs;
-    return Math.min(silentAt, pingSentAt + MAX_PING_INTERVALS * intervalMs);
+    return Math.min(silentAt, pingSentAt + MAX_PING_INTERVALS * intervalMs, this.getProbeAt(link));
+  }
+
+  /** Returns when an extra ping must measure the distance of a link, or `Infinity`. */
+  getProbeAt(link: Link): number {
+    if (link.ping) return Infinity;
+    // No write waits for such a link by default, so its distance is not urgent.
+    if (this.#core.isPartialView || isCrossZone(link)) return Infinity;
+    return link.distance.probeAt;
   }
 
   /** Whether a link is on demand, and has answered everything that this peer has sent. Its silence is normal. */
@@ -188,9 +196,14 @@ export class Heartbeat {
     if (link.ping?.id !== message.id) return;
     link.rttMs = Math.max(0, turn.now - link.ping.sentAt);
     const awake = this.#core.pauses.toAwakeTime(turn.now);
-    link.rtt.addSample(Math.max(0, awake - link.ping.awakeAt));
+    const sampleMs = Math.max(0, awake - link.ping.awakeAt);
+    const wasBusy = link.busyAt > link.ping.sentAt;
+    const wasFar = link.distance.isFar;
+    link.rtt.addSample(sampleMs);
+    link.distance.addSample(sampleMs, turn.now, wasBusy);
+    if (link.distance.isFar !== wasFar) turn.emit({ kind: 'distanceChanged' });
     this.#getMarks(link).confirmedWrites = link.ping.writeCount;
-    const hasQueued = link.rttMs > QUEUED_PONG_MS && link.busyAt > link.ping.sentAt;
+    const hasQueued = link.rttMs > QUEUED_PONG_MS && wasBusy;
     link.ping = undefined;
     // A delay in one direction would look like a clock offset of half that delay.
     if (hasQueued) return;

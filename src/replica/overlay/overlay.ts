@@ -7,7 +7,7 @@ import { isCanonicalUrl } from '../../model/base/address-checks.ts';
 import type { FailedLink, LinkFailure } from '../../model/links/link-failure.ts';
 import { hasCarriedCall, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.ts';
 import { MalformedMessage } from '../../protocol/codec/fields.ts';
-import type { Goodbye, Hello } from '../../protocol/messages.ts';
+import type { Goodbye, Hello, Pong } from '../../protocol/messages.ts';
 import {
   type MessageHandlers,
   type InputHandlers,
@@ -121,9 +121,9 @@ export class Overlay implements Component {
     this.refusedPeers = new RefusedPeers(core);
     this.#hellos = new HelloExchange(core, view, this.generations, this.refusedPeers);
     this.handlers = {
-      // Pings and pongs do not clear the cached wake time, because they schedule nothing.
+      // Pings and most pongs schedule nothing, so they keep the cached wake time.
       ping: (turn, link, message) => heartbeat.onPing(turn, link, message),
-      pong: (turn, link, message) => heartbeat.onPong(turn, link, message),
+      pong: (turn, link, message) => this.#onPong(turn, link, message),
       ...this.#withReschedule({
         hello: (turn, link, message) => this.#onHello(turn, link, message),
         goodbye: (turn, link, message) => this.#onGoodbye(turn, link, message),
@@ -166,6 +166,11 @@ export class Overlay implements Component {
       forgotten: (_turn, { peer }) => this.#forgetPeer(peer),
     } satisfies EventListeners);
     core.tables.register('links', core.options.links, () => activeLinks(core).length);
+  }
+
+  #onPong(turn: Turn, link: Link, pong: Pong): void {
+    this.heartbeat.onPong(turn, link, pong);
+    if (this.heartbeat.getProbeAt(link) < Infinity) this.#wakeAt = undefined;
   }
 
   /** Wraps each handler of a table, so that it clears the cached wake time. */

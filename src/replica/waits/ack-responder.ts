@@ -8,7 +8,13 @@ import type { Component, EventListeners, InputHandlers, MessageHandlers } from '
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import type { Flood } from '../sync/flood.ts';
-import { getOwnZone, isSameZone, listLinkedHolders, listenToLinkChanges } from './linked-holders.ts';
+import {
+  getOwnZone,
+  isSameZone,
+  listFarNeighbours,
+  listLinkedHolders,
+  listenToLinkChanges,
+} from './linked-holders.ts';
 
 /** The maximum number of rows of all requests together. Each request also counts as one row. */
 const MAX_REQUESTED_ROWS = 2 ** 16;
@@ -114,9 +120,11 @@ export class AckResponder implements Component {
     });
   }
 
-  /** Only the disk of a member counts towards a quorum. A visible write awaits only its own zone. */
-  #mayRespond({ level, zone }: Pick<AckRequest, 'level' | 'zone'>): boolean {
-    return level === 'flushed' ? actsAsMember(this.#core) : isSameZone(zone, getOwnZone(this.#core));
+  /** Only the disk of a member counts towards a quorum. A visible write awaits at most its own zone. */
+  #mayRespond({ level, zone, exempt }: AckRequest): boolean {
+    if (level === 'flushed') return actsAsMember(this.#core);
+    if (exempt?.includes(this.#core.self.peer)) return false;
+    return isSameZone(zone, getOwnZone(this.#core));
   }
 
   #mayAcknowledge(name: BucketName, { level }: AckRequest): boolean {
@@ -228,7 +236,8 @@ export class AckResponder implements Component {
       vectors.keys(),
       (name) => [name, listLinkedHolders(core, name, zone)] as const,
     );
-    return { ...response, holders };
+    const far = listFarNeighbours(core);
+    return { ...response, holders, ...(far.length > 0 && { far }) };
   }
 
   #onFlushed(turn: Turn, mark: number): void {

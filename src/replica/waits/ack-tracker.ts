@@ -142,7 +142,7 @@ export class AckTracker<T extends AckTarget> {
   sendRequest(
     turn: Turn,
     probes: readonly T[] = [],
-    fields: Pick<AckRequest, 'zone' | 'skipped'> = {},
+    fields: Pick<AckRequest, 'zone' | 'skipped' | 'exempt'> = {},
   ): AckRequest {
     this.#requestedAt = this.#core.pauses.toAwakeTime(turn.now);
     this.#mustRequest = false;

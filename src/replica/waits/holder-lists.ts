@@ -1,5 +1,21 @@
 import type { PeerId } from '../../model/base/ids.ts';
 import type { NamedPeer } from '../../protocol/messages.ts';
+import type { HolderScope } from '../core/inputs-and-effects.ts';
+
+/** The links of one holder. */
+interface HolderList {
+  /** The holders to which it is linked. */
+  readonly neighbours: readonly NamedPeer[];
+  /** The peers to which its link is far. */
+  readonly far: readonly PeerId[];
+}
+
+interface HolderFilters {
+  /** The lists may answer a request for a wider scope. */
+  readonly isInScope: (peer: PeerId) => boolean;
+  /** Selects the holders whose lists are followed, because the other lists may be outdated. */
+  readonly isInSync: (peer: PeerId) => boolean;
+}
 
 /**
  * Finds the holders of one bucket for a writer.
@@ -8,32 +24,45 @@ import type { NamedPeer } from '../../protocol/messages.ts';
  * lists the holders to which it is linked, and the writer follows those lists from its own links.
  */
 export class HolderLists {
-  /** The cached result of `findHolders`. The owner resets it. */
-  holders: Map<PeerId, string> | undefined;
-  readonly #lists = new Map<PeerId, readonly NamedPeer[]>();
+  /** The cached results of `findHolders`. The owner fills and clears the map. */
+  readonly holders = new Map<HolderScope, Map<PeerId, string>>();
+  readonly #lists = new Map<PeerId, HolderList>();
 
   has(peer: PeerId): boolean {
     return this.#lists.has(peer);
   }
 
-  /** @returns whether the list differs from an earlier one of this holder */
-  set(peer: PeerId, neighbours: readonly NamedPeer[]): boolean {
+  /** @returns whether the neighbours differ from those in an earlier list of this holder */
+  set(peer: PeerId, list: HolderList): boolean {
     const previous = this.#lists.get(peer);
-    this.#lists.set(peer, neighbours);
-    this.holders = undefined;
-    return previous !== undefined && joinIds(previous) !== joinIds(neighbours);
+    this.#lists.set(peer, list);
+    this.holders.clear();
+    return previous !== undefined && joinIds(previous) !== joinIds(list);
   }
 
   /**
-   * Returns the name of each holder that a chain of links reaches.
-   * @param isInSync selects the holders whose lists are followed, because the other lists may be outdated
+   * Returns the name of each holder that a chain of links reaches. For the scope `near`, all these links are near.
+   * @param own the links of the writer
    */
-  findHolders(linked: readonly NamedPeer[], isInSync: (peer: PeerId) => boolean): Map<PeerId, string> {
-    const holders = new Map(linked.map(({ peer, name }) => [peer, name]));
+  findHolders(
+    own: HolderList,
+    scope: HolderScope,
+    { isInScope, isInSync }: HolderFilters,
+  ): Map<PeerId, string> {
+    const holders = new Map<PeerId, string>();
+    const follow = ({ neighbours, far }: HolderList): void => {
+      for (const { peer, name } of neighbours) {
+        // If the writer has its own link to a holder, that link decides.
+        const isFar = far.includes(peer) || own.far.includes(peer);
+        if (scope === 'near' && isFar) continue;
+        if (!holders.has(peer) && isInScope(peer)) holders.set(peer, name);
+      }
+    };
+    follow(own);
     // The loop also visits the holders that it adds.
     for (const holder of holders.keys()) {
-      if (!isInSync(holder)) continue;
-      for (const { peer, name } of this.#lists.get(holder) ?? []) holders.set(peer, name);
+      const list = this.#lists.get(holder);
+      if (list && isInSync(holder)) follow(list);
     }
     return holders;
   }
@@ -45,4 +74,4 @@ export class HolderLists {
   }
 }
 
-const joinIds = (holders: readonly NamedPeer[]): string => holders.map(({ peer }) => peer).join();
+const joinIds = ({ neighbours }: HolderList): string => neighbours.map(({ peer }) => peer).join();

@@ -1,7 +1,9 @@
-import type { BucketName } from '../../model/base/ids.ts';
+import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import { isCrossZone } from '../../protocol/link-state.ts';
 import type { NamedPeer } from '../../protocol/messages.ts';
 import type { EventListeners } from '../core/component.ts';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { HolderScope } from '../core/inputs-and-effects.ts';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.ts';
 
 export const getOwnZone = ({ placement, self }: ReplicaCore): string | undefined =>
   placement.getLabels(self.peer)['zone'];
@@ -9,6 +11,12 @@ export const getOwnZone = ({ placement, self }: ReplicaCore): string | undefined
 /** A peer without a zone counts as part of every zone. */
 export const isSameZone = (a: string | undefined, b: string | undefined): boolean =>
   a === undefined || b === undefined || a === b;
+
+/** Whether a link or a member record shows that a peer is outside this peer's zone. */
+export function isInOtherZone(core: ReplicaCore, peer: PeerId): boolean {
+  const zone = findLink(core, peer)?.hello?.zone ?? core.placement.getLabels(peer)['zone'];
+  return !isSameZone(zone, getOwnZone(core));
+}
 
 /** Lists the neighbours that replicate a bucket in a zone. */
 export function listLinkedHolders(
@@ -25,11 +33,28 @@ export function listLinkedHolders(
   return holders;
 }
 
-/** Returns listeners for the events after which `listLinkedHolders` may have another result. */
+/** Whether a link may lead to a holder in a scope. A link counts during its handshake too. */
+export function hasLinkIn({ links, isPartialView }: ReplicaCore, scope: HolderScope): boolean {
+  if (links.size === 0) return false;
+  if (scope !== 'near') return true;
+  if (isPartialView) return false;
+  for (const link of links.values()) {
+    if (!link.distance.isFar && !isCrossZone(link)) return true;
+  }
+  return false;
+}
+
+/** Lists the neighbours whose link is far. */
+export function listFarNeighbours(core: ReplicaCore): PeerId[] {
+  return activeLinks(core).flatMap(({ hello, distance }) => (hello && distance.isFar ? hello.peer : []));
+}
+
+/** Returns listeners for the events after which these lists may differ. */
 export const listenToLinkChanges = (listener: () => void): EventListeners => ({
   linked: listener,
   unlinked: listener,
   resumed: listener,
   shared: listener,
   unshared: listener,
+  distanceChanged: listener,
 });

@@ -18,6 +18,8 @@ export interface CatchUpProgress {
   readonly source: string | undefined;
   /** Whether a first dial or ping is unfinished, or an unresponsive neighbour may have further writes. */
   readonly isWaiting: boolean;
+  /** Whether a first dial or ping is unfinished. */
+  readonly isLinking: boolean;
   /** The peers that it waits for: the address of each one without a link, and the name of each other one. */
   readonly waitingFor: readonly string[];
   /** Whether a seed, a stored address or a member record leads to another peer. */
@@ -93,6 +95,7 @@ export class CatchUpTracker {
     return {
       source: source?.hello?.name,
       isWaiting: ahead.length > 0 || awaitsDial || awaitsPong,
+      isLinking: awaitsDial || awaitsPong,
       waitingFor: listAwaited(others),
       expectsOthers,
       hasSyncedLink: synced.length > 0,

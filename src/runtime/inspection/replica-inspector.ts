@@ -28,6 +28,8 @@ import type { Link } from '../../protocol/link-state.ts';
 import { isEvicted } from '../../protocol/member-records.ts';
 import type { BucketState } from '../../replica/core/bucket-state.ts';
 import { activeLinks, canStore, findLink, type ReplicaCounters } from '../../replica/core/replica-core.ts';
+import type { HolderScope } from '../../replica/core/inputs-and-effects.ts';
+import { hasLinkIn } from '../../replica/waits/linked-holders.ts';
 import { isReachableFrom } from '../../replica/core/remote-host.ts';
 import { findVersionRefusal, type VersionRefusal } from '../../replica/overlay/version-refusal.ts';
 import { isUnjoined } from '../../replica/overlay/generation-check.ts';
@@ -151,6 +153,16 @@ export class ReplicaInspector {
 
   get linkCount(): number {
     return this.#links.length;
+  }
+
+  /** Returns the newest protocol of the peer at the other end of a link. */
+  findProtocol(link: Link['id']): number | undefined {
+    return this.#replica.core.links.get(link)?.hello?.protocol[1];
+  }
+
+  /** Whether a write may have to wait for a neighbour. It is cheap enough for the path of a request. */
+  hasLinkIn(scope: HolderScope): boolean {
+    return hasLinkIn(this.#replica.core, scope);
   }
 
   /** See `Visibility.listLateHolders`. */

@@ -16,7 +16,13 @@ import {
 import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limits.ts';
 import { andThen } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
-import { CONDITION_OPTIONS, getBucket, type Options, pickOptions } from '../../contract/shared-options.ts';
+import {
+  CONDITION_OPTIONS,
+  getBucket,
+  type Options,
+  pickOptions,
+  VISIBILITY_OPTIONS,
+} from '../../contract/shared-options.ts';
 import type { Argument } from '../../contract/parameter-builders.ts';
 import { parseList } from '../../contract/key-value-validation.ts';
 import { listVisibleBuckets } from '../auth/allow-all.ts';
@@ -34,13 +40,12 @@ import {
 } from '../../model/write-op.ts';
 import type { StoredValue } from '../../model/base/stored-value.ts';
 import { countKeys } from '../placement/count-keys.ts';
-import { routeCount, routeKeyList, routeScan } from '../placement/route-call.ts';
-import { runInvalidate } from './writes/bulk-delete-checks.ts';
+import { routeKeyList, routeScan } from '../placement/route-call.ts';
+import { BULK_DELETE_OPERATIONS } from './writes/bulk-delete-operations.ts';
 import { checkAttachments } from './reads/check-attachments.ts';
 import type { ReadBudget } from './reads/read-budget.ts';
-import { routeClear, withClearReport } from './writes/clear-reports.ts';
-import { CLEAR_ACKS, clearRange } from './writes/clear-range.ts';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.ts';
+import { isQuorum } from '../../model/quorum.ts';
 import { checkSince, isBehindCacheFeed, SINCE_OPTIONS } from '../watch/check-since.ts';
 import type { SetResult } from '../../contract/types/options.ts';
 import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.ts';
@@ -54,8 +59,7 @@ const KEYS: Argument<string[]> = {
   parse: (input, context, options) => parseList(input, 'keys').map((key) => KEY.parse(key, context, options)),
 };
 
-const RANGE = ['prefix', 'from', 'to'] as const;
-const PAGE = [...RANGE, 'after', 'reverse', 'limit'] as const;
+const PAGE = ['prefix', 'from', 'to', 'after', 'reverse', 'limit'] as const;
 const COMMIT_OPTIONS = { ...pickOptions('idempotencyKey', 'acks', 'timeoutMs'), ...CONDITION_OPTIONS };
 
 const NOT_FOUND = { value: null, found: false } as const;
@@ -158,7 +162,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'touch',
     summary: 'sets a new TTL on a value; without `ttlMs`, the value no longer expires',
     args: [KEY],
-    options: pickOptions('bucket', 'ttlMs'),
+    options: { ...pickOptions('bucket', 'ttlMs'), ...VISIBILITY_OPTIONS },
     output: ({ reply, changed }) => reply(z.strictObject(changed)),
     access: 'write',
     resource: 'content',
@@ -293,48 +297,14 @@ export const KV_OPERATIONS: readonly Operation[] = [
     streamsPages: true,
     route: routeScan,
   }),
-  withClearReport(
-    defineOperation({
-      name: 'clear',
-      summary: 'deletes all keys with a prefix or in a range, and returns their count',
-      options: { ...pickOptions('bucket', ...RANGE, 'all', 'dryRun'), acks: CLEAR_ACKS },
-      output: ({ reply, count }) => reply(z.strictObject({ count })),
-      access: 'write',
-      resource: 'range',
-      http: { method: 'DELETE', path: '/keys' },
-      route: routeClear,
-      uses: ['kv'],
-      handler: async ({ services, signal, auth }, _args, options) => {
-        const bucket = getBucket(options);
-        const range = parseRange(options);
-        const count = await clearRange(services.kv, bucket, range, { ...options, signal }, auth.callerId);
-        return { value: { count } };
-      },
-    }),
-  ),
-  defineOperation({
-    name: 'invalidate',
-    summary:
-      'deletes all values that match a tag, a prefix or a pattern, including older writes that have not arrived yet',
-    options: pickOptions('bucket', 'tag', 'prefix', 'pattern', 'all', 'dryRun'),
-    output: ({ reply, count }) => reply(z.strictObject({ count })),
-    access: 'write',
-    resource: 'range',
-    policies: ['lww', 'leader'],
-    http: { method: 'POST', path: '/invalidate' },
-    route: routeCount,
-    uses: ['kv'],
-    handler: async ({ services, auth }, _args, options) => ({
-      value: { count: await runInvalidate(services, getBucket(options), options, auth.callerId) },
-    }),
-  }),
+  ...BULK_DELETE_OPERATIONS,
   defineCounterOperation('incr', 'increments a counter and returns its new value', 1),
   defineCounterOperation('decr', 'decrements a counter and returns its new value', -1),
   defineOperation({
     name: 'sadd',
     summary: 'adds members to a set',
     args: [KEY, SET_MEMBERS],
-    options: { ...pickOptions('bucket', 'idempotencyKey'), ...CONDITION_OPTIONS },
+    options: { ...pickOptions('bucket', 'idempotencyKey'), ...CONDITION_OPTIONS, ...VISIBILITY_OPTIONS },
     output: ({ reply, count }) => reply(z.strictObject({ added: count })),
     access: 'write',
     resource: 'content',
@@ -350,7 +320,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'srem',
     summary: 'removes members from a set',
     args: [KEY, SET_MEMBERS],
-    options: { ...pickOptions('bucket', 'idempotencyKey'), ...CONDITION_OPTIONS },
+    options: { ...pickOptions('bucket', 'idempotencyKey'), ...CONDITION_OPTIONS, ...VISIBILITY_OPTIONS },
     output: ({ reply, count }) => reply(z.strictObject({ removed: count })),
     access: 'write',
     resource: 'content',
@@ -530,7 +500,7 @@ const toWritten = ({ version = '', timestamp = '' }: WriteResult): SetResult => 
 });
 
 /**
- * Writes one key. This is the hot path, so it creates only one extra promise unless the `acks` option is set.
+ * Writes one key. This is the hot path, so it creates only one extra promise unless it needs a quorum.
  */
 function writeOne<T extends Partial<SetResult>>(
   caller: Caller<'kv'>,
@@ -543,7 +513,7 @@ function writeOne<T extends Partial<SetResult>>(
     const result = results[0];
     if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
     const value = format(result);
-    if (options.acks === undefined) return { value };
+    if (!isQuorum(options.acks)) return { value };
     const quorum = awaitQuorum(caller.services.kv, bucket, op.key, value, options);
     return quorum.then((acked) => ({ value: acked }));
   });

@@ -46,7 +46,7 @@ export function checkHandler(): void {
     name: 'sadd',
     summary: 'adds members to a set',
     args: [KEY, SET_MEMBERS],
-    options: pickOptions('bucket', 'idempotencyKey', 'consistency'),
+    options: pickOptions('bucket', 'idempotencyKey', 'consistency', 'acks'),
     output: () => z.object({ value: z.object({ added: z.int() }) }),
     access: 'write',
     resource: 'content',

@@ -19,12 +19,12 @@ afterEach(() => {
   jest.useRealTimers();
 });
 
-function createOutbox({ mayHold } = { mayHold: true }) {
+function createOutbox({ mayHold = true, isAwaited = false } = {}) {
   const sent: Uint8Array[][] = [];
   const outbox = new LinkOutbox({ send: (_link, bytes) => sent.push(splitBundle(bytes)) }, { mayHold });
   const runTurn = (writes: number, ...messages: Uint8Array[]): void => {
     const sends = messages.map((bytes) => ({ link: 1 as LinkId, bytes }));
-    outbox.send({ sends, writeOutcomes: Array.from({ length: writes }, () => []) }, Date.now());
+    outbox.send({ sends, writeOutcomes: Array.from({ length: writes }, () => []) }, Date.now(), isAwaited);
   };
   return { sent, runTurn };
 }
@@ -47,11 +47,12 @@ test('under load, pushes wait for the timer or for another message', () => {
 });
 
 test.each([
-  ['lone writes', 1, A, true],
-  ['large writes', 32, LARGE, true],
-  ['writes that a crash would lose', 32, A, false],
-])('%s never wait', (_name, writes, push, mayHold) => {
-  const { sent, runTurn } = createOutbox({ mayHold });
+  ['lone writes', 1, A, {}],
+  ['large writes', 32, LARGE, {}],
+  ['writes that a crash would lose', 32, A, { mayHold: false }],
+  ['writes whose callers wait for other peers', 32, A, { isAwaited: true }],
+])('%s never wait', (_name, writes, push, options) => {
+  const { sent, runTurn } = createOutbox(options);
   for (let i = 0; i < 3; i++) runTurn(writes, push);
   expect(sent).toHaveLength(3);
 });

@@ -1,23 +1,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import * as z from 'zod';
-import { defineOption } from '../../../contract/parameter-builders.ts';
 import type { IndexRange } from '../../../model/base/key-range.ts';
-import type { AbortOption, ClearOptions } from '../../../contract/types/options.ts';
+import type { AbortOption, BulkDeleteOptions } from '../../../contract/types/options.ts';
 import { checkSelectors } from './bulk-delete-checks.ts';
 import type { WriteOp } from '../../../model/write-op.ts';
 import type { WriteResult } from '../../../contract/types/rows.ts';
 import { addDeletedKeys } from './clear-reports.ts';
 import { writeInParts } from './write-in-parts.ts';
 import type { KvService } from '../kv-service.ts';
-import { awaitBatchQuorum } from './write-quorum.ts';
 
 /** The maximum number of keys deleted in one commit. */
 const KEYS_PER_COMMIT = 1000;
-
-/** The option `acks` of `clear`, which supports no quorum. */
-export const CLEAR_ACKS = defineOption('`visible`: wait until the other holders have the deletes', () =>
-  z.enum(['visible']),
-);
 
 /**
  * Deletes all keys of a range, in as few commits as possible. Keys that are written meanwhile may survive.
@@ -32,7 +24,7 @@ export async function clearRange(
   kv: KvService,
   bucket: string,
   range: IndexRange,
-  options: ClearOptions & AbortOption,
+  options: BulkDeleteOptions & AbortOption,
   callerId = '',
 ): Promise<number> {
   const { prefix, from, to } = range;
@@ -43,7 +35,6 @@ export async function clearRange(
   const write = async (ops: readonly WriteOp[]): Promise<WriteResult[]> => {
     const results = await kv.write(bucket, ops);
     count += results.filter(({ found }) => found).length;
-    if (options.acks) await awaitBatchQuorum(kv, bucket, ops, results, { acks: options.acks });
     return results;
   };
   const addRule = dryRun ? undefined : kv.prepareClearRule(bucket, range, callerId);

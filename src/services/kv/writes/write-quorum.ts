@@ -1,7 +1,7 @@
-import { waitAtMost } from '../../../plumbing/async/abort.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
-import type { Quorum } from '../../../model/quorum.ts';
-import type { CommitOptions, MutationResult } from '../../../contract/types/options.ts';
+import { isQuorum, type Quorum } from '../../../model/quorum.ts';
+import type { Options } from '../../../contract/shared-options.ts';
+import type { MutationResult } from '../../../contract/types/options.ts';
 import type { PeerRef } from '../../../contract/schemas/shared-reply-fields.ts';
 import type { PolicyCapabilities } from '../../../model/policies/policy.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -10,7 +10,7 @@ import { type Dot, dotFromText } from '../../../model/vector/dot.ts';
 import { VersionVector } from '../../../model/vector/version-vector.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
 import type { Reader } from '../reads/reader.ts';
-import { DEFAULT_CALL_TIMEOUT_MS } from '../../call-waits.ts';
+import { DEFAULT_CALL_TIMEOUT_MS, getRemainingMs } from '../../call-waits.ts';
 import { describeAbsentPeer } from '../../../model/base/absent-peer-hints.ts';
 
 /** The maximum number of cluster members that an error message lists as not having confirmed the write. */
@@ -47,7 +47,6 @@ interface QuorumSource {
   policy(bucket: string): PolicyCapabilities;
   readBarrier(bucket: string, keys: readonly string[]): Promise<unknown>;
   confirm(bucket: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<QuorumOutcome>;
-  awaitVisible(bucket: string, target: QuorumTarget): Promise<void>;
 }
 
 type Versioned = Pick<MutationResult, 'version' | 'timestamp'>;
@@ -60,17 +59,16 @@ export async function awaitQuorum<W extends Versioned>(
   bucket: string,
   key: string,
   written: W,
-  options: CommitOptions,
+  options: Options,
 ): Promise<Acknowledged<W>> {
-  if (options.acks === undefined) return written;
+  if (!isQuorum(options.acks)) return written;
   const [confirmed = written] = await awaitBatchQuorum(source, bucket, [{ key }], [written], options);
   return confirmed;
 }
 
 /**
  * Waits until the whole commit is on the disks of enough peers to satisfy the `acks` option. Adds the names
- * of those peers to each result. Without `acks`, returns `written` immediately. With `visible`, it waits
- * until the holders can read the commit instead.
+ * of those peers to each result. Without a quorum, it returns `written` immediately.
  *
  * Some ops write nothing, such as a repeated delete. For such an op, the function waits until the key's
  * existing entries are on those disks. If the key has no entries, a quorum must still respond.
@@ -82,14 +80,13 @@ export async function awaitBatchQuorum<W extends Versioned>(
   bucket: string,
   ops: readonly { readonly key: string }[],
   written: W[],
-  { idempotencyKey, acks, timeoutMs = DEFAULT_CALL_TIMEOUT_MS }: CommitOptions,
+  options: Options,
 ): Promise<Acknowledged<W>[]> {
-  if (acks === undefined) return written;
+  const { idempotencyKey, acks, timeoutMs = DEFAULT_CALL_TIMEOUT_MS } = options;
+  if (!isQuorum(acks)) return written;
   const policy = source.policy(bucket);
-  // In a leader bucket, the leader's reply already satisfies `acks: 1` and `acks: 'majority'`, so no further
-  // confirmation is needed.
-  const isImpliedByLeader = acks === 1 || acks === 'majority';
-  if (policy.usesConsensus && isImpliedByLeader) {
+  // The reply of a leader already implies a majority.
+  if (policy.usesConsensus && acks === 'majority') {
     if (ops.length === 0) await source.readBarrier(bucket, []);
     return written;
   }
@@ -101,15 +98,8 @@ export async function awaitBatchQuorum<W extends Versioned>(
     const wroteNothing = written[i]?.version === undefined;
     if (policy.storesSetMembers || wroteNothing) keys.push(key);
   }
-  if (acks === 'visible') {
-    const visible = source.awaitVisible(bucket, { dots, keys });
-    // The wait ends by itself after a second, so the default timeout needs no timer.
-    if (timeoutMs < DEFAULT_CALL_TIMEOUT_MS) await waitAtMost(visible, timeoutMs);
-    else await visible;
-    return written;
-  }
   const confirmation = await source
-    .confirm(bucket, { dots, keys, idempotencyKey }, acks, timeoutMs)
+    .confirm(bucket, { dots, keys, idempotencyKey }, acks, getRemainingMs(options))
     .catch((thrown: unknown) => {
       // `BUCKET_UNAVAILABLE` would make the router or the client repeat the write.
       if (!(thrown instanceof RumeurError) || thrown.code !== 'BUCKET_UNAVAILABLE') throw thrown;

@@ -6,6 +6,7 @@ import { findDeadline } from '../../call-waits.ts';
 import type { Caller, Channel } from '../../define-operation.ts';
 import { toForwardedSession } from '../../sessions/session-request.ts';
 import { decodeMarked } from './marked-values.ts';
+import { PROTOCOL_18, toProtocol18Options } from './protocol-18-options.ts';
 import type { PacketOf, RelayStream } from './relay-stream.ts';
 
 /** A call is overdue after this many milliseconds, or after its `timeoutMs` if that is shorter. */
@@ -65,6 +66,7 @@ export class OriginChannel implements Channel {
     const owner = 'ephemeral' in options ? caller.getOwner?.() : undefined;
     const sentAt = performance.now();
     const callDeadline = findDeadline(options);
+    const known = this.#stream.protocol === PROTOCOL_18 ? toProtocol18Options(name, options) : options;
     this.#stream.send({
       type: 'call',
       channel: this.id,
@@ -72,7 +74,7 @@ export class OriginChannel implements Channel {
       name,
       // An omitted argument would arrive as `null`.
       args: args.filter((argument) => argument !== undefined),
-      options: { ...options, signal: undefined, session: toForwardedSession(caller, options) },
+      options: { ...known, signal: undefined, session: toForwardedSession(caller, options) },
       callerId: caller.auth.callerId,
       subjectGrants: caller.auth.subjectGrants,
       owner: owner?.id,

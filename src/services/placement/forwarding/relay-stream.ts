@@ -96,6 +96,11 @@ export class RelayStream {
     this.link = link;
   }
 
+  /** The newest protocol of the remote peer. */
+  get protocol(): number | undefined {
+    return this.#engine.inspector.findProtocol(this.link);
+  }
+
   /** The bytes that the remote peer has not read yet. */
   get backlog(): number {
     return this.#outgoingLength + this.#engine.inspector.relayLinks.measureBacklog(this.link, this.#enqueued);

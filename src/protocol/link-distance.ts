@@ -1,0 +1,56 @@
+/**
+ * Decides whether a link is near or far. Writes wait only for near holders. See "Visible writes" in
+ * docs/internals/gossip.md.
+ *
+ * Load can lengthen a round trip, but never shorten one. So one fast round trip proves that a link is near, and
+ * slow ones count only in numbers. Until then, a new link is near, because waiting is the safe error.
+ */
+
+/** A link is near if its fastest recent round trip is below this time. */
+export const NEAR_RTT_MS = 25;
+/** A new link is far after this many slow round trips, if they have also taken this long together. */
+const FIRST_VERDICT = { roundTrips: 3, totalMs: 500 };
+/** A link that was near is far after this time without a fast round trip, and without a transfer to explain it. */
+const NEAR_MEMORY_MS = 600_000;
+/** A start or a catch-up may have caused the first verdict, so further pings follow, with gaps that double. */
+const PROBE_GAP_MS = { first: 250, last: 4_000 };
+
+export class LinkDistance {
+  isFar = false;
+  /** When the next round trip should start, ahead of the regular pings. */
+  probeAt = Infinity;
+  /** When a round trip was last fast, or had a reason to be slow. Absent until the first fast one. */
+  #nearAt: number | undefined;
+  #slowRoundTrips = 0;
+  #slowMs = 0;
+  #probeGapMs = PROBE_GAP_MS.first;
+
+  /** @param wasBusy whether a transfer has shared the link with this round trip */
+  addSample(ms: number, now: number, wasBusy: boolean): void {
+    this.probeAt = Infinity;
+    if (ms < NEAR_RTT_MS) {
+      this.isFar = false;
+      this.#nearAt = now;
+    } else if (this.#nearAt === undefined) {
+      this.#addFirstSample(ms, now, wasBusy);
+    } else if (wasBusy) {
+      this.#nearAt = now;
+    } else if (now - this.#nearAt >= NEAR_MEMORY_MS) {
+      this.isFar = true;
+    }
+  }
+
+  /** Counts a round trip of a link that has never had a fast one. */
+  #addFirstSample(ms: number, now: number, wasBusy: boolean): void {
+    this.#slowRoundTrips++;
+    this.#slowMs += ms;
+    this.isFar = this.#slowRoundTrips >= FIRST_VERDICT.roundTrips && this.#slowMs >= FIRST_VERDICT.totalMs;
+    if (!this.isFar) {
+      this.probeAt = now;
+      return;
+    }
+    if (this.#probeGapMs > PROBE_GAP_MS.last) return;
+    this.probeAt = now + this.#probeGapMs;
+    if (!wasBusy) this.#probeGapMs *= 2;
+  }
+}
