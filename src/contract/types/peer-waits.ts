@@ -9,7 +9,8 @@ export interface WaitOptions extends AbortOption {
 /** The waits of an embedded or shared peer. With `openShared`, they continue during a takeover. */
 export interface PeerWaits {
   /**
-   * Resolves when the peer is ready, as reported by `/readyz`. An application awaits it before it listens.
+   * Resolves when the peer is ready, as reported by `/readyz`. A server awaits it to keep requests away
+   * during a long transfer. Reads wait for the catch-up without it.
    *
    * The peer is ready once it has fetched the writes of the peers that it can reach, and has caught up as a
    * voter. Unreachable peers and a missing leader delay that by 10 seconds. A new peer waits without a limit for

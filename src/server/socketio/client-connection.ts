@@ -255,8 +255,9 @@ export class ClientConnection implements FullCaller {
     if (!this.#socket.connected) return;
     const name = describeEvent(event);
     if (this.#refresher?.isSuspended()) {
+      const heldAt = receivedAt ?? performance.now();
       this.#refresher.holdRequest((error) =>
-        error ? this.#fail(error, name, ack) : this.#receive(event, payload, ack, rawHeader),
+        error ? this.#fail(error, name, ack) : this.#receive(event, payload, ack, rawHeader, heldAt),
       );
       return;
     }

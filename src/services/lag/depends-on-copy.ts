@@ -1,9 +1,11 @@
 /** Decides which calls give a wrong result on a copy that lacks writes. */
 import { namesKeys } from '../../contract/operations/operation-table.ts';
-import type { Policy } from '../../model/policies/policy.ts';
+import { getBucket } from '../../contract/shared-options.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { isConditional } from '../decider/is-conditional.ts';
 import type { WaitingCall } from '../waiting-calls.ts';
 
-/** Whether the call has no protection of its own. It is cheap enough for the path of a request. */
+/** A first check, which is cheap enough for the path of a request. */
 export function mayDependOnCopy({ operation: { traits }, options }: WaitingCall): boolean {
   if (!traits) return false;
   // A stale call gives up the guarantee, and a linearizable read has its own barrier.
@@ -13,34 +15,27 @@ export function mayDependOnCopy({ operation: { traits }, options }: WaitingCall)
   return traits.subject === 'range' && !traits.isWrite;
 }
 
-/** For a call that passes `mayDependOnCopy`: whether it is a read, or a write that depends on what its keys hold. */
-export function dependsOnCopy(call: WaitingCall, policy: Policy): boolean {
+/**
+ * For a call that passes `mayDependOnCopy`: whether it is a read, or a write that depends on what its keys hold.
+ * @throws `BUCKET_UNKNOWN`
+ */
+export function dependsOnCopy(call: WaitingCall, engine: Engine, isStarting: boolean): boolean {
   const { traits } = call.operation;
+  const { policy } = engine.bucket(getBucket(call.options));
   // The leader checks the conditions, and a read has its barrier.
   if (!traits || policy.usesConsensus) return false;
   // `clear` deletes the keys that it finds in the local copy.
   if (!traits.isWrite || traits.subject === 'prefix') return true;
-  if (traits.effect === 'renew' || policy.superseder === 'older' || hasCondition(call)) return true;
+  if (traits.effect === 'renew' || isConditional(call, engine)) return true;
+  // An increment returns the sum. After a lag, its wait would slow down a busy counter.
+  if (traits.effect === 'increment') return isStarting;
   // Without blind writes, a removal cancels only the writes that this peer has.
   return !policy.hasBlindWrites && removesValues(call);
 }
 
-interface BatchItem {
-  readonly value?: unknown;
-  readonly ifVersion?: unknown;
-}
-
-const listItems = ({ operation, args }: WaitingCall): readonly BatchItem[] =>
-  operation.traits?.effect === 'batch' ? (args[0] as readonly BatchItem[]) : [];
-
-function hasCondition(call: WaitingCall): boolean {
-  const { ifVersion, min, idempotencyKey } = call.options;
-  if (ifVersion !== undefined || min !== undefined || idempotencyKey !== undefined) return true;
-  return listItems(call).some((item) => item.ifVersion !== undefined);
-}
-
-function removesValues(call: WaitingCall): boolean {
-  const effect = call.operation.traits?.effect;
-  if (effect === 'delete' || effect === 'removeMembers') return true;
-  return listItems(call).some(({ value }) => value === null);
+function removesValues({ operation, args }: WaitingCall): boolean {
+  const effect = operation.traits?.effect;
+  if (effect !== 'batch') return effect === 'delete' || effect === 'removeMembers';
+  const ops = args[0] as readonly { readonly value: unknown }[];
+  return ops.some(({ value }) => value === null);
 }

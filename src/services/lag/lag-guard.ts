@@ -12,7 +12,7 @@
  */
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { NOT_STARTED } from '../../contract/client-handshake.ts';
-import { getBucket, type Options } from '../../contract/shared-options.ts';
+import type { Options } from '../../contract/shared-options.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { FairShare } from '../../model/base/fair-share.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
@@ -119,14 +119,9 @@ export class LagGuard implements EngineListener {
 
   /** Runs `next` once the call may start, synchronously if possible. @throws `CATCHING_UP` */
   run<C extends WaitingCall, T>(call: C, next: (call: C) => MaybePromise<T>): MaybePromise<T> {
-    if (mayDependOnCopy(call) && this.#isBehind) {
-      const { policy } = this.#engine.bucket(getBucket(call.options));
-      if (dependsOnCopy(call, policy)) return this.#awaitStart(call, next);
-      // An increment returns the sum. After a lag, its wait would slow down a busy counter.
-      const isIncrement = call.operation.traits?.effect === 'increment' && !policy.usesConsensus;
-      if (isIncrement && this.#startup.delaysReads) return this.#awaitStart(call, next);
-    }
-    return this.#follow(call, next);
+    const mayMissWrites = mayDependOnCopy(call) && this.#isBehind;
+    const mustWait = mayMissWrites && dependsOnCopy(call, this.#engine, this.#startup.delaysReads);
+    return mustWait ? this.#awaitStart(call, next) : this.#follow(call, next);
   }
 
   /** Waits as a plain read of the embedded peer does. @throws `CATCHING_UP` */

@@ -118,8 +118,8 @@ test('half a transfer does not make a peer ready, also after a restart', async (
   for (let i = 0; i < 50; i++) await seed.set(`k${i}`, randomBytes(100_000));
   proxy.bytesPerSecond = 500_000;
   const peer = await fixture.open('new', { peers: [proxy.port] });
-  await eventually('the newest value has arrived', () => peer.has('k49'));
-  expect(await peer.has('k0')).toBe(false);
+  await eventually('the newest value has arrived', () => peer.has('k49', { consistency: 'stale' }));
+  expect(await peer.has('k0', { consistency: 'stale' })).toBe(false);
   await peer.close();
   await seed.close();
   expect(await probe(await openAndSkipWait('new', { peers: [proxy.port] }))).toBe(503);

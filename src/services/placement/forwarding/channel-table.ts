@@ -172,7 +172,8 @@ export class ChannelTable {
         isFull: () => !this.#isStopping && stream.backlog > getMaxBacklog(callerId) / 2,
         whenDrained: () => stream.drained.wait(),
         getDelayMs: () => Math.max(0, channels.resumedAt + RESUME_DELAY_MS - performance.now()),
-        run: (call: PacketOf<'call'>) => this.#serve(channels, call),
+        run: (call: PacketOf<'call'>, _attachment: unknown, receivedAt: number) =>
+          this.#serve(channels, spendTime(call, receivedAt)),
       };
       return {
         holder: new HolderChannel(this.#engine, this.#base, stream, this.#waitingReplyBytes),
@@ -277,3 +278,11 @@ function closeAccepted({ accepted }: LinkChannels, id: number): void {
 
 export const createDisconnectedError = (): RumeurError =>
   new RumeurError('CLOSED', 'the client has disconnected');
+
+/** Takes the time for which a call was held from its deadline. */
+function spendTime(call: PacketOf<'call'>, receivedAt: number): PacketOf<'call'> {
+  if (!call.deadline) return call;
+  const heldMs = Math.floor(performance.now() - receivedAt);
+  const { elapsedMs, remainingMs } = call.deadline;
+  return { ...call, deadline: { elapsedMs: elapsedMs + heldMs, remainingMs: remainingMs - heldMs } };
+}
