@@ -15,7 +15,7 @@ import { getRemainingMs, getWaitMs, withDeadline } from '../call-waits.ts';
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
 export class BucketRouter implements Router, EngineListener {
   readonly #engine: Engine;
-  readonly #getBaseCaller: () => Caller<'ephemeral'>;
+  readonly #getBaseCaller: () => Caller<'ephemeral' | 'recentWrites'>;
   #forwarder: Forwarder | undefined;
   #loading: Promise<Forwarder> | undefined;
   /** The number of actions that wait for the forwarder to load. */
@@ -24,7 +24,7 @@ export class BucketRouter implements Router, EngineListener {
   #isStopping = false;
 
   /** @param getBaseCaller returns a caller without limits, from which the forwarded callers derive */
-  constructor(engine: Engine, getBaseCaller: () => Caller<'ephemeral'>) {
+  constructor(engine: Engine, getBaseCaller: () => Caller<'ephemeral' | 'recentWrites'>) {
     this.#engine = engine;
     this.#getBaseCaller = getBaseCaller;
     engine.addListener(this);
@@ -67,7 +67,11 @@ export class BucketRouter implements Router, EngineListener {
       runLocal: () => operation.execute(caller, rawArgs, options),
       runRemote: (channel) => {
         if (options.staysLocal) return Promise.reject(createUnsafeReplayError());
-        const send = (): Promise<R> => channel.call(caller, operation.name, format(), options);
+        const send = (): Promise<R> => {
+          const reply = channel.call<R>(caller, operation.name, format(), options);
+          if (operation.access !== 'read') this.#recordWrite(options.bucket as BucketName, reply);
+          return reply;
+        };
         const isEphemeral = 'ephemeral' in options && options.ephemeral === true;
         const owner = isEphemeral ? caller.getOwner?.() : undefined;
         if (!owner) return send();
@@ -76,6 +80,12 @@ export class BucketRouter implements Router, EngineListener {
         return ephemeral.writeRemote(owner, options.bucket as BucketName, String(key), send);
       },
     };
+  }
+
+  /** A write that has failed may be applied in part. */
+  #recordWrite(stored: BucketName, reply: Promise<Reply>): void {
+    const record = (): void => this.#getBaseCaller().services.recentWrites.recordForwarded(stored);
+    reply.then(record, record);
   }
 
   submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R> {

@@ -38,6 +38,10 @@ export class ConnectionSession implements CallerSession {
     this.#sessions = sessions;
   }
 
+  get rows(): CallerSession['rows'] {
+    return this.#state.rows;
+  }
+
   /** Applies an untrusted `SessionUpdate` of the client. @throws `SESSION_INVALID` */
   receive(update: unknown): void {
     const { added = '', removed } = (update ?? {}) as SessionUpdate;

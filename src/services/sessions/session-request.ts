@@ -12,6 +12,7 @@ export const CONNECTION_SESSION = 'connection';
 
 /** The session of a plain client's connection, as a call uses it. */
 export interface CallerSession {
+  readonly rows: Session['rows'];
   /** Whether a client's call belongs to this session. The options need not be valid. */
   covers(operation: OperationSpec, options: unknown): boolean;
   /** Returns what a call in a stored bucket must wait for. */

@@ -10,6 +10,7 @@ import { ALLOW_ALL } from '../../auth/allow-all.ts';
 import { isSubject } from '../../auth/end-user-rules.ts';
 import { DEFAULT_CALL_TIMEOUT_MS, setDeadline } from '../../call-waits.ts';
 import { VERIFY_COPY } from '../../cluster/verify-buckets.ts';
+import { CONFIRM_WRITES } from '../../consensus/lock-releases.ts';
 import { READ_VOTERS } from '../../consensus/read-voters.ts';
 import type { Caller, Operation } from '../../define-operation.ts';
 import { findOperation, validateOptions } from '../../dispatcher.ts';
@@ -36,6 +37,7 @@ const createCongestedError = (): RumeurError =>
 /** The operations that only peers call. */
 const PEER_OPERATIONS: readonly Operation[] = [
   READ_VOTERS,
+  CONFIRM_WRITES,
   VERIFY_COPY,
   SYNC_COPY,
   COUNT_KEYS,
