@@ -13,6 +13,8 @@ export interface SessionCall {
 
 /** Returns the rows of the buckets and shards that a call may use. If in doubt, it includes a row. */
 export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: SessionCall): SessionRow[] {
+  // A release waits until the next holder can read the writes of every bucket.
+  if (name === 'unlock') return [...rows];
   const traits = OPERATION_TABLE[name];
   // The items of a transaction name their own buckets, none of which is sharded.
   if (traits.subject === 'transaction') return [...rows].filter(({ shards }) => !shards);

@@ -17,6 +17,8 @@ const ELECTIONS_PER_REQUEST = 4;
 
 /** Gives access to the leader buckets of this peer: their voters, locks and read barriers. */
 export class ConsensusService {
+  /** The releases that wait for far holders, by the id of their lock holder. See `lock-releases.ts`. */
+  readonly waitingReleases = new Map<unknown, Promise<unknown>>();
   readonly #engine: Engine;
   readonly #config: Config;
   #buckets = new Map<string, ConsensusBucket>();

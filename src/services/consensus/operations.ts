@@ -15,6 +15,7 @@ import {
 import { LOCK_TTL_MS } from '../../contract/lock-retry.ts';
 import { defineOperation, type Operation } from '../define-operation.ts';
 import { parseLockIdentifier } from './bucket-locks.ts';
+import { afterRelease, withConfirmedWrites } from './lock-releases.ts';
 import { recoverQuorum, setVoters } from './voters.ts';
 import { getWaitMs } from '../call-waits.ts';
 
@@ -48,50 +49,52 @@ const ON_LOCK = { resource: 'lock', policies: ['leader'] } as const;
 const ON_BUCKET = { resource: 'consensusBucket', policies: ['leader'] } as const;
 
 export const CONSENSUS_OPERATIONS: readonly Operation[] = [
-  defineOperation({
-    name: 'lock',
-    summary:
-      'acquires a lock (for 10 s unless renewed) and returns its fencing token; waits only if `timeoutMs` is set',
-    args: [LOCK_NAME],
-    options: {
-      ...HOLDER_OPTIONS,
-      mode: defineOption('`exclusive` (default), or `shared` with other holders of this mode', () =>
-        z.enum(['exclusive', 'shared']),
-      ),
-      ...pickOptions('ttlMs', 'timeoutMs'),
-      waitedMs: integerOption(
-        'how long the client has already waited in earlier requests for this lock, in milliseconds. The client that has waited longest gets the lock next. The leader cannot verify this value, so the order is fair only among honest clients',
-        0,
-        MAX_TTL_MS,
-      ),
-    },
-    output: ({ reply, lockGrant }) => reply(z.strictObject({ id: z.string(), ...lockGrant.shape })),
-    access: 'write',
-    ...ON_LOCK,
-    http: { method: 'POST', path: '/locks/{name}' },
-    uses: ['consensus'],
-    handler: async (caller, [name], options) => {
-      const { id = randomUUID(), mode = 'exclusive', ttlMs = LOCK_TTL_MS, timeoutMs = 0 } = options;
-      const { callerId } = caller.auth;
-      const request = {
-        name,
-        id: parseLockIdentifier(id, 'id'),
-        mode,
-        ttlMs,
-        waitMs: timeoutMs,
-        waitedMs: options.waitedMs ?? 0,
-        ...(callerId !== undefined && { caller: callerId }),
-      };
-      const { locks } = caller.services.consensus.bucket(options.bucket);
-      const disconnected = caller.disconnectSignal?.();
-      const leaderWaitMs = caller.replyWithinMs && getWaitMs(caller, options);
-      const grant = await locks.wait(request, disconnected, leaderWaitMs);
-      // The client disconnected before it received the generated id, so it can neither use nor release the
-      // lock. Release the lock on its behalf.
-      if (disconnected?.aborted && options.id === undefined) await locks.unlock(name, id);
-      return { value: { id, ...grant } };
-    },
-  }),
+  afterRelease(
+    defineOperation({
+      name: 'lock',
+      summary:
+        'acquires a lock (for 10 s unless renewed) and returns its fencing token; waits only if `timeoutMs` is set',
+      args: [LOCK_NAME],
+      options: {
+        ...HOLDER_OPTIONS,
+        mode: defineOption('`exclusive` (default), or `shared` with other holders of this mode', () =>
+          z.enum(['exclusive', 'shared']),
+        ),
+        ...pickOptions('ttlMs', 'timeoutMs'),
+        waitedMs: integerOption(
+          'how long the client has already waited in earlier requests for this lock, in milliseconds. The client that has waited longest gets the lock next. The leader cannot verify this value, so the order is fair only among honest clients',
+          0,
+          MAX_TTL_MS,
+        ),
+      },
+      output: ({ reply, lockGrant }) => reply(z.strictObject({ id: z.string(), ...lockGrant.shape })),
+      access: 'write',
+      ...ON_LOCK,
+      http: { method: 'POST', path: '/locks/{name}' },
+      uses: ['consensus'],
+      handler: async (caller, [name], options) => {
+        const { id = randomUUID(), mode = 'exclusive', ttlMs = LOCK_TTL_MS, timeoutMs = 0 } = options;
+        const { callerId } = caller.auth;
+        const request = {
+          name,
+          id: parseLockIdentifier(id, 'id'),
+          mode,
+          ttlMs,
+          waitMs: timeoutMs,
+          waitedMs: options.waitedMs ?? 0,
+          ...(callerId !== undefined && { caller: callerId }),
+        };
+        const { locks } = caller.services.consensus.bucket(options.bucket);
+        const disconnected = caller.disconnectSignal?.();
+        const leaderWaitMs = caller.replyWithinMs && getWaitMs(caller, options);
+        const grant = await locks.wait(request, disconnected, leaderWaitMs);
+        // The client disconnected before it received the generated id, so it can neither use nor release the
+        // lock. Release the lock on its behalf.
+        if (disconnected?.aborted && options.id === undefined) await locks.unlock(name, id);
+        return { value: { id, ...grant } };
+      },
+    }),
+  ),
   defineOperation({
     name: 'renewLock',
     summary: 'restarts the TTL of a lock',
@@ -111,23 +114,26 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
       return { value: grant };
     },
   }),
-  defineOperation({
-    name: 'unlock',
-    summary: 'releases a lock, or cancels a pending request for it',
-    args: [LOCK_NAME],
-    options: HOLDER_OPTIONS,
-    output: ({ reply }) => reply(z.strictObject({ released: z.boolean() })),
-    access: 'write',
-    ...ON_LOCK,
-    ignoresPendingLimit: true,
-    http: { method: 'DELETE', path: '/locks/{name}' },
-    uses: ['consensus'],
-    handler: async ({ services }, [name], { bucket, id }) => {
-      const { locks } = services.consensus.bucket(bucket);
-      const released = await locks.unlock(name, parseLockIdentifier(id, 'id'));
-      return { value: { released } };
-    },
-  }),
+  withConfirmedWrites(
+    defineOperation({
+      name: 'unlock',
+      summary:
+        "releases a lock once the other peers can read the caller's writes, or cancels a pending request for it",
+      args: [LOCK_NAME],
+      options: HOLDER_OPTIONS,
+      output: ({ reply }) => reply(z.strictObject({ released: z.boolean() })),
+      access: 'write',
+      ...ON_LOCK,
+      ignoresPendingLimit: true,
+      http: { method: 'DELETE', path: '/locks/{name}' },
+      uses: ['consensus'],
+      handler: async ({ services }, [name], { bucket, id }) => {
+        const { locks } = services.consensus.bucket(bucket);
+        const released = await locks.unlock(name, parseLockIdentifier(id, 'id'));
+        return { value: { released } };
+      },
+    }),
+  ),
   defineOperation({
     name: 'forceUnlock',
     summary: 'releases a lock for all of its holders, without their ids',
