@@ -73,6 +73,8 @@ export const FIGURES: readonly ComparedFigure[] = [
   rate('leader.writes1', 'leader writes/s, 1 client', ETCD),
   rate('leader.writes16', 'leader writes/s, 16 clients', ETCD),
   rate('leader.writes256', 'leader writes/s, 256 clients', ETCD),
+  rate('leader.reads1', 'linearizable reads/s, 1 client', ETCD),
+  rate('leader.reads64', 'linearizable reads/s, 64 clients', ETCD),
   ...CALL_ROWS.map((row) => defineCall('calls', row, REDIS_CLIENTS)),
   ...LEADER_CALL_ROWS.map((row) => defineCall('leader-calls', row, ['etcd'])),
   ...SHAPE_ROWS.map((row) => defineCall('shapes', row, ['redis'])),

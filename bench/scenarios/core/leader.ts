@@ -6,7 +6,7 @@ import { locateServer } from '../../systems/servers/rivals.ts';
 import { findCheckout } from '../../systems/rumeur-peer.ts';
 import { runInterleaved } from './scenario.ts';
 
-/** Compares the writes of a leader bucket with those of etcd. */
+/** Compares the writes and the linearizable reads of a leader bucket with those of etcd. */
 export const leader = runInterleaved('leader', async (options, { durationMs }) => {
   const { variant, dataDir, profileDir } = options;
   const system =
@@ -16,8 +16,11 @@ export const leader = runInterleaved('leader', async (options, { durationMs }) =
   try {
     await fill(system, durationMs);
     const rates: Record<string, number> = {};
-    for (const clients of CLIENT_COUNTS) {
-      Object.assign(rates, toMetrics(`writes${clients}`, await measure(system, clients, durationMs)));
+    for (const workload of ['writes', 'reads'] as const) {
+      for (const clients of CLIENT_COUNTS[workload]) {
+        const measured = await measure(system, workload, clients, durationMs);
+        Object.assign(rates, toMetrics(`${workload}${clients}`, measured));
+      }
     }
     return rates;
   } finally {

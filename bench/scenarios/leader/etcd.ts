@@ -76,6 +76,7 @@ function connectTo(port: number): LeaderConnection {
         '/etcdserverpb.KV/Put',
         Buffer.from(encodeField(KEY_FIELD, key) + encodeField(VALUE_FIELD, json)),
       ),
+    get: (key) => grpc.call('/etcdserverpb.KV/Range', Buffer.from(encodeField(KEY_FIELD, key))),
     close: () => grpc.close(),
   };
 }

@@ -8,7 +8,9 @@ const ROWS = Array.from(
   (_, i) => [buildKey('k', i), JSON.stringify(buildValue(i))] as const,
 );
 const MAX_CONNECTIONS = 16;
-export const CLIENT_COUNTS = [1, 16, 256];
+export const CLIENT_COUNTS = { writes: [1, 16, 256], reads: [1, 64] } as const;
+
+type Workload = keyof typeof CLIENT_COUNTS;
 
 /** Enough concurrent callers to fill large batches. */
 const FILL_CALLERS = 256;
@@ -19,17 +21,23 @@ const FILL_CALLERS = 256;
  * @param maxMs the time limit of the second pass
  */
 export async function fill(system: SystemUnderTest, maxMs: number): Promise<void> {
-  await drive(system, FILL_CALLERS, (calls) => calls < KEYS);
-  await drive(system, 1, (calls, ms) => calls < KEYS && ms < maxMs);
+  await drive(system, 'writes', FILL_CALLERS, (calls) => calls < KEYS);
+  await drive(system, 'writes', 1, (calls, ms) => calls < KEYS && ms < maxMs);
 }
 
-/** Returns the writes per second. Each client has one call in flight. */
-export function measure(system: SystemUnderTest, clients: number, durationMs: number): Promise<Rates> {
-  return measureRates((limitMs) => drive(system, clients, (_, ms) => ms < limitMs), durationMs);
+/** Returns the calls per second. Each client has one call in flight. */
+export function measure(
+  system: SystemUnderTest,
+  workload: Workload,
+  clients: number,
+  durationMs: number,
+): Promise<Rates> {
+  return measureRates((limitMs) => drive(system, workload, clients, (_, ms) => ms < limitMs), durationMs);
 }
 
 async function drive(
   system: SystemUnderTest,
+  workload: Workload,
   clients: number,
   shouldContinue: (calls: number, ms: number) => boolean,
 ): Promise<number> {
@@ -42,7 +50,7 @@ async function drive(
     while (shouldContinue(calls, performance.now() - begin)) {
       const [key, json] = ROWS[calls % KEYS] as (typeof ROWS)[number];
       calls++;
-      await connection.set(key, json);
+      await (workload === 'writes' ? connection.set(key, json) : connection.get(key));
     }
   };
   try {

@@ -96,11 +96,16 @@ async function connectTo(port: number): Promise<LeaderConnection> {
     waiting.delete(id);
   });
   let calls = 0;
-  const set = (key: string, json: string): Promise<Buffer> => {
+  const emit = (packet: string): Promise<Buffer> => {
     coalesceWrites(tcp);
     calls++;
-    socket.send(`${EVENT}${calls}["set","${key}",${json}]`);
+    socket.send(`${EVENT}${calls}${packet}`);
     return new Promise((resolve, reject) => waiting.set(calls, { resolve, reject }));
   };
-  return { set, close: () => socket.terminate() };
+  return {
+    set: (key, json) => emit(`["set","${key}",${json}]`),
+    // Without the option, the base commit of a comparison might read its own copy.
+    get: (key) => emit(`["get","${key}",{"consistency":"linearizable"}]`),
+    close: () => socket.terminate(),
+  };
 }

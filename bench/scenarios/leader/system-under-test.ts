@@ -5,6 +5,8 @@ export const VOTERS = 3;
 /** A connection to the leader that supports concurrent calls. A failed call rejects. */
 export interface LeaderConnection {
   set(key: string, json: string): Promise<unknown>;
+  /** A linearizable read, which is the default of both systems. */
+  get(key: string): Promise<unknown>;
   close(): void;
 }
 
