@@ -1,5 +1,6 @@
 import type { CommandModule } from '../command.ts';
 import { CHECKS, type Finding } from '../doctor/findings.ts';
+import { formatWriteWaitLines } from '../format/sync-status.ts';
 import { EXIT } from '../exit-codes.ts';
 import { colors } from '../format/colors.ts';
 import { escapeControlCharacters, printResult, printDiagnostic } from '../output.ts';
@@ -11,6 +12,7 @@ export const command: CommandModule = {
     details: `Checks the config, reachability in both directions, DNS, clocks, disk space and flush time,
       certificates, versions, voters, replication, backups and connectors. Each problem has a code and a fix.
       If calls are slow, it names a blocked event loop, a slow disk, a slow link or a throttled token.
+      It also says for which holders a write waits, and why it leaves out the others.
       If the peer is stopped, checks its config, port, data directory and configured peers. A check that cannot
       run is reported as skipped. A problem of many peers is printed once, with their names.
       Exits with code 4 if there is an error or a warning, and with 0 otherwise.`,
@@ -27,10 +29,13 @@ export const command: CommandModule = {
     const passed = CHECKS.filter((name) => !checksWithFindings.has(name));
     const problems = findings.filter(({ severity }) => severity !== 'skipped').length;
     const summary = problems === 0 ? 'no problems found' : `${pluralize(problems, 'problem')} found`;
+    const status = facts.running?.status;
+    const remarks = status ? formatWriteWaitLines(status) : [];
+    const writeWaits = status?.writeWaits;
     await printResult(
       cliSession,
-      { healthy: problems === 0, passed, findings },
-      `${formatFindings(findings)}\n${summary}\n`,
+      { healthy: problems === 0, passed, findings, ...(writeWaits && { writeWaits }) },
+      `${formatFindings(findings)}\n${[...remarks, summary].join('\n')}\n`,
     );
     return problems === 0 ? EXIT.done : EXIT.refused;
   },

@@ -12,7 +12,12 @@ import { formatLeader } from '../format/leader-status.ts';
 import { formatLatencyTable } from '../format/latency.ts';
 import { formatFailure, formatPlacementLines, formatWarning } from '../format/placement.ts';
 import { printResult, formatName } from '../output.ts';
-import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.ts';
+import {
+  formatLagLines,
+  formatPeersTable,
+  formatSyncSummary,
+  formatWriteWaitLines,
+} from '../format/sync-status.ts';
 import { formatKeyCount, formatTable } from '../format/table.ts';
 import { formatSecurityStatus } from '../format/security.ts';
 import {
@@ -32,7 +37,7 @@ export const command: CommandModule = {
       ['--cluster', 'query all peers; print the problems, most severe first, and a table of the peers'],
     ],
     details: `Shows this peer, its buckets, backups, connectors and the other peers. The report includes replication lag per peer
-      and bucket, recent write latency and success rate, the peers that block tombstone collection, and gossip
+      and bucket, the holders for which a write waits, recent write latency and success rate, the peers that block tombstone collection, and gossip
       statistics. For a peer that is down, it shows the last known progress. Live peers
       without a link are only counted. Two peers with the same bucket
       hash hold the same values, apart from those with a TTL. --bucket limits the report to one bucket.`,
@@ -115,6 +120,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     leadership ? [`bucket ${bucket}: ${formatLeader(leadership)}`] : [],
   );
   const remarks = [
+    ...formatWriteWaitLines(status),
     ...formatPlacementLines(status),
     ...leaders,
     ...formatLagLines(status, now),

@@ -136,7 +136,8 @@ const peerSummary = z.object({
   /** The cluster's scheduled backups; absent if the peer's config has no `backup`. */
   backup: z.object(backupStatus.shape).exactOptional(),
   buckets: z.record(bucket, bucketSummary),
-  ...status.pick({ bucketWarnings: true, limitWarnings: true, replacedMembers: true }).shape,
+  ...status.pick({ bucketWarnings: true, limitWarnings: true, replacedMembers: true, writeWaits: true })
+    .shape,
   /** The links to neighbours that are currently responsive. */
   links: z.array(linkSummary),
   /** The peer's latest writes that have not been superseded, newest first. */

@@ -15,6 +15,7 @@ import {
   policy,
   replacedMember,
   writeError,
+  writeWaits,
 } from './shared-reply-fields.ts';
 
 const text = z.string();
@@ -348,6 +349,8 @@ export const status = z.strictObject({
   /** The capacities that are close to their limits. Absent if there are none. */
   limitWarnings: z.array(limitWarning).exactOptional(),
   peers: z.array(peerSync),
+  /** Absent if no neighbour holds a gossip bucket of this peer. */
+  writeWaits: writeWaits.exactOptional(),
   /**
    * The former identities of peers. These identities should be evicted from the cluster. Absent if there are
    * none.

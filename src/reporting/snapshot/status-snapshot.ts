@@ -53,6 +53,7 @@ export interface StatusSnapshot {
   readonly overlay: { readonly peers: readonly OverlayPeer[]; readonly isPartialView: boolean };
   readonly clusterIdentity: ClusterIdentity;
   readonly unreachable: NodeSummary['unreachable'];
+  readonly writeWaits: Status['writeWaits'];
   readonly links: PeerSummary['links'];
   readonly replica: { readonly writerId: WriterId } & Pick<NodeSummary, 'trustHash'> &
     Pick<PeerSummary, 'protocol' | 'memory' | 'replacedMembers'>;

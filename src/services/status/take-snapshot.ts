@@ -91,6 +91,7 @@ const READERS: { readonly [S in Section]: Reader<S> } = {
   overlay: readOverlay,
   clusterIdentity: ({ engine }) => engine.inspector.describeCluster(),
   unreachable: readUnreachable,
+  writeWaits: readWriteWaits,
   links: ({ engine }) => engine.inspector.responsiveLinks(),
   replica: readReplica,
   speed: readSpeed,
@@ -232,6 +233,16 @@ function readReplica({ engine: { inspector } }: SnapshotSources): StatusSnapshot
     ...(memoryState !== 'ok' && { memory: memoryState }),
     ...inspector.replacedMembers(),
   };
+}
+
+function readWriteWaits({ engine, config }: SnapshotSources): StatusSnapshot['writeWaits'] {
+  const waits = engine.inspector.describeWriteWaits();
+  const defaults = Object.entries(config.bucketDefaults ?? {});
+  const configured = defaults.flatMap(([bucket, { acks }]) =>
+    acks === undefined ? [] : [[bucket, acks] as const],
+  );
+  if (!waits || configured.length === 0) return waits;
+  return { ...waits, configured: Object.fromEntries(configured) };
 }
 
 function readSpeed({ engine, security, lagGuard, eventLoop }: SnapshotSources): StatusSnapshot['speed'] {
