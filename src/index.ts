@@ -73,6 +73,7 @@ export type {
   LimitWarning,
   ReplacedMember,
   WriteError,
+  WriteWaits,
 } from './contract/schemas/shared-reply-fields.ts';
 export type {
   LeaderInfo,

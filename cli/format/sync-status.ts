@@ -1,5 +1,7 @@
 import type { BucketLag, PeerSync, Status } from '../../src/contract/schemas/status.ts';
 import { CATALOG_BUCKET, TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.ts';
+import { formatWriteWaits } from '../../src/reporting/format-write-waits.ts';
+import { formatName } from '../output.ts';
 import { colors } from './colors.ts';
 import { type TableCell, formatPeerState, formatTable } from './table.ts';
 import { formatElapsed, formatNumber, pluralize } from '../../src/reporting/format.ts';
@@ -15,6 +17,11 @@ export function formatSyncSummary(status: Status): string {
   const others = known === 1 ? 'peer' : 'peers';
   if (connected === 0) return `${verdict}, none of ${known} known ${others} connected`;
   return `${verdict}, ${connected} of ${known} other ${others} connected${formatLinkTarget(connected, activeView)}`;
+}
+
+/** Returns the line that says for which peers a write waits, or nothing at a lone peer. */
+export function formatWriteWaitLines({ writeWaits }: Status): string[] {
+  return writeWaits ? [formatName(`writes wait for ${formatWriteWaits(writeWaits).join('; ')}`)] : [];
 }
 
 /**

@@ -6,6 +6,7 @@ import { useFingerprint } from '../auth/security-status.tsx';
 import { href, type PageProps, updateQuery } from '../base/route.ts';
 import { StatusIcon } from '../base/status-icon.tsx';
 import { formatElapsed, formatList, pluralize } from '../../src/reporting/format.ts';
+import { formatWriteWaits } from '../../src/reporting/format-write-waits.ts';
 import { formatLabels } from '../../src/model/placement/selectors.ts';
 import { MAX_NAMED_PEERS } from '../visualization/peer-map.tsx';
 import type { MapArrival, MapPeer } from '../visualization/types.ts';
@@ -124,6 +125,7 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
     Uptime: status && `${formatElapsed(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.lastError,
     Missing: missingText,
+    'Writes wait for': status?.writeWaits && formatWriteWaits(status.writeWaits).join('; '),
     'This write': describeSelectedWrite(peer, props),
     'Latest writes': writes?.length ? writes : undefined,
   };

@@ -5,9 +5,8 @@
  * Load can lengthen a round trip, but never shorten one. So one fast round trip proves that a link is near, and
  * slow ones count only in numbers. Until then, a new link is near, because waiting is the safe error.
  */
+import { NEAR_RTT_MS } from '../model/base/supported-links.ts';
 
-/** A link is near if its fastest recent round trip is below this time. */
-export const NEAR_RTT_MS = 25;
 /** A new link is far after this many slow round trips, if they have also taken this long together. */
 const FIRST_VERDICT = { roundTrips: 3, totalMs: 500 };
 /** A link that was near is far after this time without a fast round trip, and without a transfer to explain it. */

@@ -91,3 +91,18 @@ export const leadership = z.strictObject({
   transactions: z.strictObject({ pending: count, lockedKeys: count, oldestMs: count }).exactOptional(),
   warning: z.string().exactOptional(),
 }) satisfies z.ZodType<Leadership>;
+
+export const writeWaits = z.object({
+  /** The names of the near neighbours. A write waits until those that hold its bucket can read it. */
+  awaited: z.array(z.string()),
+  /** The other neighbours that hold a gossip bucket, and why no write waits for them by default. */
+  skipped: z.array(z.object({ name: z.string(), reason: z.enum(['otherZone', 'far', 'outOfSync']) })),
+  /** Present if some peers may lack a link. A write then also waits for the holders that are near `awaited`. */
+  includesUnlinked: z.literal(true).exactOptional(),
+  /** Present if the cluster is too large for a full mesh. Both lists are then empty. */
+  isPartialView: z.literal(true).exactOptional(),
+  /** The buckets for which the peer's config sets `acks`, with that value. Absent if there are none. */
+  configured: z.record(z.string(), z.union([z.number(), z.string()])).exactOptional(),
+});
+/** The holders for which a write to a gossip bucket waits by default. @interface */
+export type WriteWaits = Infer<typeof writeWaits>;

@@ -8,3 +8,6 @@ export const MAX_VALUE_TRANSFER_MS = 180_000;
 
 /** Returns the time that the slowest link needs for these bytes. */
 export const getMaxTransferMs = (bytes: number): number => Math.ceil(bytes / MIN_BYTES_PER_MS);
+
+/** A link is near if its fastest recent round trip is below this time. Writes wait for near holders. */
+export const NEAR_RTT_MS = 25;

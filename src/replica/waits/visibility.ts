@@ -88,6 +88,10 @@ export class Visibility implements Component {
     return [...names].sort();
   }
 
+  isOutOfSync(peer: PeerId): boolean {
+    return this.#outOfSync.has(peer);
+  }
+
   #add(turn: Turn, { request, bucket, dots, scope }: Request): void {
     if (this.#acks.size >= MAX_VISIBLE_WAITS) {
       this.#core.counters.visibleTimeouts++;

@@ -131,8 +131,8 @@ function checkLateHolders(peers: readonly RespondingPeer[]): SpeedProblem[] {
     return {
       code: 'HOLDER_OUT_OF_SYNC',
       peer: holder,
-      sentence: `${holder} did not acknowledge a visible write within a second`,
-      detail: `Writes at ${formatList(writers.map(({ name }) => name))} do not wait for it until it catches up. If the network is the cause, it can serve stale sessions.`,
+      sentence: `${holder} did not acknowledge a write within a second`,
+      detail: `Writes at ${formatList(writers.map(({ name }) => name))} do not wait for it until it catches up. If the network is the cause, it can serve stale values.`,
       hint: 'check its event loop, CPU and network; if it is far away by design, give the peers different "zone" labels',
     };
   });

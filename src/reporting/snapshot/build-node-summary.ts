@@ -16,7 +16,7 @@ interface QueryAnswers
 
 /** Builds this peer's response to a cluster status query. */
 export function buildNodeSummary(snapshot: StatusSnapshot, answers: QueryAnswers): NodeSummary {
-  const { self, copies, bucketChecks, backup, limitWarnings } = snapshot;
+  const { self, copies, bucketChecks, backup, limitWarnings, writeWaits } = snapshot;
   const { failure } = snapshot.resources;
   const { notReady } = snapshot.readiness;
   const { bucketWarnings } = snapshot.placed;
@@ -41,6 +41,7 @@ export function buildNodeSummary(snapshot: StatusSnapshot, answers: QueryAnswers
       buckets: Object.fromEntries(buckets),
       ...(bucketWarnings && { bucketWarnings }),
       ...(limitWarnings.length > 0 && { limitWarnings }),
+      ...(writeWaits && { writeWaits }),
       ...snapshot.speed,
       links: snapshot.links,
       writes,

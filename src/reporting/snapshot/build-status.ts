@@ -7,7 +7,7 @@ import type { StatusSnapshot } from './status-snapshot.ts';
 
 /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
 export function buildStatus(snapshot: StatusSnapshot, bucket?: string): Status {
-  const { replication, bucketChecks, dns, backup, limitWarnings } = snapshot;
+  const { replication, bucketChecks, dns, backup, limitWarnings, writeWaits } = snapshot;
   const { notReady } = snapshot.readiness;
   const checked = addToBuckets(replication.buckets, (stored) => bucketChecks[stored]);
   const named = nameReplication(snapshot.placement, { ...replication, buckets: checked });
@@ -25,6 +25,7 @@ export function buildStatus(snapshot: StatusSnapshot, bucket?: string): Status {
     }),
     ...snapshot.placed,
     ...(limitWarnings.length > 0 && { limitWarnings }),
+    ...(writeWaits && { writeWaits }),
     latency: snapshot.latency,
     counters: snapshot.counters,
   };

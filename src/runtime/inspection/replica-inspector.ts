@@ -1,5 +1,5 @@
 import type { LinkSummary } from '../../contract/schemas/diagnostics.ts';
-import type { PeerRef, WriteError } from '../../contract/schemas/shared-reply-fields.ts';
+import type { PeerRef, WriteError, WriteWaits } from '../../contract/schemas/shared-reply-fields.ts';
 import type {
   BucketInfo,
   LinkOutcome,
@@ -65,6 +65,7 @@ import {
   sortByUrl,
 } from './peer-list.ts';
 import { describeCluster } from './describe-cluster.ts';
+import { describeWriteWaits } from './write-waits.ts';
 import { findWriteError } from './find-write-error.ts';
 import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.ts';
 import { MAX_ZONE_RTT_MS } from '../../contract/limits.ts';
@@ -163,6 +164,10 @@ export class ReplicaInspector {
   /** Whether a write may have to wait for a neighbour. It is cheap enough for the path of a request. */
   hasLinkIn(scope: HolderScope): boolean {
     return hasLinkIn(this.#replica.core, scope);
+  }
+
+  describeWriteWaits(): WriteWaits | undefined {
+    return describeWriteWaits(this.#replica, this.#links);
   }
 
   /** See `Visibility.listLateHolders`. */

@@ -4,6 +4,7 @@ import type { Bucket, Database, Peer } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { Proxy } from '../../tools/proxy.ts';
+import { cli } from '../../tools/test-peer.ts';
 import { http } from '../../tools/voters.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 
@@ -179,4 +180,39 @@ test('a far holder gets a write later, unless the write is explicitly visible', 
   expect(await site.get('k', STALE)).toBe(2);
   await site.set('k', 3);
   expect(await a.get('k', STALE)).toBe(2);
+});
+
+test('status and doctor name the awaited holders, and the reason for each other one', async () => {
+  await using fixture = new PeerFixture({ labels: { zone: 'eu' } });
+  const a = await fixture.open('a', {
+    buckets: { hits: { policy: 'counter', acks: 1 } },
+    gossip: CONFIG.gossip,
+  });
+  const join = async (name: string, delayMs: number, zone = 'eu'): Promise<Proxy> => {
+    const link = fixture.track(await Proxy.to(a.port));
+    link.delayMs = delayMs;
+    const peer = await fixture.open(name, { peers: [link.port], labels: { zone }, gossip: CONFIG.gossip });
+    await peer.whenReady();
+    return link;
+  };
+  await join('b', 1);
+  await join('site', FAR_DELAY_MS);
+  await join('abroad', 1, 'us');
+  const frozen = await join('frozen', 1);
+  frozen.hold('both');
+  await a.set('k', 1);
+
+  const line = [
+    'writes wait for b and any near holder without a link',
+    'not for abroad (in another zone)',
+    'not for frozen (out of sync, more than a second behind)',
+    'not for site (no round trip under 25 ms)',
+    'the config sets acks to 1 in bucket hits',
+  ].join('; ');
+  const { writeWaits } = await a.status();
+  const { peers, self } = await a.clusterStatus();
+  expect(writeWaits?.awaited).toEqual(['b']);
+  expect(peers.find(({ id }) => id === self)?.status?.writeWaits).toEqual(writeWaits);
+  expect((await cli(['--url', a.url, 'status'])).stdout).toContain(line);
+  expect((await cli(['--url', a.url, 'doctor'])).stdout).toContain('writes wait for b and');
 });
