@@ -10,7 +10,7 @@ export async function runNightlyJob(io, db) {
 
   await db.locks.request('nightly', { ifAvailable: true }, async (lock) => {
     if (!lock) return;
-    const last = await jobs.entry('job:nightly', { consistency: 'linearizable' });
+    const last = await jobs.entry('job:nightly');
     if (last && Number(last.value) >= midnight) return;
 
     const day = new Date(midnight - DAY_MS).toISOString().slice(0, 10);

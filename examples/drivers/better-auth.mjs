@@ -8,8 +8,8 @@ import { createHash, randomUUID } from 'node:crypto';
  * @param {{ bucket?: string }} options `bucket` must have the policy `leader`
  */
 export function createSecondaryStorage(db, { bucket: name = 'auth' } = {}) {
-  // A linearizable read sees every completed logout, at any process.
-  const openBucket = async () => (await db).bucket(name, { consistency: 'linearizable' });
+  // A read of a leader bucket sees every completed logout, at any process.
+  const openBucket = async () => (await db).bucket(name);
 
   return {
     /** @param {string} key */
