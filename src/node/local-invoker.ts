@@ -145,8 +145,9 @@ export function scheduleCalls(
       // The scheduler would add a fifth to the cost of a local call, so it starts only under load.
       const hasRoom = !traits.isWrite || (namesKeys(traits) && engine.writeLoad < WINDOW_SHARE);
       const isCrowded = lagGuard.heldCount >= calls;
-      if (hasRoom && !isCrowded && scheduler.mayBypass(options))
+      if (hasRoom && !isCrowded && scheduler.mayBypass(options)) {
         return invoker.call(name, args, options, context);
+      }
       return schedule(name, args, options, context);
     },
     async close(pendingCalls) {

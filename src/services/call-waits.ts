@@ -58,8 +58,9 @@ export function withDeadline(caller: WaitingCaller, options: Options, elapsedMs 
   if (findDeadline(options)) return options;
   const { replyWithinMs = DEFAULT_CALL_TIMEOUT_MS } = caller;
   const { timeoutMs } = options;
-  if (!isLibraryClient(caller))
+  if (!isLibraryClient(caller)) {
     return setDeadline(options, elapsedMs, (timeoutMs ?? replyWithinMs) - elapsedMs);
+  }
   // A library client adds the option to its own timeout. Its last attempt also needs time for the reply.
   return setDeadline(options, elapsedMs, replyWithinMs + (timeoutMs ?? 0) - WAIT_SHARE * elapsedMs);
 }

@@ -7,7 +7,8 @@ import { WaitingCalls } from '../../../src/services/waiting-calls.ts';
 test('a call does not overtake an earlier one that has waited for its bucket', async () => {
   const catchUp = { isPending: true };
   const waitingCalls = new WaitingCalls();
-  const services = { catchUp, waitingCalls, placement: { isPlain: () => false } };
+  const configuredDefaults = { apply: (_traits: unknown, options: unknown) => options };
+  const services = { catchUp, waitingCalls, configuredDefaults, placement: { isPlain: () => false } };
   const caller = { services, auth: {} } as unknown as Caller;
   const written: unknown[] = [];
   const operation = buildOperation({
