@@ -3,6 +3,7 @@ import { CHECKS, type Finding } from '../doctor/findings.ts';
 import { formatWriteWaitLines } from '../format/sync-status.ts';
 import { EXIT } from '../exit-codes.ts';
 import { colors } from '../format/colors.ts';
+import { formatDeciders } from '../format/deciders.ts';
 import { escapeControlCharacters, printResult, printDiagnostic } from '../output.ts';
 import { formatList, pluralize } from '../../src/reporting/format.ts';
 
@@ -30,7 +31,7 @@ export const command: CommandModule = {
     const problems = findings.filter(({ severity }) => severity !== 'skipped').length;
     const summary = problems === 0 ? 'no problems found' : `${pluralize(problems, 'problem')} found`;
     const status = facts.running?.status;
-    const remarks = status ? formatWriteWaitLines(status) : [];
+    const remarks = status ? [...formatWriteWaitLines(status), ...formatDeciders(status)] : [];
     const writeWaits = status?.writeWaits;
     await printResult(
       cliSession,

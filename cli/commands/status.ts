@@ -8,6 +8,7 @@ import { describeReplacedMember, isBackupOverdue } from '../../src/contract/type
 import { type CommandModule, usageError } from '../command.ts';
 import { formatGossipStats } from '../format/gossip-stats.ts';
 import { formatFix } from '../format/link-failure.ts';
+import { formatDeciders } from '../format/deciders.ts';
 import { formatLeader } from '../format/leader-status.ts';
 import { formatLatencyTable } from '../format/latency.ts';
 import { formatFailure, formatPlacementLines, formatWarning } from '../format/placement.ts';
@@ -123,6 +124,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatWriteWaitLines(status),
     ...formatPlacementLines(status),
     ...leaders,
+    ...formatDeciders(status),
     ...formatLagLines(status, now),
     ...formatAbsentPeers(status),
     ...formatTombstones(status, now),

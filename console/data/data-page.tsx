@@ -118,8 +118,10 @@ interface BucketProps {
   readonly isCurrent: boolean;
 }
 
-function describeBucket(name: string, { policy, leadership }: BucketSummary): string {
+function describeBucket(name: string, { policy, leadership, deciders }: BucketSummary): string {
   if (isConnectorsBucket(name)) return 'Internal state of connectors';
+  if (deciders?.length === 1) return `${POLICY_DESCRIPTIONS[policy].name}, ${deciders[0]} decides`;
+  if (deciders) return `${POLICY_DESCRIPTIONS[policy].name}, ${deciders.length} peers decide`;
   if (policy !== 'leader') return POLICY_DESCRIPTIONS[policy].name;
   return leadership?.leader ? `${leadership.leader.name} leads` : 'No leader at the moment';
 }

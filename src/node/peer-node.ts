@@ -357,7 +357,7 @@ export class PeerNode {
     if (this.#backupScheduler) await this.#backupScheduler.close();
     // These clients have no other peer to move to, so their last calls may still need the router.
     if (this.#trustedSocketIo) await this.#trustedSocketIo.stopServing();
-    await Promise.all([this.#socketIo.close(CLIENT_GRACE_MS), this.#router.drain()]);
+    await Promise.all([this.#socketIo.close(CLIENT_GRACE_MS), this.#stopForwarding()]);
     await this.services.ephemeral.close();
     const handoverError = await this.#handOver();
     await resignLeadership(this.#engine, this.services.consensus);
@@ -371,6 +371,12 @@ export class PeerNode {
     await this.#security?.close();
     await supervisor.close().finally(this.#unregister);
     if (handoverError) throw handoverError;
+  }
+
+  /** The next decider asks this peer for its writes, so the router drains only afterwards. */
+  async #stopForwarding(): Promise<void> {
+    await this.services.decider.handOver();
+    await this.#router.drain();
   }
 
   #refuseWrites(): void {

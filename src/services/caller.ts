@@ -1,7 +1,7 @@
 /** The parties of a call: its caller, its router and its operation. */
 import type { AccessRequest, Permission } from './auth/required-permissions.ts';
 import type { RumeurError } from '../model/base/errors.ts';
-import type { BucketName } from '../model/base/ids.ts';
+import type { BucketName, LinkId } from '../model/base/ids.ts';
 import type { Access, Grant, Keys } from '../model/security/grant.ts';
 import type { Identity } from '../contract/schemas/lock-and-admin-replies.ts';
 import type { Reply } from '../contract/operation.ts';
@@ -139,6 +139,8 @@ export interface Router {
    * @throws `BUCKET_UNAVAILABLE`, `OUTCOME_UNKNOWN`, `OVERLOADED`, and the errors of the call
    */
   submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R>;
+  /** Returns the channel for this peer's own calls on a link. */
+  openChannel(link: LinkId): MaybePromise<Channel>;
 }
 
 /** The part of `ConnectionOrder` that the stages of a call use. */

@@ -16,6 +16,7 @@ import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types
 import type { RowChange } from '../../src/contract/types/watch-and-topic-events.ts';
 import { ClientTable } from '../../src/services/diagnostics/client-table.ts';
 import type { Services } from '../../src/services/services.ts';
+import { ConditionalCalls } from '../../src/services/decider/conditional-calls.ts';
 import { WaitingCalls } from '../../src/services/waiting-calls.ts';
 import type { Watcher } from '../../src/services/watch/watchers.ts';
 import type { Policy } from '../../src/model/policies/policy.ts';
@@ -70,7 +71,8 @@ export class FakeService {
       },
       configuredDefaults: { apply: (_traits: unknown, options: unknown) => options },
       catchUp: { isPending: false, addSeed: (add: () => unknown) => add() },
-      engine: { state: { error: undefined }, inspector: { linkCount: 0 } },
+      engine: { state: { error: undefined }, bucket: () => ({ policy: lww }), inspector: { linkCount: 0 } },
+      decider: { calls: new ConditionalCalls() },
       lagGuard: { mayDelay: () => false },
       visibleWrites: { run: <C>(call: C, next: (call: C) => unknown) => next(call) },
       waitingCalls: new WaitingCalls(),

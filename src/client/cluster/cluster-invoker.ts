@@ -352,6 +352,8 @@ export class ClusterInvoker implements Invoker {
     if (verdict === 'fail') throw error;
     if (verdict === 'unknown') {
       call.mayBeApplied = true;
+      // The peer has lost contact with the decider, and would send a replay to another one.
+      if (error.code === 'OUTCOME_UNKNOWN' && !isUnanswered(error)) call.mayRunAnywhere = true;
       const mayMeetCondition = isLeaderBucket || this.#expectsOwnCopy !== undefined;
       const elapsedMs = performance.now() - call.startedAt;
       if (!canReplay(route, mayMeetCondition, elapsedMs)) throw error;

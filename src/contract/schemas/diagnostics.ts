@@ -28,7 +28,7 @@ const bucket = text.refine((name): boolean => isStoredName(name.replace(/@config
 const VIA = ['push', 'delta', 'repair'] as const;
 
 const bucketSummary = z.object({
-  ...bucketStatus.pick({ policy: true, keys: true, conflicts: true, writeError: true }).shape,
+  ...bucketStatus.pick({ policy: true, keys: true, conflicts: true, deciders: true, writeError: true }).shape,
   /** For a sharded bucket: the approximate stored size of the local shards. */
   bytes: count.exactOptional(),
   /**

@@ -122,6 +122,11 @@ export const bucketStatus = z.strictObject({
   gcWatermark: z.record(text, text).exactOptional(),
   /** The leader and the voters. Present only for a leader bucket. */
   leadership: leadership.exactOptional(),
+  /**
+   * The name of the peer to which this peer sends the conditions of the bucket, or several names for several shards.
+   * Absent for a leader bucket, and while this peer has no link.
+   */
+  deciders: z.array(text).exactOptional(),
   /** Why a write to this bucket would fail at this peer now; absent while writes are accepted. */
   writeError: writeError.exactOptional(),
   /** The order-independent hash of the values without a TTL, 32 hex digits. */

@@ -167,7 +167,7 @@ async function storeLatest(
     // the current time, which invalidates every entry that they would invalidate.
     const current = { at: Math.max(record.at, Date.now()) };
     try {
-      await bucket.set(key, current, { ttlMs, ifVersion: stored?.version ?? null });
+      await bucket.set(key, current, { ttlMs, ifVersion: stored?.version ?? null, consistency: 'stale' });
       return;
     } catch (error) {
       if (!hasCode(error, 'PRECONDITION_FAILED')) throw error;

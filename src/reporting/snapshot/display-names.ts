@@ -136,10 +136,12 @@ function addCopyHashes(buckets: Readonly<Record<string, BucketSummary>>): Record
 function mergeCounts(a: BucketSummary, b: BucketSummary): Omit<BucketSummary, 'hash'> {
   const conflicts = (a.conflicts ?? 0) + (b.conflicts ?? 0);
   const writeError = a.writeError ?? b.writeError;
+  const deciders = [...new Set([...(a.deciders ?? []), ...(b.deciders ?? [])])].sort();
   return {
     policy: a.policy,
     keys: a.keys + b.keys,
     ...(conflicts > 0 && { conflicts }),
+    ...(deciders.length > 0 && { deciders }),
     ...(writeError && { writeError }),
   };
 }

@@ -44,7 +44,9 @@ export interface StatusSnapshot {
   /** The error that a write to any bucket would get now. */
   readonly peerWriteError: WriteError | undefined;
   /** The write error and the Raft state of each local copy. The latter includes the pending transactions. */
-  readonly bucketChecks: Readonly<Record<string, Pick<BucketSummary, 'leadership' | 'writeError'>>>;
+  readonly bucketChecks: Readonly<
+    Record<string, Pick<BucketSummary, 'leadership' | 'deciders' | 'writeError'>>
+  >;
   readonly copies: readonly LocalCopy[];
   readonly replication: ReplicationStatus;
   /** The rows of `getPeers`. */

@@ -1,10 +1,23 @@
-import type { BucketName, LinkId } from '../../model/base/ids.ts';
+import type { BucketName, LinkId, PeerId } from '../../model/base/ids.ts';
 import type { Link } from '../../protocol/link-state.ts';
-import { activeLinks } from '../../replica/core/replica-core.ts';
+import { activeLinks, findLink } from '../../replica/core/replica-core.ts';
 import type { Replica } from '../../replica/replica.ts';
 
 /** Calls avoid a link that may be replaced only for this long, because the second link may never open. */
 const MAX_DUPLICATE_WAIT_MS = 2_000;
+
+/** From this protocol on, a holder decides conditions for others, and votes. */
+const DECIDER_PROTOCOL = 19;
+/** More than twice the longest supported round trip. For conditions, a slower link counts as a partition. */
+const MAX_PROMPT_RTT_MS = 2_500;
+
+export interface VotingLink {
+  readonly peer: PeerId;
+  readonly link: LinkId;
+  readonly isServing: boolean;
+  /** Whether the neighbour responds, and the link is not congested. */
+  readonly isPrompt: boolean;
+}
 
 /** Read-only facts about the links that can carry forwarded calls. */
 export class RelayLinks {
@@ -41,6 +54,27 @@ export class RelayLinks {
     if (!link || link.hello?.temporary) return false;
     if (link.remoteBuckets.get(stored)?.copy !== 'serving') return false;
     return this.isResponsive(id);
+  }
+
+  /** Lists the links to the permanent neighbours that take part in the conditions of a stored bucket. */
+  listVoting(stored: BucketName): VotingLink[] {
+    return activeLinks(this.#replica.core).flatMap((link) => {
+      const { hello, shared } = link;
+      if (!hello || hello.temporary || hello.protocol[1] < DECIDER_PROTOCOL || !shared.has(stored)) return [];
+      const isServing = shared.get(stored) === 'serving';
+      return { peer: hello.peer, link: link.id, isServing, isPrompt: this.#isPrompt(link) };
+    });
+  }
+
+  /** Returns the link to a peer, if it is prompt in the sense of `VotingLink`. */
+  findPrompt(peer: PeerId): LinkId | undefined {
+    const link = findLink(this.#replica.core, peer);
+    return link && this.#isPrompt(link) ? link.id : undefined;
+  }
+
+  #isPrompt({ id, ping, rttMs }: Link): boolean {
+    const pendingMs = ping ? this.#replica.core.pauses.toAwakeTime(performance.now()) - ping.awakeAt : 0;
+    return Math.max(pendingMs, rttMs ?? 0) <= MAX_PROMPT_RTT_MS && this.isResponsive(id);
   }
 
   isResponsive(id: LinkId): boolean {

@@ -17,6 +17,8 @@ interface ParsedCall {
 export function isConditional({ operation, args, options }: ParsedCall, engine: Engine): boolean {
   const effect = operation.traits?.effect;
   if (effect === undefined || options.consistency === 'stale') return false;
+  // A recreation of an ephemeral key is judged by the version that it restores.
+  if ('restores' in options && options.restores !== undefined) return false;
   const { policy } = engine.bucket(getBucket(options));
   if (policy.usesConsensus) return false;
   if (hasCondition(options)) return true;

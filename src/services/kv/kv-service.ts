@@ -27,6 +27,7 @@ import type { BucketState } from '../../replica/core/bucket-state.ts';
 import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';
+import { findDecisionDeadline } from '../decider/conditional-calls.ts';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.ts';
 import type { LatencyTracker } from '../status/latency-tracker.ts';
 import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.ts';
@@ -267,11 +268,13 @@ export class KvService implements Reads, EngineListener {
    *
    * In a bucket of sets, only deletes are accepted. A set is deleted in commits of 1,000 members, so an error
    * or a crash can leave some members behind. Only the members known to this peer are deleted.
-   * @param options only for leader buckets: the timeout, and whether to acknowledge the write as soon as the
-   *   leader has it on disk
+   * @param options the options of the call, which may send the write to the decider. A leader bucket uses the
+   *   timeout, and `acks: 1` to acknowledge the write as soon as the leader has it on disk.
    * @returns one result for each op, in order
    */
   write(name: string, ops: readonly RawWriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
+    const decideBy = findDecisionDeadline(options);
+    if (decideBy !== undefined) return this.#dependencies.getDecider().submit(name, { ops }, decideBy);
     const bucketEngine = this.#getBucketEngine(this.#engine.bucket(name));
     const resolved = ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops;
     const written =
@@ -308,6 +311,12 @@ export class KvService implements Reads, EngineListener {
    */
   increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<IncrementResult> {
     const bucket = requireFeature(this.#engine, name, 'counters', 'set a value that is a number');
+    const decideBy = findDecisionDeadline(options);
+    if (decideBy !== undefined) {
+      const { ttlMs, expiresAt, min, idempotencyKey } = options ?? {};
+      const increment = { key, increment: by, ttlMs, expiresAt, min, idempotencyKey };
+      return this.#dependencies.getDecider().submit(name, { increment }, decideBy);
+    }
     return this.#getBucketEngine(bucket).increment(this.#buildIncrement(key, by, options), options);
   }
 
@@ -320,8 +329,13 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** Adds or removes members of a set in one commit, and returns how many of them have changed. */
-  changeSetMembers(name: string, op: SetMembersOp, idempotencyKey?: string): Promise<number> {
+  changeSetMembers(name: string, op: SetMembersOp, options: CommitOptions = {}): Promise<number> {
     const bucket = requireFeature(this.#engine, name, 'sets', 'set a value that is an array');
+    const { idempotencyKey } = options;
+    const decideBy = findDecisionDeadline(options);
+    if (decideBy !== undefined) {
+      return this.#dependencies.getDecider().submit(name, { members: { ...op, idempotencyKey } }, decideBy);
+    }
     const written = this.#getBucketEngine(bucket).changeSetMembers(op, idempotencyKey);
     const bytes = op.members.reduce((total, { length }) => total + length, 0);
     this.pendingValues.track(name, op.key, bytes, written);

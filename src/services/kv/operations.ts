@@ -567,5 +567,5 @@ function changeSetMembers(
   const bucket = getBucket(options);
   storedBytes.chargeRewrite(caller.auth.callerId, bucket, op.key);
   const bytes = op.members.reduce((total, member) => total + op.key.length + member.length, 0);
-  return caller.trackWrite(bytes, () => kv.changeSetMembers(bucket, op, options.idempotencyKey));
+  return caller.trackWrite(bytes, () => kv.changeSetMembers(bucket, op, options));
 }

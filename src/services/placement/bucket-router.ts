@@ -2,10 +2,10 @@ import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../contract/operation.ts';
 import type { Options } from '../../contract/shared-options.ts';
 import { toRumeurError } from '../../model/base/errors.ts';
-import type { BucketName } from '../../model/base/ids.ts';
+import type { BucketName, LinkId } from '../../model/base/ids.ts';
 import type { Delivery } from '../../replica/core/inputs-and-effects.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
-import type { Caller, Operation, RoutedCall, Router } from '../define-operation.ts';
+import type { Caller, Channel, Operation, RoutedCall, Router } from '../define-operation.ts';
 import { toForwardedSession } from '../sessions/session-request.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.ts';
@@ -103,6 +103,10 @@ export class BucketRouter implements Router, EngineListener {
       if (toRumeurError(thrown).code !== 'BUCKET_UNAVAILABLE') throw thrown;
       return enqueue();
     });
+  }
+
+  openChannel(link: LinkId): MaybePromise<Channel> {
+    return this.#withForwarder((forwarder) => forwarder.openOwnChannel(link));
   }
 
   /** Runs the actions in order, also while the forwarder is loading. */

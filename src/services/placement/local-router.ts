@@ -19,4 +19,7 @@ export const createLocalRouter = (engine: Engine): Router => ({
     });
   },
   submit: (_caller, _stored, call) => call.runLocal(),
+  openChannel() {
+    throw new RumeurError('INVALID_STATE', 'a snapshot cannot call another peer');
+  },
 });

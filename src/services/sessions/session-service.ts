@@ -91,6 +91,7 @@ export interface SessionDependencies {
  * clock, because a new write always gets a later timestamp than the stored write that it replaces.
  */
 export class SessionService implements EngineListener {
+  readonly writeCauses: WriteCauses;
   readonly #engine: Engine;
   readonly #reads: ReaderProvider;
   readonly #scope: TokenScope;
@@ -98,7 +99,6 @@ export class SessionService implements EngineListener {
   readonly #waiters: SessionWaiters;
   readonly #missingCauses: MissingCauses;
   readonly #catchUp: CatchUpState;
-  readonly #writeCauses: WriteCauses;
   readonly #parsed = new QuickLRU<string, SessionRequest>({ maxSize: MAX_CACHED_TOKENS });
   /** A long token is needed again only by the other shards of its call. */
   readonly #parsedLong = new QuickLRU<string, SessionRequest>({ maxSize: 1 });
@@ -114,7 +114,7 @@ export class SessionService implements EngineListener {
     this.#onDrop = onDrop;
     this.#waiters = new SessionWaiters(waitingCalls, tables);
     this.#missingCauses = new MissingCauses(engine);
-    this.#writeCauses = new WriteCauses(engine);
+    this.writeCauses = new WriteCauses(engine);
   }
 
   /**
@@ -214,7 +214,7 @@ export class SessionService implements EngineListener {
     const isGossipWrite = operation.access === 'write' && !bucket.policy.usesConsensus;
     const recordsCauses = isGossipWrite && !request.isPlain;
     const reply = recordsCauses
-      ? this.#writeCauses.run(request.session, bucket, handle.bind(undefined, options))
+      ? this.writeCauses.run(request.session, bucket, handle.bind(undefined, options))
       : handle(options);
     // The changes that a stream delivers do not extend the session.
     if (operation.httpStream) return reply;

@@ -29,10 +29,16 @@ export class WriteCauses {
   run<T>(session: Session, bucket: BucketState, call: () => T | Promise<T>): T | Promise<T> {
     if (session.rows.size === 0) return call();
     const causes = listCauses(session, bucket, this.#engine.now());
-    return causes.length === 0 ? call() : this.#runAfter(causes, bucket.name, call);
+    return causes.length === 0 ? call() : this.runAfter(causes, bucket.name, call);
   }
 
-  async #runAfter<T>(causes: readonly Cause[], bucket: BucketName, call: () => T | Promise<T>): Promise<T> {
+  /** Returns the causes that a write to the bucket records now. */
+  list(bucket: BucketName): readonly Cause[] {
+    return this.#running.get(bucket)?.causes ?? [];
+  }
+
+  /** This peer must have all of `causes`. */
+  async runAfter<T>(causes: readonly Cause[], bucket: BucketName, call: () => T | Promise<T>): Promise<T> {
     const running = this.#running.getOrInsertComputed(bucket, () => ({ calls: 0, causes: undefined }));
     running.calls++;
     running.causes = mergeCauses([causes, running.causes], this.#engine.now());

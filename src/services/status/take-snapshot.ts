@@ -19,6 +19,7 @@ import type { Keyring } from '../../security/keyring.ts';
 import type { ThrottledCallers } from '../auth/throttled-callers.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';
 import type { EventLoopMonitor } from '../diagnostics/event-loop-monitor.ts';
+import type { DeciderService } from '../decider/decider-service.ts';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.ts';
 import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
 import type { PlacementService } from '../placement/placement-service.ts';
@@ -43,6 +44,7 @@ export interface SnapshotSources {
   readonly lagGuard: { readonly laggedReads: number; readonly hasDelayedReads: boolean };
   readonly latency: LatencyTracker;
   readonly eventLoop: EventLoopMonitor;
+  readonly getDecider: () => Pick<DeciderService, 'findDecider'>;
   readonly getPeers: () => PeerInfo[];
   /** Absent if `peers` has no DNS entries. */
   readonly dns: { readonly status: NonNullable<Status['dns']> } | undefined;
@@ -167,7 +169,7 @@ function readWriteErrors(
 }
 
 function readBucketChecks(
-  { engine, consensus }: SnapshotSources,
+  { engine, consensus, getDecider }: SnapshotSources,
   { leaderships, writeErrors, clock }: StatusSnapshot,
 ): StatusSnapshot['bucketChecks'] {
   const checks = engine.buckets().map(({ name }) => {
@@ -175,7 +177,14 @@ function readBucketChecks(
     const pending = consensus.buckets.get(name)?.state.transactions ?? [];
     const leadership = raft && { ...raft, ...summarizeTransactions(pending, clock) };
     const writeError = writeErrors.get(name);
-    return [name, { ...(leadership && { leadership }), ...(writeError && { writeError }) }] as const;
+    const decider = getDecider().findDecider(name);
+    const deciders = decider && [engine.inspector.identifyPeer(decider).name ?? decider];
+    const check = {
+      ...(leadership && { leadership }),
+      ...(deciders && { deciders }),
+      ...(writeError && { writeError }),
+    };
+    return [name, check] as const;
   });
   return Object.fromEntries(checks);
 }

@@ -80,7 +80,7 @@ export class WatchService implements EngineListener {
     tables,
     catchUp,
     lagGuard,
-  }: Omit<KvDependencies, 'latency' | 'limits'> & {
+  }: Omit<KvDependencies, 'latency' | 'limits' | 'getDecider'> & {
     readonly catchUp: CatchUpState;
   }) {
     this.#catchUp = catchUp;

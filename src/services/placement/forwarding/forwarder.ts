@@ -9,7 +9,7 @@ import { createNotServingError } from '../../../model/placement/not-serving-erro
 import { parseStoredName } from '../../../model/placement/stored-names.ts';
 import { MAX_BUCKETS } from '../../../protocol/limits.ts';
 import type { Engine } from '../../../runtime/engine.ts';
-import type { Caller, RoutedCall } from '../../define-operation.ts';
+import type { Caller, Channel, RoutedCall } from '../../define-operation.ts';
 import { findCopyError } from '../../kv/reads/find-copy-error.ts';
 import { createUnavailableError, listHolders } from '../describe-bucket.ts';
 import { CallQueue, type ForwardTarget, type TargetSource } from './call-queue.ts';
@@ -43,6 +43,11 @@ export class Forwarder {
   /** Whether a later call for this stored bucket could overtake one that was submitted. */
   hasCalls(stored: BucketName): boolean {
     return this.#queues.has(stored);
+  }
+
+  /** See `Router.openChannel`. */
+  openOwnChannel(link: LinkId): Channel {
+    return this.channels.open(this.#embedded, link);
   }
 
   /** See `Router.submit`. */

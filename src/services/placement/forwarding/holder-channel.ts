@@ -12,6 +12,7 @@ import { DEFAULT_CALL_TIMEOUT_MS, setDeadline } from '../../call-waits.ts';
 import { VERIFY_COPY } from '../../cluster/verify-buckets.ts';
 import { CONFIRM_WRITES } from '../../consensus/lock-releases.ts';
 import { READ_VOTERS } from '../../consensus/read-voters.ts';
+import { DECIDE, VOTE_OPERATIONS } from '../../decider/decider-operations.ts';
 import type { Caller, Operation } from '../../define-operation.ts';
 import { findOperation, validateOptions } from '../../dispatcher.ts';
 import { SYNC_COPY } from '../../cluster/sync-bucket.ts';
@@ -45,6 +46,8 @@ const PEER_OPERATIONS: readonly Operation[] = [
   PULL_FEED,
   CHECK_CLAIMS,
   TRANSACTION_STEP,
+  DECIDE,
+  ...VOTE_OPERATIONS,
 ];
 
 /** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
@@ -79,7 +82,8 @@ export class HolderChannel {
     const { name, callerId, owner, deadline, maxPageBytes = MAX_PAGE_BYTES } = call;
     const operation = PEER_OPERATIONS.find((candidate) => candidate.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
-    if (!isBackupCall(name, options)) this.#admit(operation, options.bucket, callerId);
+    const needsCopy = !isBackupCall(name, options) && !VOTE_OPERATIONS.includes(operation);
+    if (needsCopy) this.#admit(operation, options.bucket, callerId);
     const caller: Caller = {
       ...this.#base,
       auth: {

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { type Caller, findOperation } from '../../../../src/services/dispatcher.ts';
+import { ConditionalCalls } from '../../../../src/services/decider/conditional-calls.ts';
 import { WaitingCalls } from '../../../../src/services/waiting-calls.ts';
 
 /** Runs an invalidation as `callerId`, and returns the caller whose quota is charged for it. */
@@ -16,6 +17,7 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
     kv: service,
     engine: { state: {} },
     lagGuard: { mayDelay: () => false },
+    decider: { calls: new ConditionalCalls() },
     waitingCalls: new WaitingCalls(),
   };
   const context = { services, auth } as unknown as Caller;

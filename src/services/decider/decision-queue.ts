@@ -1,0 +1,185 @@
+import { sleep, waitAtMost } from '../../plumbing/async/abort.ts';
+import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import type { LinkId, PeerId } from '../../model/base/ids.ts';
+import type { DecidedCopy, DecidedWrite } from './decided-copy.ts';
+import type { Decisions, DecisionTransport } from './decider-operations.ts';
+import type { DeciderRole } from './decider-role.ts';
+import type { DeciderRoute, DeciderRoutes } from './decider-routes.ts';
+
+/** A batch has at least one write, and more only within this size. */
+const MAX_BATCH_BYTES = 2 ** 18;
+const CHECK_INTERVAL_MS = 20;
+const LINK_CHECK_INTERVAL_MS = 100;
+/** If the other holders refuse a batch for this long, this peer decides. */
+const MAX_REFUSAL_MS = 1_000;
+
+interface QueuedWrite {
+  readonly write: DecidedWrite;
+  readonly bytes: number;
+  /** On the monotonic clock. */
+  readonly deadline: number;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: RumeurError) => void;
+}
+
+/**
+ * Takes the conditional writes of one stored bucket to its decider, in the order of their arrival. One batch is in
+ * flight at a time, so a decider that refuses it cannot reorder the writes.
+ */
+export class DecisionQueue {
+  readonly #routes: DeciderRoutes;
+  readonly #role: DeciderRole;
+  readonly #copy: DecidedCopy;
+  readonly #transport: DecisionTransport;
+  /** The writes that no peer has started, oldest first. */
+  readonly #waiting = new Set<QueuedWrite>();
+  /** Those of them that the decider may have received. */
+  readonly #sent = new Set<QueuedWrite>();
+  #isRunning = false;
+  #refusedSince = Infinity;
+
+  constructor(routes: DeciderRoutes, role: DeciderRole, copy: DecidedCopy, transport: DecisionTransport) {
+    this.#routes = routes;
+    this.#role = role;
+    this.#copy = copy;
+    this.#transport = transport;
+  }
+
+  add(queued: QueuedWrite): void {
+    this.#waiting.add(queued);
+    if (!this.#isRunning) void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    const timer = setInterval(() => this.#rejectOverdue(), CHECK_INTERVAL_MS);
+    while (this.#waiting.size > 0) {
+      try {
+        await this.#attempt();
+      } catch (thrown) {
+        this.#reject([...this.#waiting], toRumeurError(thrown));
+      }
+    }
+    clearInterval(timer);
+    this.#refusedSince = Infinity;
+    this.#isRunning = false;
+  }
+
+  async #attempt(): Promise<void> {
+    const error = this.#copy.findError();
+    if (error) throw error;
+    this.#routes.refresh();
+    const route = this.#choose();
+    if ('awaited' in route) {
+      this.#routes.dial(route.awaited);
+      await sleep(CHECK_INTERVAL_MS);
+    } else if (route.link === undefined) {
+      await this.#role.run(() => this.#decideHere());
+    } else {
+      await this.#forward(route.peer, route.link);
+    }
+  }
+
+  #choose(): DeciderRoute {
+    const hasGivenUp = performance.now() - this.#refusedSince >= MAX_REFUSAL_MS;
+    return hasGivenUp ? this.#routes.self : this.#routes.choose();
+  }
+
+  #decideHere(): void {
+    // This peer may have handed the role over while it waited for the votes.
+    if (this.#routes.isStopping && this.#choose() !== this.#routes.self) return;
+    for (const { write, resolve } of this.#waiting) resolve(this.#role.track(this.#copy.execute(write)));
+    this.#waiting.clear();
+    this.#refusedSince = Infinity;
+  }
+
+  async #forward(peer: PeerId, link: LinkId): Promise<void> {
+    const startedAt = performance.now();
+    const candidates = this.#listBatch();
+    const inputs = await this.#copy.listInputs(candidates.map(({ write }) => write));
+    const batch = candidates.filter((queued) => this.#waiting.has(queued));
+    if (batch.length === 0) return;
+    for (const queued of batch) this.#sent.add(queued);
+    const writes = batch.map(({ write }) => write);
+    try {
+      const reply = this.#transport.decide(link, { writes, inputs, causes: this.#copy.causes });
+      const decisions = await this.#awaitReply(reply, link);
+      this.#refusedSince = Infinity;
+      for (const queued of batch) this.#waiting.delete(queued);
+      void this.#settle(batch, decisions);
+    } catch (thrown) {
+      this.#handleError(batch, toRumeurError(thrown));
+      this.#routes.skip(peer);
+      this.#refusedSince = Math.min(this.#refusedSince, startedAt);
+    }
+    this.#sent.clear();
+  }
+
+  /** A frozen decider or a congested link may deliver the reply after minutes. */
+  async #awaitReply(reply: Promise<Decisions>, link: LinkId): Promise<Decisions> {
+    for (;;) {
+      const decisions = await waitAtMost(reply, LINK_CHECK_INTERVAL_MS);
+      if (decisions) return decisions;
+      // The channel of a closed link reports whether the decider has started the batch.
+      if (this.#routes.isSlow(link)) {
+        throw new RumeurError('PEER_UNREACHABLE', 'the decider does not respond');
+      }
+    }
+  }
+
+  #handleError(batch: readonly QueuedWrite[], error: RumeurError): void {
+    // The decider has started none of the writes, so they stay in the queue.
+    if (error.code === 'BUCKET_UNAVAILABLE' || error.code === 'OVERLOADED') return;
+    // The decider may have applied the writes, so they must not run again.
+    this.#reject(batch, error.code === 'TOO_LARGE' ? error : createUnknownOutcomeError(error));
+  }
+
+  /** A caller can read the outcome at this peer, also the value that has failed its condition. */
+  async #settle(batch: readonly QueuedWrite[], { outcomes, outputs }: Decisions): Promise<void> {
+    const lastDeadline = Math.max(...batch.map(({ deadline }) => deadline));
+    await waitAtMost(this.#copy.awaitWrites(outputs), lastDeadline - performance.now());
+    for (const [i, { resolve, reject }] of batch.entries()) {
+      const outcome = outcomes[i];
+      if (outcome instanceof RumeurError) reject(outcome);
+      else resolve(outcome);
+    }
+  }
+
+  #listBatch(): QueuedWrite[] {
+    const batch: QueuedWrite[] = [];
+    let bytes = 0;
+    for (const queued of this.#waiting) {
+      bytes += queued.bytes;
+      if (batch.length > 0 && bytes > MAX_BATCH_BYTES) break;
+      batch.push(queued);
+    }
+    return batch;
+  }
+
+  #rejectOverdue(): void {
+    const now = performance.now();
+    for (const queued of this.#waiting) {
+      if (now < queued.deadline) continue;
+      this.#reject([queued], this.#sent.has(queued) ? createUnknownOutcomeError() : createUndecidedError());
+    }
+  }
+
+  #reject(writes: readonly QueuedWrite[], error: RumeurError): void {
+    for (const queued of writes) {
+      this.#waiting.delete(queued);
+      this.#sent.delete(queued);
+      queued.reject(error);
+    }
+  }
+}
+
+const createUnknownOutcomeError = (cause?: RumeurError): RumeurError =>
+  new RumeurError('OUTCOME_UNKNOWN', 'the peer that decides the conditions of the bucket has not replied', {
+    hint: 'the write may have been applied: read the key before you repeat it',
+    cause,
+  });
+
+const createUndecidedError = (): RumeurError =>
+  new RumeurError('CATCHING_UP', 'no peer could decide the condition of this write before its deadline', {
+    hint: "the write was not applied. Retry, or check only this peer's copy with consistency: 'stale'",
+  });
