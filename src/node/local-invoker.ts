@@ -125,7 +125,7 @@ const MAX_QUEUE_WAIT_MS = 60_000;
  */
 export function scheduleCalls(
   invoker: Invoker,
-  { engine, placement, lagGuard }: Services,
+  { engine, placement, lagGuard, decider }: Services,
   pendingWrites: number,
 ): Invoker {
   const calls = Math.min(MAX_EMBEDDED_CALLS, WINDOW_SHARE * pendingWrites);
@@ -143,7 +143,8 @@ export function scheduleCalls(
     call(name, args, options, context) {
       const traits = OPERATION_TABLE[name];
       // The scheduler would add a fifth to the cost of a local call, so it starts only under load.
-      const hasRoom = !traits.isWrite || (namesKeys(traits) && engine.writeLoad < WINDOW_SHARE);
+      const hasRoom =
+        !traits.isWrite || (namesKeys(traits) && engine.writeLoad + decider.load < WINDOW_SHARE);
       const isCrowded = lagGuard.heldCount >= calls;
       if (hasRoom && !isCrowded && scheduler.mayBypass(options)) {
         return invoker.call(name, args, options, context);

@@ -52,9 +52,14 @@ export class StoreBucket<T = unknown> {
     return result?.found ?? false;
   }
 
-  /** @param supersedingKeys a later write of these keys makes this batch obsolete. Default: all keys of the batch */
+  /**
+   * The peer checks a condition on its own copy. A session store needs no more, because no late save undoes a logout.
+   * @param supersedingKeys a later write of these keys makes this batch obsolete. Default: all keys of the batch
+   */
   async batch(changes: KeyChange<T>[], supersedingKeys = changes.map(({ key }) => key)): Promise<void> {
-    await this.#replace(supersedingKeys, (bucket) => bucket.batch(changes, { acks: getAcks(bucket) }));
+    await this.#replace(supersedingKeys, (bucket) =>
+      bucket.batch(changes, { acks: getAcks(bucket), consistency: 'stale' }),
+    );
   }
 
   /** Renews a TTL without waiting for other peers. Returns whether the key exists. */
