@@ -46,7 +46,7 @@ export const OPTIONS = {
     'the causal context from a read with `siblings`; the write replaces only the values that this read returned',
   ),
   ifVersion: defineOption(
-    'write only if the key has this version. Use null to require that the key is absent, or `*` to require that it exists. In a leader bucket, the leader checks the condition. In other buckets, it is checked only against the local data of this peer',
+    'write only if the key has this version. Use null to require that the key is absent, or `*` to require that it exists. One peer checks the condition for the whole cluster. Outside a leader bucket, each side of a partition has its own such peer',
     () => z.string().nullable(),
   ),
   lease: defineOption(
@@ -64,7 +64,7 @@ export const OPTIONS = {
     Number.MAX_SAFE_INTEGER,
   ),
   min: integerOption(
-    'the lowest result; a lower result is raised to this value. In a counter bucket, it applies only to the sum at this peer',
+    'the lowest result; a lower result is raised to this value. One peer applies it for the whole cluster, as with `ifVersion`',
     Number.MIN_SAFE_INTEGER,
     Number.MAX_SAFE_INTEGER,
   ),
@@ -89,7 +89,7 @@ export const OPTIONS = {
   ),
   timeoutMs: integerOption('how long to wait, in milliseconds', 1, MAX_TIMER_MS),
   idempotencyKey: defineOption(
-    'an idempotency key. For ten minutes, a retry with the same key returns the original outcome, even if that was a rejection. This works at every peer that has received the write. Any other peer executes the retry as a new write, except in a leader bucket',
+    'an idempotency key. For ten minutes, a retry with the same key returns the original outcome, even if that was a rejection. The retry may go to any peer. Outside a leader bucket, a partition or a crash can make it run as a new write',
     () => boundedString(MAX_TEXT_LENGTH),
   ),
   acks: defineOption(

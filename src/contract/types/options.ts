@@ -71,8 +71,8 @@ export interface WriteOptions extends BucketOption, CommitOptions, ConditionOpti
   /**
    * Writes only if the key has this version, as returned by `entry` or by a write. `null` requires that the
    * key is absent, and `'*'` requires that it exists. If the condition is not met, the write fails with
-   * `PRECONDITION_FAILED`. In a leader bucket, the condition is enforced across the cluster. In other
-   * buckets, it is checked only against this peer's local data.
+   * `PRECONDITION_FAILED`. One peer checks it for the whole cluster. Outside a leader bucket, each side of a
+   * partition has its own such peer.
    */
   readonly ifVersion?: string | null | undefined;
   /**
@@ -108,8 +108,8 @@ export interface IncrementOptions extends CommitOptions {
   /** An alternative to `ttlMs`: when the counter expires, in milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
   /**
-   * The lowest result, an integer. A lower result is raised to this value in the same write. In a leader
-   * bucket, that holds across the cluster. In a `counter` bucket, it applies only to the sum at this peer.
+   * The lowest result, an integer. A lower result is raised to this value in the same write. One peer
+   * applies it for the whole cluster, as with `ifVersion`.
    * Default: no minimum.
    */
   readonly min?: number | undefined;
@@ -119,9 +119,8 @@ export interface IncrementOptions extends CommitOptions {
 export interface CommitOptions {
   /**
    * An idempotency key of up to 255 characters. For ten minutes, a retry with the same idempotency key writes
-   * nothing and returns the original outcome, even if that outcome was a rejection or a no-op. Every peer
-   * that has received the original write recognises the retry. A peer that has not received it executes the
-   * retry as a new write, except in a leader bucket.
+   * nothing and returns the original outcome, even if that outcome was a rejection or a no-op. The retry may
+   * go to any peer. Outside a leader bucket, a partition or a crash can make it run as a new write.
    *
    * The write fails with `ARGUMENT_INVALID` if the idempotency key was used for a different request, and with
    * `RATE_LIMITED` if the caller has too many idempotency keys. See docs/guides/idempotency.md.

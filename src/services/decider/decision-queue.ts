@@ -122,7 +122,7 @@ export class DecisionQueue {
       if (decisions) return decisions;
       // The channel of a closed link reports whether the decider has started the batch.
       if (this.#routes.isSlow(link)) {
-        throw new RumeurError('PEER_UNREACHABLE', 'the decider does not respond');
+        throw new RumeurError('PEER_UNREACHABLE', 'the deciding peer does not respond');
       }
     }
   }
