@@ -57,9 +57,9 @@ function writePrograms(directory: string): void {
 
 test.each([
   'npm install --no-audit',
-  'npm install --no-audit --legacy-peer-deps --omit=optional asn1js',
+  'npm install --no-audit --legacy-peer-deps --omit=optional',
   'pnpm add --store-dir=store',
-  'yarn add --cache-folder=cache asn1js',
+  'yarn add --cache-folder=cache',
 ])(
   'secure peers start after %s',
   async (command) => {
