@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { stat } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { connect } from '../../../src/client/connect.ts';
 import type { Peer } from '../../../src/index.ts';
@@ -99,6 +100,8 @@ test('a seed repeats an election, a partition, a failover and an expiry, and ano
   const seed = getSeed();
   const first = await trace(seed);
   expect(first.length).toBeGreaterThan(500);
+  // Jest, or a timer that an earlier file has left in this worker, can use a file at any real moment.
+  using _intruder = setInterval(() => void stat(import.meta.filename), 5);
   expect(await trace(seed)).toEqual(first);
   expect(await trace(seed + 1)).not.toEqual(first);
 }, 120_000);

@@ -138,7 +138,9 @@ export class Clock {
     this.#wake();
     const task = mustWait ? undefined : this.#takeNext();
     if (!task?.run) return;
-    this.#now = Math.max(this.#now + TASK_MS, task.at);
+    // A task without an owner comes from outside the test, at a real moment that a seed cannot repeat.
+    const costMs = task.scope.owner ? TASK_MS : 0;
+    this.#now = Math.max(this.#now + costMs, task.at);
     this.#reads = 0;
     this.#changeDirectory(task.scope.owner?.cwd);
     task.scope.runInAsyncScope(task.run);
