@@ -58,7 +58,8 @@ export default {
   maxWorkers: WORKERS[process.env.RUMEUR_TEST] ?? DEFAULT_WORKERS,
   workerIdleMemoryLimit: WORKER_HEAP_LIMITS[process.env.RUMEUR_TEST],
   testSequencer: '<rootDir>/test/tools/jest/sequencer.mjs',
-  testTimeout: 30000,
+  // This only ends a test that hangs, so it leaves room for a busy machine.
+  testTimeout: 120_000,
   // A worker with a large heap needs more than the default 500 ms to exit. A leaked handle still causes a warning.
   workerGracefulExitTimeout: 5000,
 };

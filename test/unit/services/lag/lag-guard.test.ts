@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { afterEach, expect, jest, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { OPERATION_TABLE } from '../../../../src/contract/operations/operation-table.ts';
 import { TableRegistry } from '../../../../src/model/base/table-registry.ts';
 import type { Engine } from '../../../../src/runtime/engine.ts';
@@ -7,6 +7,8 @@ import { NO_LAG } from '../../../../src/runtime/lag-detector.ts';
 import { LagGuard, MAX_LAGGED_CALLS } from '../../../../src/services/lag/lag-guard.ts';
 import { WaitingCalls } from '../../../../src/services/waiting-calls.ts';
 
+// A lag and its waits end with time, which a busy machine must not use up.
+beforeEach(() => void jest.spyOn(performance, 'now').mockReturnValue(1_000_000));
 afterEach(() => void jest.restoreAllMocks());
 
 /** A client reads a key at a peer that has just lagged. The catch-up ends when the test calls `endCatchUp`. */

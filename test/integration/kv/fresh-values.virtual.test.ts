@@ -4,6 +4,9 @@ import { RumeurStore } from '../../../src/integrations/express-session.ts';
 import { FrameUpdate } from '../../../src/replica/core/frame-update.ts';
 import { SegmentFrameSource } from '../../../src/storage/log/segment-frame-source.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+
+useVirtualTime();
 
 const HOUR_MS = 3_600_000;
 const fixture = new PeerFixture();
