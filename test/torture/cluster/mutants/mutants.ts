@@ -8,6 +8,8 @@ export interface ClusterMutant {
   readonly expected: RegExp;
   /** A seed with the features and faults that the bug needs. The search begins there, to save time. */
   readonly firstSeed: number;
+  /** A test file of `.ci/run` that the bug fails. */
+  readonly gateTest: string;
 }
 
 export const MUTANTS: readonly ClusterMutant[] = [
@@ -16,12 +18,14 @@ export const MUTANTS: readonly ClusterMutant[] = [
     patch: ['services/backup/consistent-cut', 'if (unpaused.length === 0)', 'if (unpaused.length >= 0)'],
     expected: /^(wrong total|unfinished transaction)/,
     firstSeed: 204,
+    gateTest: 'test/integration/transactions/backups.virtual.test.ts',
   },
   {
     name: 'retry: a write with an unknown outcome is sent again',
     patch: ['client/cluster/retry-rules', "return isWrite ? 'unknown' : 'retry';", "return 'retry';"],
     expected: /^wrong (value|read|total)/,
     firstSeed: 209,
+    gateTest: 'test/unit/client/cluster/retries.test.ts',
   },
   {
     name: 'feed: a resumed reader ignores the removal history',
@@ -32,6 +36,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^wrong (copy|connector target)/,
     firstSeed: 207,
+    gateTest: 'test/unit/services/watch/feed.test.ts',
   },
   {
     name: 'cursor: a stream resumes from the present',
@@ -42,6 +47,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^wrong (copy|connector target)/,
     firstSeed: 209,
+    gateTest: 'test/integration/library/remote-client.virtual.test.ts',
   },
   {
     name: 'outage: a stream gives up after one deadline',
@@ -52,18 +58,21 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^stream ended in an outage/,
     firstSeed: 203,
+    gateTest: 'test/integration/failover/lone-endpoint.virtual.test.ts',
   },
   {
     name: 'order: the cluster client does not wait for earlier calls',
     patch: ['client/cluster/cluster-invoker', 'if (!ticket.isFree || streams)', 'if (streams)'],
     expected: /^wrong order/,
     firstSeed: 203,
+    gateTest: 'test/integration/library/call-order.virtual.test.ts',
   },
   {
     name: 'order: an embedded peer does not wait for earlier calls',
     patch: ['client/flow/call-scheduler', 'ticket.isFree ? enterWindow()', 'keys.length > 0 ? enterWindow()'],
     expected: /^wrong order: embedded/,
     firstSeed: 204,
+    gateTest: 'test/integration/library/call-order.virtual.test.ts',
   },
   {
     name: 'session: a client ignores the rows of a reply',
@@ -74,6 +83,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^wrong read.*session/,
     firstSeed: 200,
+    gateTest: 'test/integration/sessions/guarantees.virtual.test.ts',
   },
   {
     name: 'linearizable: a peer reads its own copy',
@@ -84,12 +94,14 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^wrong (read.*linearizable|total)/,
     firstSeed: 200,
+    gateTest: 'test/integration/leader/library.virtual.test.ts',
   },
   {
     name: 'ephemeral: the keys of a closed connection stay',
     patch: ['services/ephemeral/ephemeral-service', 'this.#releases.add(owner.keys);', ''],
     expected: /^wrong value.*ephemeral/,
     firstSeed: 201,
+    gateTest: 'test/integration/ephemeral/clients.virtual.test.ts',
   },
   {
     name: 'cache: missing invalidation',
@@ -100,24 +112,28 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^stale cache/,
     firstSeed: 200,
+    gateTest: 'test/integration/client-cache/cache.virtual.test.ts',
   },
   {
     name: 'visible: a write does not wait',
     patch: ['services/kv/kv-service', 'inspector.linkCount === 0', 'inspector.linkCount >= 0'],
     expected: /^invisible write/,
     firstSeed: 200,
+    gateTest: 'test/integration/kv/visible-writes.virtual.test.ts',
   },
   {
     name: 'take: the delete has no condition',
     patch: ['client/take', 'ifVersion: entry.version, ', ''],
     expected: /^wrong take/,
     firstSeed: 200,
+    gateTest: 'test/integration/kv/visible-writes.virtual.test.ts',
   },
   {
     name: 'burst: a peer refuses the calls of a full connection',
     patch: ['services/held-calls', 'const MAX_HELD_CALLS = 4_000;', 'const MAX_HELD_CALLS = 0;'],
     expected: /burst.*(OVERLOADED|refused a part)/,
     firstSeed: 203,
+    gateTest: 'test/unit/services/held-calls.test.ts',
   },
   {
     name: 'idempotency: a restarted peer forgets its stored records',
@@ -128,6 +144,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^broken promise.*a retry has written again/,
     firstSeed: 200,
+    gateTest: 'test/integration/kv/idempotency.virtual.test.ts',
   },
   {
     name: 'transactions: the decision is forgotten although a participant has not finished',
@@ -138,12 +155,14 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^(wrong total|broken promise: a transaction is complete)/,
     firstSeed: 200,
+    gateTest: 'test/integration/transactions/service.virtual.test.ts',
   },
   {
     name: 'transactions: a prepared check does not lock its key',
     patch: ['replica/consensus/transactions/participant', 'if (!exclusive.has(key)) shared.add(key);', ''],
     expected: /^broken promise: transactions have no write skew/,
     firstSeed: 200,
+    gateTest: 'test/simulation/leader/transaction-participant.slow.test.ts',
   },
   {
     name: 'sessions: reading a deleted key does not record its tombstone',
@@ -154,6 +173,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^broken promise: a session remembers/,
     firstSeed: 200,
+    gateTest: 'test/integration/sessions/guarantees.virtual.test.ts',
   },
   {
     name: 'visible: a holder that was late once is never awaited again',
@@ -164,6 +184,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^invisible write/,
     firstSeed: 200,
+    gateTest: 'test/simulation/visible-writes.slow.test.ts',
   },
   {
     name: 'acks: majority and all leave out disconnected members',
@@ -174,6 +195,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^broken promise: acks/,
     firstSeed: 200,
+    gateTest: 'test/integration/kv/write-acks.virtual.test.ts',
   },
   {
     name: 'topics: messages lost in a partition are not reported if the publisher then stays quiet',
@@ -184,6 +206,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^broken promise: a missed message/,
     firstSeed: 200,
+    gateTest: 'test/simulation/topics.test.ts',
   },
   {
     name: 'topics: a later message hides the lost ones before it',
@@ -194,12 +217,14 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^unreported gap: subscriber/,
     firstSeed: 1856,
+    gateTest: 'test/simulation/topics.test.ts',
   },
   {
     name: 'topics: a client that has reconnected reports no gap',
     patch: ['client/cluster/resuming-stream', "if (cursor === undefined) this.#report('gap');", ''],
     expected: /^unreported gap: subscriber/,
     firstSeed: 1856,
+    gateTest: 'test/integration/library/remote-client.virtual.test.ts',
   },
   {
     name: 'availability: a peer without neighbours refuses writes',
@@ -210,11 +235,13 @@ export const MUTANTS: readonly ClusterMutant[] = [
     ],
     expected: /^failure at a holder/,
     firstSeed: 200,
+    gateTest: 'test/integration/replication/partition.test.ts',
   },
   {
     name: 'locks: a new leader ends lock leases',
     patch: ['replica/consensus/proposals/lock-table', '[holder, now + holder.ttlMs]', '[holder, now]'],
     expected: /^broken promise: the lock/,
     firstSeed: 200,
+    gateTest: 'test/integration/leader/locks.virtual.test.ts',
   },
 ];
