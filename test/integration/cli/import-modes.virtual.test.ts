@@ -57,6 +57,28 @@ test.each([
   expect(code).toBe(0);
 });
 
+test.each(['default', 'leader', 'counter', 'sharded'])(
+  '--mode replace sets and removes expiry times in the bucket %s',
+  async (name) => {
+    const bucket = peer.bucket(name);
+    const expiresAt = Date.now() + 3_600_000;
+    const replace = (record: object) => runImport(toLines(record), '--bucket', name, '--mode', 'replace');
+    await replace({ key: 'expiring', value: 1 });
+    await replace({ key: 'expiring', value: 2, expiresAt });
+    expect(await bucket.entry('expiring')).toMatchObject({ value: 2, expiresAt });
+    await replace({ key: 'expiring', value: 3 });
+    const entry = await bucket.entry('expiring');
+    expect(entry?.value).toBe(3);
+    expect(entry?.expiresAt).toBeUndefined();
+  },
+);
+
+test('--mode replace stores the tags of a record', async () => {
+  await peer.set('tagged', 1, { tags: ['old'] });
+  await runImport(toLines({ key: 'tagged', value: 2, tags: ['new'] }), '--mode', 'replace');
+  expect(await peer.entry('tagged')).toMatchObject({ value: 2, tags: ['new'] });
+});
+
 test('an import adds the members of a set, and removes none', async () => {
   const sets = peer.bucket('set');
   await sets.sadd('s', ['newer']);

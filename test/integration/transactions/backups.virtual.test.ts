@@ -136,10 +136,14 @@ test(
     let between: Promise<unknown> | undefined;
     jest.spyOn(PartFetcher.prototype, 'open').mockImplementation(async function (this: PartFetcher, buckets) {
       await open.call(this, buckets);
-      // Commit one transfer after the first snapshot that the backup opens during its pause.
+      // Commit one transfer during the pause, after the snapshot of `us` and before the local one.
       const hasPaused = pause.mock.calls.length > 0;
-      if (hasPaused) between ??= transfer(eu, 'key:between');
+      // The holder of `us` calls this too, without buckets, before it takes its snapshot.
+      if (!hasPaused || buckets.length === 0) return;
+      between ??= transfer(eu, 'key:between');
       await between;
+      // A commit returns before the buckets apply it, and the local snapshot must have its half.
+      await eventually('eu has its half', () => eu.has('key:between', { bucket: 'eu' }));
     });
     expect(await sumBackup(eu)).toBe(0);
     expect(await between).toMatchObject({ ok: true });
