@@ -1,4 +1,7 @@
 /** Loads and configures the AWS SDK, which finds the credentials, signs the requests and retries them. */
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
+import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { S3, S3ClientConfig } from '@aws-sdk/client-s3';
 import { getAddressTimeout } from '../../plumbing/host-lookup.ts';
@@ -41,10 +44,9 @@ export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3
     // Behind a proxy that ignores this header, each part would wait until its timeout.
     expectContinueHeader: false,
     requestHandler: {
-      connectionTimeout: timeoutMs,
       socketTimeout: timeoutMs,
-      httpAgent: { keepAlive: false, ...getAddressTimeout() },
-      httpsAgent: { keepAlive: false, ...getAddressTimeout() },
+      httpAgent: createAgent(HttpAgent, timeoutMs),
+      httpsAgent: createAgent(HttpsAgent, timeoutMs),
     },
   });
   // The SDK's retries and time limit end at the headers. Reading the body within the attempt extends both.
@@ -64,6 +66,22 @@ export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3
     { step: 'deserialize', priority: 'low' },
   );
   return client;
+}
+
+/**
+ * Limits the wait for a connection. The SDK's `connectionTimeout` does not clear its timer if the connection fails
+ * or is cancelled after a second, so it would keep the process from exiting.
+ */
+function createAgent(Agent: typeof HttpAgent, timeoutMs: number): HttpAgent {
+  const agent = new Agent({ keepAlive: false, ...getAddressTimeout() });
+  const connect = agent.createConnection.bind(agent);
+  agent.createConnection = (options) => {
+    const socket = connect(options) as Socket;
+    return socket.setTimeout(timeoutMs, () => {
+      if (socket.connecting) socket.destroy(createCodedError('ETIMEDOUT'));
+    });
+  };
+  return agent;
 }
 
 /** Returns the first variable that is set. It trims the newline that ends many secret files. */
