@@ -1,4 +1,4 @@
-// Opens a client or a Peer with streams, locks and pending calls, and closes it. See prompt-exit.slow.test.ts.
+// Opens a client or a Peer with streams, locks and pending calls, and closes it. See prompt-exit.suite.ts.
 import { once } from 'node:events';
 import { connect } from 'rumeur/client';
 import { trustFingerprint } from 'rumeur/tls';

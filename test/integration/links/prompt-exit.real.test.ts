@@ -1,0 +1,4 @@
+import { testClientExit, testPeerExit } from './prompt-exit.suite.ts';
+
+testClientExit('one peer', 'WebSocket');
+testPeerExit('required');
