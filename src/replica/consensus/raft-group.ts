@@ -94,6 +94,8 @@ export class RaftGroup {
    */
   #mayRelease(peer: PeerId): boolean {
     const { core, log } = this.context;
+    // Any holder may be selected as an initial voter, and the first election needs all of them.
+    if (!log.hardState.bootstrapConfig) return false;
     // Only the leader knows whether it has just made a peer a voter. Without discovery, that peer may be unable
     // to link to the leader, so a follower's knowledge must suffice.
     if (core.options.discovery && !this.#leader?.hasCommittedInTerm) return false;
