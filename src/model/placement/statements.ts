@@ -10,6 +10,7 @@ import { BUCKET_ID, CONFIG_ID, MAX_SHARDS } from './stored-names.ts';
 
 export const MAX_REPLICAS = 15;
 export const DEFAULT_REPLICAS = 2;
+export const DEFAULT_VOTERS = 3;
 
 const ref = {
   name: z.string().refine((name) => isBucketName(name) && !isSystemBucket(name)),

@@ -14,7 +14,7 @@ import type { GroupContext, VoterCandidate } from './group-context.ts';
 import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.ts';
 import { describeAbsentVoter } from '../../model/base/absent-peer-hints.ts';
 
-const STILL_CONNECTING = 'this peer is still connecting to other peers';
+export const STILL_CONNECTING = 'this peer is still connecting to other peers';
 
 /** Waits until every seed has answered, and every neighbour has reported what it knows of the bucket. */
 export function checkSeedsMet(context: GroupContext, { now }: Turn): string | undefined {

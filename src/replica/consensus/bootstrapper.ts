@@ -15,6 +15,9 @@ import { chooseBaseIndex } from './raft-log.ts';
 import { createRecovery, findConflict, formatGroupId, getBaseIndex } from './recoveries.ts';
 import { LEADER_KEY } from './system-keys.ts';
 import {
+  countDeclaredVoters,
+  countRestoredVoters,
+  describeLinkedVoter,
   resolveVoterUrl,
   selectInitialHolder,
   selectListedVoters,
@@ -275,7 +278,6 @@ export class Bootstrapper {
     const { core, options, log } = this.#context;
     if (core.options.temporary) return 'this peer is temporary, and waits for the voters';
     if (!core.isRecovered) return 'the store is recovering from corruption';
-    const { name } = log.bucket;
     const isRestored = this.#isRestored;
     if (isRestored && !this.#hasRestoredData()) {
       return 'this peer is still fetching the restored data';
@@ -288,15 +290,25 @@ export class Bootstrapper {
     }
     // The initial holder of a rebuilt bucket is lost, and several peers may have loaded the backup at the
     // same time.
-    const initialVoters = isRestored ? core.placement.catalog.findOwner(name)?.initialVoters : undefined;
-    if (initialVoters !== undefined) return selectVoters(this.#context, turn, initialVoters);
-    if (options.initialHolder) return selectInitialHolder(this.#context, options.initialHolder);
+    const restoredCount = isRestored ? countRestoredVoters(this.#context) : undefined;
+    if (restoredCount !== undefined) return selectVoters(this.#context, turn, restoredCount);
+    if (options.initialHolder) return this.#resolveUndeclaredVoters(turn, options.initialHolder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
     if (!options.hasExplicitVoters && core.options.usesDns) {
       return this.#requireVoters('because the peers are found through DNS', MIN_FAULT_TOLERANT_VOTERS);
     }
     this.#context.peers.selected = selectListedVoters(this.#context);
     return this.#resolveVoterUrls();
+  }
+
+  /** Returns the voters of a bucket that is not in the local config, or the reason to wait. */
+  #resolveUndeclaredVoters(turn: Turn, initialHolder: PeerId): Voter[] | string {
+    const soleVoter = selectInitialHolder(this.#context, initialHolder);
+    if (typeof soleVoter !== 'string') return soleVoter;
+    const declaredCount = countDeclaredVoters(this.#context);
+    if (declaredCount !== undefined) return selectVoters(this.#context, turn, declaredCount);
+    if (!this.#isRestored) return soleVoter;
+    return this.#requireVoters('because the backup lacks their number', MIN_FAULT_TOLERANT_VOTERS);
   }
 
   /** A completely restored bucket has a GC watermark that equals its vector. */
@@ -323,7 +335,8 @@ export class Bootstrapper {
       const peer = resolveVoterUrl(core, url);
       const voter = peer && peers.toVoter(peer);
       if (!voter) {
-        return `all voters must be online to bootstrap, but ${url} is unreachable or does not have the bucket`;
+        const linkedReason = peer && describeLinkedVoter(this.#context, peer);
+        return linkedReason ?? `all voters must be online to bootstrap, but ${url} is unreachable`;
       }
       if (peers.isTemporary(voter.peer)) return `${voter.name} is temporary, so it cannot be a voter`;
       if (options.hasExplicitVoters && voters.has(voter.peer)) {

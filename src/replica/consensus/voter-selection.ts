@@ -1,12 +1,13 @@
 import type { Voter } from '../../protocol/bootstrap-config.ts';
 import { MAX_VOTERS } from '../../protocol/limits.ts';
-import type { ReplicaCore } from '../core/replica-core.ts';
+import { findLink, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
-import { isAbsent, listUnmetHolders } from './bootstrap-checks.ts';
+import { isAbsent, listUnmetHolders, STILL_CONNECTING } from './bootstrap-checks.ts';
 import type { GroupContext, VoterCandidate } from './group-context.ts';
 import type { PeerId } from '../../model/base/ids.ts';
 import { resolvePeerId } from '../core/peer-addresses.ts';
 import { describeAbsentVoter } from '../../model/base/absent-peer-hints.ts';
+import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.ts';
 
 const toSortKey = ({ name, peer }: VoterCandidate): string => `${name} ${peer}`;
 
@@ -27,6 +28,37 @@ export function selectListedVoters({ core, options }: GroupContext): VoterCandid
   });
   const isVoter = !options.hasExplicitVoters || listed.some(({ peer }) => peer === core.self.peer);
   return isVoter ? listed : [];
+}
+
+/** Returns the number of initial voters that the backup gives, unless the local config names the voters. */
+export function countRestoredVoters({ core, log, options }: GroupContext): number | undefined {
+  const definition = core.placement.catalog.findOwner(log.bucket.name);
+  const namesVoters = options.voterCount === undefined && options.initialHolder === undefined;
+  if (namesVoters && definition?.voters === undefined) return undefined;
+  return definition?.initialVoters;
+}
+
+/**
+ * Returns the number of initial voters of a bucket that only the configs of other peers declare. Those peers
+ * select among all holders, and wait until each selected one proposes the same voters.
+ */
+export function countDeclaredVoters({ core, log, options, peers }: GroupContext): number | undefined {
+  const { name, copy } = log.bucket;
+  if (parseStoredName(name).id !== CONFIG_ID || copy === 'joining') return undefined;
+  if (options.voterCount !== undefined) return options.voterCount;
+  const hellos = peers.listPermanent().map(({ peer }) => peers.getHello(peers.findLink(peer)));
+  return hellos.find((hello) => hello?.proposedVoters.includes(core.self.peer))?.proposedVoters.length;
+}
+
+/** Explains why a neighbour cannot be a voter yet. Returns `undefined` if the peer is not a neighbour. */
+export function describeLinkedVoter({ core, log }: GroupContext, peer: PeerId): string | undefined {
+  const link = findLink(core, peer);
+  if (!link?.hello) return undefined;
+  if (link.shared.has(log.bucket.name)) return STILL_CONNECTING;
+  const subject = `the voter ${link.hello.name} is linked`;
+  const refusal = link.refused.get(log.bucket.name);
+  if (refusal !== undefined) return `${subject}, but cannot replicate the bucket: ${refusal}`;
+  return `${subject}, but does not have the bucket: declare the bucket in its config, or place it there with \`bucket update --on\``;
 }
 
 /**
@@ -65,7 +97,8 @@ export function selectVoters(context: GroupContext, turn: Turn, count: number): 
   if (selected.length < count) return `it needs ${count} permanent peers, and has found ${selected.length}`;
   const missing = selected.find(({ peer }) => !peers.toVoter(peer));
   if (missing) {
-    return `${missing.name} was selected as a voter, but is unreachable: ${describeAbsentVoter(missing.peer)}`;
+    const unreachable = `${missing.name} was selected as a voter, but is unreachable: ${describeAbsentVoter(missing.peer)}`;
+    return describeLinkedVoter(context, missing.peer) ?? unreachable;
   }
   const voters = selected.flatMap(({ peer }) => peers.toVoter(peer) ?? []);
   const hasChanged = voters.some(({ peer }, i) => peer !== before[i]?.peer);

@@ -6,8 +6,9 @@ import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.t
 import type { BackupOptions } from '../../contract/types/options.ts';
 import { type Entry, sealEntry } from '../../model/entry.ts';
 import { toConfigRef } from '../../model/placement/config-buckets.ts';
-import type { CatalogStatement } from '../../model/placement/statements.ts';
+import { type CatalogStatement, DEFAULT_VOTERS } from '../../model/placement/statements.ts';
 import { CONFIG_ID, parseStoredName, toStoredName, toUserName } from '../../model/placement/stored-names.ts';
+import { getPolicy } from '../../model/policies/get-policy.ts';
 import type { TrustStore } from '../../model/security/trust-store.ts';
 import { estimateSize } from '../../protocol/atomic-batch-size.ts';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.ts';
@@ -89,9 +90,12 @@ function listStatements({ engine, config }: BackupDependencies): CatalogStatemen
   const { placement } = engine;
   const { catalog } = placement;
   const definitions = catalog.list().map((definition) => {
-    if (definition.voters === undefined) return definition;
+    if (!getPolicy(definition.policy).usesConsensus) return definition;
+    // The definition of a config bucket may lack the number, and some of its holders may not declare it.
+    const configured = config.buckets[definition.name]?.voters;
+    const voters = definition.voters ?? (typeof configured === 'number' ? configured : DEFAULT_VOTERS);
     const holders = placement.listAssigned(toStoredName(definition)).length;
-    const availableVoters = Math.min(definition.voters, holders);
+    const availableVoters = Math.min(voters, holders);
     return { ...definition, initialVoters: Math.max(1, availableVoters) };
   });
   // Without its delete, a bucket of the config would exist again after a rebuild. A sharded bucket has its

@@ -7,6 +7,7 @@ import type {
 } from '../../contract/types/buckets.ts';
 import { invalidArgument, RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import { type BucketName, DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.ts';
+import { DEFAULT_VOTERS } from '../../model/placement/statements.ts';
 import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.ts';
 import { getPolicy } from '../../model/policies/get-policy.ts';
 import { checkCopiesAreLost, checkInMemoryVotersAreGone } from '../cluster/recovery-checks.ts';
@@ -18,7 +19,6 @@ import { type StepService, withoutConnection } from '../transactions/send-step.t
 import { identifyBucket, isAvailable } from './describe-bucket.ts';
 import { pollUntil } from '../../plumbing/async/poll-until.ts';
 
-const DEFAULT_VOTERS = 3;
 /** How long `createBucket` waits until the bucket is usable through this peer, in milliseconds. */
 const MAX_USABLE_WAIT_MS = 30_000;
 /** How long it also waits for the other reachable holders, so that a client can use any of them next. */

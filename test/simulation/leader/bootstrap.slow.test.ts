@@ -165,6 +165,23 @@ const addSoleVoter = (...seeds: number[]): SimPeer => {
   return cluster.add([ownIndex], { ...withSeeds(...seeds), discovery: false });
 };
 
+test.each([
+  ['a number', 3],
+  ['a list', [0, 1, 2]],
+])('with %s of voters, the status names a linked voter that lacks the bucket', (_name, voters) => {
+  const first = cluster.add(voters, withSeeds(9));
+  const second = cluster.add(voters, withSeeds(0));
+  cluster.add(voters, withSeeds(0));
+  cluster.within(SETTLE_MS);
+  second.leave();
+  cluster.within(SETTLE_MS);
+  expect(getRaftGroup(first).leadership.warning).toContain('is unreachable');
+  Object.assign(second.options, { settings: WITHOUT_BUCKET });
+  second.start();
+  cluster.within(SETTLE_MS);
+  expect(getRaftGroup(first).leadership.warning).toContain('is linked, but does not have the bucket');
+});
+
 describe('a poll', () => {
   const isReply = (bytes: Uint8Array): boolean => decodeMessage(bytes).type === 'bootstrapReply';
 
