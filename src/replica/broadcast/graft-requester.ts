@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.ts';
 import type { WriterId } from '../../model/base/ids.ts';
 import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.ts';
-import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.ts';
+import { MAX_RTT_MS, MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import { MAX_GRAFT_DOTS } from '../../protocol/limits.ts';
 import { getProgressAt, isCrossZone, type Link } from '../../protocol/link-state.ts';
@@ -70,7 +70,11 @@ interface PendingGraft extends WriteRange {
 const isSameSource = (a: WriteRange, b: WriteRange): boolean =>
   a.bucket === b.bucket && a.writerId === b.writerId;
 
-const getTransitMs = ({ rttMs }: Link): number => TIMEOUT_ROUND_TRIPS * (rttMs ?? 0);
+function getTransitMs({ rttMs, openedAt }: Link, now: number): number {
+  // An announcement can precede the first pong. It follows this peer's `hello`, so the link is a round trip old.
+  const roundTripMs = rttMs ?? Math.min(now - openedAt, MAX_RTT_MS);
+  return TIMEOUT_ROUND_TRIPS * roundTripMs;
+}
 
 const getRankedRttMs = ({ rttMs }: Link): number => Math.min(rttMs ?? Infinity, MAX_RANKED_RTT_MS);
 
@@ -133,7 +137,7 @@ export class GraftRequester {
     if (!fresh.isLarge) return;
     // Stop waiting for late responses, so that the value is requested again.
     for (const graft of this.#pending) {
-      const isLate = getProgressAt(graft.link, graft.askedAt) + LATE_MS + getTransitMs(link) <= now;
+      const isLate = getProgressAt(graft.link, graft.askedAt) + LATE_MS + getTransitMs(link, now) <= now;
       if (isLate && isSameSource(graft, fresh)) graft.until = now;
     }
   }
@@ -268,7 +272,7 @@ export class GraftRequester {
     const inFlight = this.#pending.filter((graft) => isSameSource(graft, announced) && !graft.link.closing);
     const unrequested = inFlight.reduce((rest, { set }) => subtract(rest, set), announced.set);
     const { timeoutMs, tries } = isLarge ? LARGE : SMALL;
-    const until = turn.now + timeoutMs + getTransitMs(link);
+    const until = turn.now + timeoutMs + getTransitMs(link, turn.now);
     if (unrequested.length > 0) {
       getOrCreateVector(request, bucket).addAll(writerId, unrequested);
       this.#pending.push({ bucket, writerId, set: unrequested, link, isLarge, askedAt: turn.now, until });

@@ -80,6 +80,19 @@ describe('requesting announced writes', () => {
     expect(formatGrafts(subject.sent('graft'))).toEqual(['a:2-2']);
   });
 
+  test('awaits the response of a distant neighbour whose round trip is not measured yet', () => {
+    const { subject } = createHub();
+    const distant = subject.connect('D');
+    subject.advance(800);
+    subject.receive(distant, have('a:1-1'));
+    subject.advance(200);
+    expect(formatGrafts(subject.sent('graft', distant))).toEqual(['a:1-1']);
+    subject.advance(800);
+    expect(subject.sent('graft')).toEqual([]);
+    subject.advance(4_000);
+    expect(formatGrafts(subject.sent('graft', distant))).toEqual(['a:1-1']);
+  });
+
   test('pulls a delta if the response lacks a write that was overwritten', () => {
     const { subject, a } = createHub();
     subject.receive(a, have('a:1-2'));
