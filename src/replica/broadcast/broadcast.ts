@@ -37,6 +37,7 @@ export class Broadcast implements Component {
           if (isReplaced) broadcast.linkDown(existing.id);
         }
         broadcast.linkUp(link.id);
+        lazyPush.onLinkUp(link);
       },
       unshared: (_turn, { link, bucket }) => grafts.forget(link, bucket),
       bucketClosed: (_turn, { bucket }) => lazyPush.forget(bucket),

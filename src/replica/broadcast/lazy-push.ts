@@ -26,6 +26,8 @@ const INTERVAL_JITTER = 0.25;
 export class LazyPush {
   readonly #core: ReplicaCore;
   #unannounced: DotsByBucket = new Map();
+  /** For each link that has opened during the pending round, the writes of that round that preceded it. */
+  readonly #earlierWrites = new Map<Link, DotsByBucket>();
   #announceAt = Infinity;
   #isUrgent = false;
   /** The pending prunes of each link, by placed bucket. `undefined` represents all other buckets. */
@@ -53,6 +55,17 @@ export class LazyPush {
       if (!remoteHas(link, bucket, writerId, seqs)) return true;
     }
     return false;
+  }
+
+  /**
+   * Leaves the writes so far to the version vectors that a new link exchanges. A `have` would cause a graft besides
+   * the delta, and that graft would add the link to a tree that is not broken.
+   */
+  onLinkUp(link: Link): void {
+    if (this.#unannounced.size === 0) return;
+    const earlier: DotsByBucket = new Map();
+    for (const [bucket, dots] of this.#unannounced) earlier.set(bucket, dots.clone());
+    this.#earlierWrites.set(link, earlier);
   }
 
   /** Makes the pending round urgent, because the neighbours may have missed its writes. */
@@ -120,16 +133,20 @@ export class LazyPush {
 
   #sendHaves(turn: Turn): void {
     const rowsByLink = new Map<Link, [BucketName, VersionVector][]>();
-    for (const [bucket, dots] of this.#unannounced) {
+    for (const [bucket, unannounced] of this.#unannounced) {
       const links = this.#listLinks(bucket);
       const targets = this.#isUrgent ? links : selectTargets(this.#core, links);
       for (const link of targets) {
+        const earlier = this.#earlierWrites.get(link)?.get(bucket);
+        const dots = earlier ? unannounced.minus(earlier) : unannounced;
+        if (dots.size === 0) continue;
         const known = link.vectors.get(bucket.name);
         if (known && dots.within(known)) continue;
         getOrCreate(rowsByLink, link, () => []).push([bucket.name, dots]);
       }
     }
     this.#unannounced = new Map();
+    this.#earlierWrites.clear();
     this.#announceAt = Infinity;
     this.#isUrgent = false;
     for (const [link, buckets] of rowsByLink) {

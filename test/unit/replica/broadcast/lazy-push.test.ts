@@ -60,6 +60,19 @@ describe('announcing writes on lazy links', () => {
     expect(subject.replica.wakeUpCounts.get('broadcast')).toBeUndefined();
   });
 
+  test('announces on a new link only the writes that have followed its version vector', () => {
+    const { subject, a, b } = createPruned();
+    subject.receive(a, push(op('a', 1, 1, 'x')));
+    const lazy = subject.connect('D');
+    subject.receive(lazy, { type: 'prune', writerIds: [writerId('a')] });
+    subject.receive(a, push(op('a', 2, 2, 'y')));
+    const latest = subject.connect('E');
+    subject.advance(1_000);
+    expect(formatHaves(subject.sent('have', b))).toEqual(['a:1-2']);
+    expect(formatHaves(subject.sent('have', lazy))).toEqual(['a:2-2']);
+    expect(subject.sent('have', latest)).toEqual([]);
+  });
+
   test('announces soon after a link has closed', () => {
     const { subject, a, b } = createPruned();
     subject.receive(a, push(op('a', 1, 1, 'x')));
