@@ -7,6 +7,7 @@ import { toSetMemberKey } from '../../model/policies/set.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import type { IncrementOp, RawWriteOp } from '../../model/write-op.ts';
 import type { Engine } from '../../runtime/engine.ts';
+import type { RecentWrites } from '../consensus/recent-writes.ts';
 import type { KvService } from '../kv/kv-service.ts';
 import { findCopyError } from '../kv/reads/find-copy-error.ts';
 import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
@@ -27,6 +28,7 @@ export interface CopyDependencies {
   readonly engine: Engine;
   readonly reads: ReaderProvider;
   readonly kv: KvService;
+  readonly recentWrites: Pick<RecentWrites, 'recordDecided'>;
   readonly sessions: { readonly writeCauses: WriteCauses };
 }
 
@@ -92,6 +94,11 @@ export class DecidedCopy {
       });
       return VersionVector.fromDots(entries);
     });
+  }
+
+  /** Makes the next release of a lock wait for writes that the decider has made for this peer. */
+  recordDecided(dots: VersionVector): void {
+    this.#dependencies.recentWrites.recordDecided(this.#name, dots);
   }
 
   /** Waits briefly for writes of other peers, and returns whether they have arrived. It never rejects. */

@@ -137,6 +137,7 @@ export class DecisionQueue {
   /** A caller can read the outcome at this peer, also the value that has failed its condition. */
   async #settle(batch: readonly QueuedWrite[], { outcomes, outputs }: Decisions): Promise<void> {
     const lastDeadline = Math.max(...batch.map(({ deadline }) => deadline));
+    this.#copy.recordDecided(outputs);
     await waitAtMost(this.#copy.awaitWrites(outputs), lastDeadline - performance.now());
     for (const [i, { resolve, reject }] of batch.entries()) {
       const outcome = outcomes[i];
