@@ -25,11 +25,12 @@ export function isLinearizableByDefault(
 }
 
 /** Runs a read for which `isLinearizableByDefault` is true. Without a majority, its error names the alternative. */
-export function runLinearizable<R>(
-  options: Options,
-  read: (options: Options) => MaybePromise<R>,
+export function runLinearizable<C extends { options: Options }, R>(
+  call: C,
+  next: (call: C) => MaybePromise<R>,
 ): MaybePromise<R> {
-  const reply = read({ ...options, consistency: 'linearizable' });
+  call.options = { ...call.options, consistency: 'linearizable' };
+  const reply = next(call);
   return reply instanceof Promise ? reply.catch(rethrowWithHint) : reply;
 }
 

@@ -141,7 +141,7 @@ describe('bad input', () => {
     });
     expect(refusal).toMatch(/bootstrapped twice/);
     expect(await one.get('k', LINEARIZABLE)).toBe('one');
-    expect(await other.get('k')).toBe('other');
+    expect(await other.get('k', { consistency: 'stale' })).toBe('other');
     await expect(other.set('k', 'again', { timeoutMs: 200 })).rejects.toMatchObject({
       code: 'NOT_LEADER',
       hint: expect.stringContaining('bootstrapped twice'),

@@ -51,7 +51,7 @@ test('a peer that closes right after a commit has the whole transaction when it 
   expect(await reopened.get('bob', us)).toBe(1);
 }, 60_000);
 
-test('a local read does not wait for a transaction that has not replied yet', async () => {
+test('a stale read does not wait for a transaction that has not replied yet', async () => {
   const { prototype } = LocalEngine;
   const propose = Object.getOwnPropertyDescriptor(prototype, 'propose')?.value as LocalEngine['propose'];
   const order: string[] = [];
@@ -60,7 +60,7 @@ test('a local read does not wait for a transaction that has not replied yet', as
     const [, command] = args;
     if (command.do !== 'finish') return propose.apply(this, args);
     read = Promise.resolve().then(async () => {
-      await peer.get('other', us);
+      await peer.get('other', { ...us, consistency: 'stale' });
       order.push('read');
     });
     return propose.apply(this, args).finally(() => order.push('finish'));
