@@ -1,6 +1,7 @@
 import { sleep, waitAtMost } from '../../plumbing/async/abort.ts';
-import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
+import { type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { LinkId, PeerId } from '../../model/base/ids.ts';
+import { DEFAULT_CALL_TIMEOUT_MS } from '../call-waits.ts';
 import type { DecidedCopy, DecidedWrite } from './decided-copy.ts';
 import type { Decisions, DecisionTransport } from './decider-operations.ts';
 import type { DeciderRole } from './decider-role.ts';
@@ -9,6 +10,10 @@ import type { DeciderRoute, DeciderRoutes } from './decider-routes.ts';
 /** A batch has at least one write, and more only within this size. */
 const MAX_BATCH_BYTES = 2 ** 18;
 const CHECK_INTERVAL_MS = 20;
+/** The errors of a batch of which the decider has started no write. */
+const REFUSALS: ReadonlySet<ErrorCode> = new Set(['BUCKET_UNAVAILABLE', 'OVERLOADED']);
+/** After a pause of this process that is this long, the writes get as much time again, to read their replies. */
+const PAUSE_MS = 500;
 const LINK_CHECK_INTERVAL_MS = 100;
 /** If the other holders refuse a batch for this long, this peer decides. */
 const MAX_REFUSAL_MS = 1_000;
@@ -37,6 +42,8 @@ export class DecisionQueue {
   readonly #sent = new Set<QueuedWrite>();
   #isRunning = false;
   #refusedSince = Infinity;
+  #checkedAt = 0;
+  #resumedAt = -Infinity;
 
   constructor(routes: DeciderRoutes, role: DeciderRole, copy: DecidedCopy, transport: DecisionTransport) {
     this.#routes = routes;
@@ -52,6 +59,7 @@ export class DecisionQueue {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
+    this.#checkedAt = performance.now();
     const timer = setInterval(() => this.#rejectOverdue(), CHECK_INTERVAL_MS);
     while (this.#waiting.size > 0) {
       try {
@@ -108,30 +116,27 @@ export class DecisionQueue {
       for (const queued of batch) this.#waiting.delete(queued);
       void this.#settle(batch, decisions);
     } catch (thrown) {
-      this.#handleError(batch, toRumeurError(thrown));
+      const error = toRumeurError(thrown);
       this.#routes.skip(peer);
-      this.#refusedSince = Math.min(this.#refusedSince, startedAt);
+      // After a refusal, the writes stay in the queue. Otherwise they may be applied, and must not run again.
+      if (REFUSALS.has(error.code)) this.#refusedSince = Math.min(this.#refusedSince, startedAt);
+      else this.#reject(batch, error.code === 'TOO_LARGE' ? error : createUnknownOutcomeError(error));
     }
     this.#sent.clear();
   }
 
-  /** A frozen decider or a congested link may deliver the reply after minutes. */
+  /** After a freeze, a hanging disk or a congested link, the reply may take minutes. */
   async #awaitReply(reply: Promise<Decisions>, link: LinkId): Promise<Decisions> {
+    const overdueAt = performance.now() + DEFAULT_CALL_TIMEOUT_MS;
     for (;;) {
       const decisions = await waitAtMost(reply, LINK_CHECK_INTERVAL_MS);
       if (decisions) return decisions;
+      const isAbandoned = this.#sent.size === 0 && performance.now() >= overdueAt;
       // The channel of a closed link reports whether the decider has started the batch.
-      if (this.#routes.isSlow(link)) {
+      if (isAbandoned || this.#routes.isSlow(link)) {
         throw new RumeurError('PEER_UNREACHABLE', 'the deciding peer does not respond');
       }
     }
-  }
-
-  #handleError(batch: readonly QueuedWrite[], error: RumeurError): void {
-    // The decider has started none of the writes, so they stay in the queue.
-    if (error.code === 'BUCKET_UNAVAILABLE' || error.code === 'OVERLOADED') return;
-    // The decider may have applied the writes, so they must not run again.
-    this.#reject(batch, error.code === 'TOO_LARGE' ? error : createUnknownOutcomeError(error));
   }
 
   /** A caller can read the outcome at this peer, also the value that has failed its condition. */
@@ -159,6 +164,9 @@ export class DecisionQueue {
 
   #rejectOverdue(): void {
     const now = performance.now();
+    if (now - this.#checkedAt > PAUSE_MS) this.#resumedAt = now;
+    this.#checkedAt = now;
+    if (now - this.#resumedAt < PAUSE_MS) return;
     for (const queued of this.#waiting) {
       if (now < queued.deadline) continue;
       this.#reject([queued], this.#sent.has(queued) ? createUnknownOutcomeError() : createUndecidedError());

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.ts';
-import type { Database, Peer, RumeurError } from '../../../src/index.ts';
+import { type Database, openShared, type Peer, type RumeurError } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { Proxy } from '../../tools/proxy.ts';
@@ -288,6 +288,34 @@ describe('two sites', () => {
     expect(await toOutcome(far.set('second', 1, { ifVersion: null }))).toBe('ok');
     line.bytesPerSecond = Infinity;
   });
+});
+
+test('a shared peer does not replay a write whose deciding peer has gone silent', async () => {
+  // The centre decides for about half of these buckets.
+  const names = Array.from({ length: 30 }, (_, i) => `hits${i}`);
+  const counters = Object.fromEntries(names.map((name) => [name, buckets.hits]));
+  const config = {
+    port: 0,
+    buckets: counters,
+    gossip: { discovery: false },
+    log: { level: 'silent' },
+  } as const;
+  await using fixture = new PeerFixture(config);
+  const centre = await fixture.open('centre', { advertise: 'http://127.0.0.1:1' });
+  const line = fixture.track(await Proxy.to(centre.port));
+  const shop = { name: 'shop', dataDir: fixture.createFolder(), advertise: 'http://127.0.0.1:2' };
+  const db = fixture.track(await openShared({ ...config, ...shop, peers: [line.port] }));
+  const name = await eventually('the shop has caught up', async () => {
+    const status = await db.status();
+    return status.inSync && names.find((bucket) => status.buckets[bucket]?.deciders?.[0] === 'centre');
+  });
+  const hits = db.bucket(name as string);
+  await hits.incr('paid', 1, { idempotencyKey: 'first' });
+  line.hold('back');
+  const second = hits.incr('paid', 1, { idempotencyKey: 'second', timeoutMs: 20_000 });
+  expect(await toOutcome(second)).toBe('OUTCOME_UNKNOWN');
+  line.heal();
+  await eventually('the write arrives', async () => (await hits.get('paid')) === 2);
 });
 
 describe.each([
