@@ -23,8 +23,8 @@ const ROUTES = LIMITS.flatMap((limit): LimitedRoute[] => [
 ]);
 
 const { rounds, report, json } = new Command('npm run bench -- rate-limit')
-  .description('Counts the requests that pass a rate limit, with local counting off and on.')
-  .option('--rounds <n>', 'rounds of each attack; the table shows the worst', parsePositive, 3)
+  .description('Counts the requests that pass a rate limit, with reserved counts off and on.')
+  .option('--rounds <n>', 'rounds of each attack; the table shows the highest count', parsePositive, 3)
   .option('--report', 'write the table of docs/reference/adapters.md')
   .option('--json', 'print JSON instead of a table')
   .parse()
@@ -44,7 +44,7 @@ async function sendUntilAllReject(targets: readonly Target[]): Promise<void> {
 
 const ATTACKS: Record<string, Attack> = {
   'round robin': sendUntilAllReject,
-  // The first requests leave each process with a low total, which is the worst case for local counting.
+  // The first requests leave each process with a low total, which is the worst case for reserved counts.
   async 'one process after another'(targets) {
     for (const send of targets) await send();
     for (const send of targets) await sendUntilAllReject([send]);
@@ -78,7 +78,7 @@ async function measure({ path, limit, syncIntervalMs }: LimitedRoute, ports: rea
     for (let round = 0; round < rounds; round++) counts.push(await countAdmitted(attack, urls));
     admitted[name] = counts;
   }
-  return { limit, countsLocally: syncIntervalMs !== 0, admitted };
+  return { limit, reserves: syncIntervalMs !== 0, admitted };
 }
 
 function waitForPort(server: ChildProcess): Promise<number> {
@@ -111,12 +111,12 @@ async function run(folder: string) {
 const folder = await mkdtemp(join(tmpdir(), 'rumeur-bench-'));
 const results = await run(folder).finally(() => rm(folder, { recursive: true, force: true }));
 const machine = describeMachine();
-const cells = results.map(({ limit, countsLocally, admitted }) => [
+const cells = results.map(({ limit, reserves, admitted }) => [
   String(limit),
-  countsLocally ? 'on' : 'off',
+  reserves ? 'on' : 'off',
   ...Object.values(admitted).map((counts) => String(Math.max(...counts))),
 ]);
-const table = formatAlignedTable(['limit', 'local counting', ...Object.keys(ATTACKS)], cells);
-const figures = `Requests admitted by ${PROCESSES} processes, in the worst of ${rounds} rounds:\n\n${table}`;
+const table = formatAlignedTable(['limit', 'reserved counts', ...Object.keys(ATTACKS)], cells);
+const figures = `Requests admitted by ${PROCESSES} processes, the highest of ${rounds} rounds:\n\n${table}`;
 console.log(json ? JSON.stringify({ machine, results }, null, 2) : `${figures}\n${formatOrigin(machine)}`);
 if (report) writeSection('docs/reference/adapters.md', 'rate-limit', figures, machine);

@@ -10,7 +10,7 @@ export class RateLimiterRumeur extends RateLimiterStoreAbstract {
 
   /**
    * @param {import('rate-limiter-flexible').IRateLimiterOptions & { storeClient: import('rumeur').Bucket<number> }} options
-   *   `storeClient` is a bucket with the policy `counter` (approximate) or `leader` (exact)
+   *   `storeClient` is a bucket with the policy `counter` or `leader`
    */
   constructor(options) {
     super(options);
@@ -27,7 +27,9 @@ export class RateLimiterRumeur extends RateLimiterStoreAbstract {
    */
   async _upsert(key, points, durationMs, isReset = false) {
     if (isReset) await this.#bucket.delete(key);
-    return this.#bucket.incr(key, points, durationMs > 0 ? { ttlMs: Math.ceil(durationMs) } : {});
+    const ttlMs = durationMs > 0 ? Math.ceil(durationMs) : undefined;
+    // With a bound, one peer decides all increments of the key, so no two requests get the same total.
+    return this.#bucket.incr(key, points, { ttlMs, min: Number.MIN_SAFE_INTEGER });
   }
 
   /** @param {string} key */

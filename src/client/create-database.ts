@@ -2,6 +2,7 @@
 /** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
 import { BEFORE_CLOSE } from '../contract/before-close.ts';
 import type { Admin, Bucket, Database } from '../contract/database.ts';
+import { DATABASE_IDENTITY } from '../contract/database-identity.ts';
 import { IDENTIFY } from '../contract/identify.ts';
 import type { StandardSchema } from '../contract/types/standard-schema.ts';
 import {
@@ -36,7 +37,7 @@ export function createDatabase(guard: CallGuard): Database {
     closed ??= invoker.close(pendingCalls);
     return closed;
   };
-  const hooks = { [BEFORE_CLOSE]: lifetime.beforeClose };
+  const hooks = { [BEFORE_CLOSE]: lifetime.beforeClose, [DATABASE_IDENTITY]: lifetime.root };
   const identity = { [IDENTIFY]: (options: AbortOption) => guard.call('whoami', [], options) };
   return refuseCallbacks<Database>({
     ...hooks,

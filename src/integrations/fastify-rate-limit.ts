@@ -9,15 +9,15 @@ import { RumeurError } from '../model/base/errors.ts';
 import type { BucketSource } from './arguments.ts';
 import { hashId, settle, type StoreCallback, toTtl } from './stores/conversions.ts';
 import { hasCode } from './stores/has-code.ts';
+import { findCallSite, LimiterPrefix } from './stores/limiter-prefix.ts';
 import {
   type CounterSettings,
-  getDefaultPrefix,
-  LocalCounters,
   parseCounterOptions,
   type RateLimitStoreOptions,
-} from './stores/local-counters.ts';
+  ReservingCounters,
+} from './stores/reserving-counters.ts';
 import { StoreBucket } from './stores/store-bucket.ts';
-import type { RateLimitUsage } from './stores/window-counters.ts';
+import { type RateLimitUsage, WindowCounters } from './stores/window-counters.ts';
 
 export type { RateLimitStoreOptions };
 
@@ -33,7 +33,7 @@ export interface FastifyWindow {
 export interface FastifyWindowStore {
   /** Counts a request. `timeWindow` is in milliseconds. */
   incr(key: string, callback: StoreCallback<FastifyWindow>, timeWindow: number, max: number): void;
-  /** Reads the window from the peer's local data, and adds the counts that this store holds. */
+  /** Reads the window. It includes the counts that other processes have reserved. */
   read(key: string, callback: StoreCallback<FastifyWindow>): void;
   /** Refunds a request. The count does not go below zero. */
   decr(key: string, callback: StoreCallback<FastifyWindow>): void;
@@ -67,10 +67,13 @@ export function createRateLimitStore(
 ): new (settings: object) => FastifyWindowStore {
   const counterSettings = parseCounterOptions(options);
   const bucket = new StoreBucket<number>(source, options.bucket);
+  const site = findCallSite(createRateLimitStore);
   return class extends WindowStore {
-    constructor(settings: object) {
+    constructor(settings: Settings) {
       checkPluginVersion(settings);
-      super(bucket, counterSettings, settings);
+      const traits = { site, limit: settings.max, windowMs: settings.timeWindow };
+      const prefix = new LimiterPrefix(bucket, counterSettings.prefix, traits);
+      super(bucket, counterSettings, settings, () => prefix.use());
     }
   };
 }
@@ -90,17 +93,25 @@ class WindowStore implements FastifyWindowStore {
   readonly #bucket: StoreBucket<number>;
   readonly #counterSettings: CounterSettings;
   readonly #settings: Settings;
-  readonly #counters: LocalCounters;
+  readonly #getPrefix: () => string;
+  readonly #stored: WindowCounters;
+  readonly #counters: ReservingCounters;
   /** The number of children with each name. */
   readonly #childCounts = new Map<string, number>();
   #isLeaderBucket = false;
 
-  constructor(bucket: StoreBucket<number>, counterSettings: CounterSettings, settings: Settings) {
+  constructor(
+    bucket: StoreBucket<number>,
+    counterSettings: CounterSettings,
+    settings: Settings,
+    getPrefix: () => string,
+  ) {
     this.#bucket = bucket;
     this.#counterSettings = counterSettings;
     this.#settings = settings;
-    const defaultPrefix = getDefaultPrefix(settings.max, settings.timeWindow);
-    this.#counters = new LocalCounters(bucket, counterSettings, defaultPrefix);
+    this.#getPrefix = getPrefix;
+    this.#stored = new WindowCounters(bucket, getPrefix);
+    this.#counters = new ReservingCounters(this.#stored, counterSettings);
   }
 
   incr(key: string, callback: StoreCallback<FastifyWindow>, timeWindow: number, max: number): void {
@@ -125,8 +136,8 @@ class WindowStore implements FastifyWindowStore {
     const index = this.#childCounts.get(name) ?? 0;
     this.#childCounts.set(name, index + 1);
     const childId = hashId(`${name}${index}`);
-    const prefix = `${this.#counters.prefix}${childId}:`;
-    return new WindowStore(this.#bucket, { ...this.#counterSettings, prefix }, settings);
+    const getPrefix = (): string => `${this.#getPrefix()}${childId}:`;
+    return new WindowStore(this.#bucket, this.#counterSettings, settings, getPrefix);
   }
 
   async #count(key: string, windowMs: number, max: number): Promise<FastifyWindow> {
@@ -138,7 +149,7 @@ class WindowStore implements FastifyWindowStore {
     if (!extendsWindows || excess <= 0) return toWindow(usage);
     // `continueExceeding` restarts the window. `exponentialBackoff` doubles it with each further request.
     const ttl = continueExceeding ? windowMs : toTtl(windowMs * 2 ** (excess - 1));
-    await this.#counters.extend(key, ttl);
+    await this.#stored.extend(key, ttl);
     return { current: usage.totalHits, ttl };
   }
 
@@ -146,8 +157,7 @@ class WindowStore implements FastifyWindowStore {
   async #requireLeaderBucket(): Promise<void> {
     if (this.#isLeaderBucket) return;
     try {
-      // Only a leader bucket accepts a linearizable read. The key does not have to exist.
-      await this.#bucket.has(`${this.#counters.prefix}policy`, { consistency: 'linearizable' });
+      await this.#stored.requireLeaderBucket();
       this.#isLeaderBucket = true;
     } catch (cause) {
       if (!hasCode(cause, 'UNSUPPORTED_BY_POLICY')) throw cause;

@@ -2,9 +2,8 @@
  * `rumeur/rate-limit`: fixed-window rate limits that all processes share. The first request of a key starts
  * its window.
  *
- * In a `leader` bucket the limit is exact. In a `counter` bucket a
- * peer counts only the requests that have reached it, so each side of a partition admits the whole limit.
- * Each process may also hold up to 5% of the limit in memory (`syncIntervalMs`).
+ * A healthy cluster admits no more than the limit. In a `counter` bucket, a process may reserve up to 5% of the limit
+ * ahead (`syncIntervalMs`), and each side of a partition admits the rest of the limit. A `leader` bucket is exact.
  * See docs/reference/adapters.md.
  *
  * @packageDocumentation
@@ -12,16 +11,16 @@
 import { checkOptionNames, checkString } from '../contract/key-value-validation.ts';
 import { MAX_TTL_MS } from '../contract/limits.ts';
 import { type BucketSource, checkInteger } from './arguments.ts';
+import { findCallSite, LimiterPrefix } from './stores/limiter-prefix.ts';
 import {
   COUNTER_OPTION_NAMES,
   type CounterSettings,
-  getDefaultPrefix,
-  LocalCounters,
   parseCounterOptions,
   type RateLimitStoreOptions,
-} from './stores/local-counters.ts';
+  ReservingCounters,
+} from './stores/reserving-counters.ts';
 import { StoreBucket } from './stores/store-bucket.ts';
-import type { RateLimitUsage } from './stores/window-counters.ts';
+import { type RateLimitUsage, WindowCounters } from './stores/window-counters.ts';
 
 export type { RateLimitStoreOptions, RateLimitUsage };
 
@@ -51,7 +50,10 @@ export interface RateLimitResult extends RateLimitUsage {
 export class RumeurRateLimitStore {
   readonly #bucket: StoreBucket<number>;
   readonly #settings: CounterSettings;
-  #counters: LocalCounters;
+  readonly #site: string;
+  /** Both are created by `init`, or by the first call of a store that is used without it. */
+  #prefix: LimiterPrefix | undefined;
+  #counters: ReservingCounters | undefined;
   #windowMs = 60_000;
   /** 0 if the limit is unknown. */
   #limit = 0;
@@ -60,12 +62,12 @@ export class RumeurRateLimitStore {
   constructor(source: BucketSource, options: RateLimitStoreOptions = {}) {
     this.#settings = parseCounterOptions(options);
     this.#bucket = new StoreBucket(source, options.bucket);
-    this.#counters = this.#createCounters();
+    this.#site = findCallSite(new.target);
   }
 
   /** The prefix of all keys. Its default depends on the arguments of `init`. */
   get prefix(): string {
-    return this.#counters.prefix;
+    return this.#getPrefix().text;
   }
 
   /**
@@ -75,37 +77,50 @@ export class RumeurRateLimitStore {
    */
   init({ windowMs, limit }: { readonly windowMs: number; readonly limit?: unknown }): void {
     this.#limit = typeof limit === 'number' ? limit : 0;
-    this.#windowMs = checkInteger('windowMs', Math.ceil(windowMs), 1, MAX_TTL_MS);
+    this.#windowMs = parseWindow(windowMs);
+    this.#prefix = undefined;
     this.#counters = this.#createCounters();
   }
 
-  /** Returns the current window of a key, or `undefined` if there is none. Includes the counts that this store holds. */
+  /** Returns the current window of a key, or `undefined` if there is none. Includes what other processes have reserved. */
   get(key: string): Promise<RateLimitUsage | undefined> {
-    return this.#counters.read(key);
+    return this.#getCounters().read(key);
   }
 
   /** Counts a request. @throws `UNSUPPORTED_BY_POLICY` unless the policy is `counter` or `leader` */
   async increment(key: string, cost = 1): Promise<RateLimitUsage> {
-    return this.#counters.add(key, checkInteger('cost', cost, 1), this.#windowMs, this.#limit);
+    return this.#getCounters().add(key, parseCost(cost), this.#windowMs, this.#limit);
   }
 
   /** Subtracts a request from the current window, down to zero. Does nothing if the key has no window. */
   async decrement(key: string, cost = 1): Promise<void> {
-    await this.#counters.refund(key, checkInteger('cost', cost, 1));
+    await this.#getCounters().refund(key, parseCost(cost));
   }
 
   /** Ends the window of a key. */
   resetKey(key: string): Promise<void> {
-    return this.#counters.reset(key);
+    return this.#getCounters().reset(key);
   }
 
   /** Deletes all keys that start with `prefix`. */
   resetAll(): Promise<void> {
-    return this.#counters.resetAll();
+    return this.#getCounters().resetAll();
   }
 
-  #createCounters(): LocalCounters {
-    return new LocalCounters(this.#bucket, this.#settings, getDefaultPrefix(this.#limit, this.#windowMs));
+  #getPrefix(): LimiterPrefix {
+    const traits = { site: this.#site, limit: this.#limit, windowMs: this.#windowMs };
+    this.#prefix ??= new LimiterPrefix(this.#bucket, this.#settings.prefix, traits);
+    return this.#prefix;
+  }
+
+  #getCounters(): ReservingCounters {
+    this.#counters ??= this.#createCounters();
+    return this.#counters;
+  }
+
+  #createCounters(): ReservingCounters {
+    const prefix = this.#getPrefix();
+    return new ReservingCounters(new WindowCounters(this.#bucket, () => prefix.use()), this.#settings);
   }
 }
 
@@ -118,16 +133,21 @@ export class RumeurRateLimitStore {
  * ```
  */
 export class RateLimiter {
-  readonly #store: RumeurRateLimitStore;
+  readonly #counters: ReservingCounters;
   readonly #limit: number;
+  readonly #windowMs: number;
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: RateLimiterOptions) {
     checkOptionNames(options, ['limit', 'windowMs', ...COUNTER_OPTION_NAMES]);
     const { limit, windowMs, ...storeOptions } = options;
     this.#limit = checkInteger('limit', limit, 0);
-    this.#store = new RumeurRateLimitStore(source, storeOptions);
-    this.#store.init({ windowMs, limit });
+    this.#windowMs = parseWindow(windowMs);
+    const settings = parseCounterOptions(storeOptions);
+    const bucket = new StoreBucket<number>(source, options.bucket);
+    const traits = { site: findCallSite(new.target), limit, windowMs: this.#windowMs };
+    const prefix = new LimiterPrefix(bucket, settings.prefix, traits);
+    this.#counters = new ReservingCounters(new WindowCounters(bucket, () => prefix.use()), settings);
   }
 
   /**
@@ -137,21 +157,25 @@ export class RateLimiter {
    * @throws `UNSUPPORTED_BY_POLICY` unless the policy is `counter` or `leader`
    */
   async consume(key: string, cost = 1): Promise<RateLimitResult> {
-    const usage = await this.#store.increment(parseKey(key), cost);
+    const usage = await this.#counters.add(parseKey(key), parseCost(cost), this.#windowMs, this.#limit);
     const left = this.#limit - usage.totalHits;
     return { allowed: left >= 0, remaining: Math.max(0, left), ...usage };
   }
 
   /** Subtracts `cost` (default 1) from the current window, if there is one. The count stops at zero. */
   async refund(key: string, cost = 1): Promise<void> {
-    await this.#store.decrement(parseKey(key), cost);
+    await this.#counters.refund(parseKey(key), parseCost(cost));
   }
 
   /** Ends the window of a key. */
   async reset(key: string): Promise<void> {
-    await this.#store.resetKey(parseKey(key));
+    await this.#counters.reset(parseKey(key));
   }
 }
+
+const parseWindow = (windowMs: number): number =>
+  checkInteger('windowMs', Math.ceil(windowMs), 1, MAX_TTL_MS);
+const parseCost = (cost: number): number => checkInteger('cost', cost, 1);
 
 /** Accepts a numeric user id too. @throws `ARGUMENT_INVALID` */
 function parseKey(key: unknown): string {

@@ -1,9 +1,8 @@
-import { flushBeforeClose } from '../../contract/before-close.ts';
 import type { Bucket, WithoutBucket } from '../../contract/database.ts';
 import { checkString } from '../../contract/key-value-validation.ts';
 import { MAX_LIST } from '../../contract/limits.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
-import type { BucketDefaults, KeyChange, KeyRange } from '../../contract/types/options.ts';
+import type { KeyChange, KeyRange } from '../../contract/types/options.ts';
 import { invalidArgument, toRumeurError } from '../../model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
 import { type BucketSource, isDatabase, resolveSource } from '../arguments.ts';
@@ -15,8 +14,7 @@ import { repeatOnce, WriteRepeater } from './write-repeater.ts';
  * The bucket of an adapter, whose database may still be opening. Calls wait for the database, and keep their
  * order. If it fails to open, each call rejects with that error.
  *
- * Saves and deletes are visible writes, unless the handle has its own `acks`. After an unknown outcome, they are
- * repeated once. An increment is not repeated, and by default does not wait for other peers.
+ * After an unknown outcome, a save or a delete is repeated once.
  */
 export class StoreBucket<T = unknown> {
   #bucket: MaybePromise<Bucket<T, T>>;
@@ -37,18 +35,17 @@ export class StoreBucket<T = unknown> {
     );
   }
 
-  readonly get: Bucket<T, T>['get'] = (...args) => this.#call((bucket) => bucket.get(...args));
-  readonly entry: Bucket<T, T>['entry'] = (...args) => this.#call((bucket) => bucket.entry(...args));
-  readonly has: Bucket<T, T>['has'] = (...args) => this.#call((bucket) => bucket.has(...args));
-  readonly incr: Bucket<T, T>['incr'] = (...args) => this.#call((bucket) => bucket.incr(...args));
+  readonly get: Bucket<T, T>['get'] = (...args) => this.call((bucket) => bucket.get(...args));
+  readonly entry: Bucket<T, T>['entry'] = (...args) => this.call((bucket) => bucket.entry(...args));
+  readonly has: Bucket<T, T>['has'] = (...args) => this.call((bucket) => bucket.has(...args));
 
   async set(key: string, value: T, ttlMs?: number, tags?: readonly string[]): Promise<void> {
-    await this.#replace([key], (bucket) => bucket.set(key, value, { ttlMs, tags, acks: getAcks(bucket) }));
+    await this.#replace([key], (bucket) => bucket.set(key, value, { ttlMs, tags }));
   }
 
   /** Returns whether the key existed. After an unknown outcome, it can return false for a key that it has deleted. */
   async delete(key: string): Promise<boolean> {
-    const result = await this.#replace([key], (bucket) => bucket.delete(key, { acks: getAcks(bucket) }));
+    const result = await this.#replace([key], (bucket) => bucket.delete(key));
     return result?.found ?? false;
   }
 
@@ -57,21 +54,19 @@ export class StoreBucket<T = unknown> {
    * @param supersedingKeys a later write of these keys makes this batch obsolete. Default: all keys of the batch
    */
   async batch(changes: KeyChange<T>[], supersedingKeys = changes.map(({ key }) => key)): Promise<void> {
-    await this.#replace(supersedingKeys, (bucket) =>
-      bucket.batch(changes, { acks: getAcks(bucket), consistency: 'stale' }),
-    );
+    await this.#replace(supersedingKeys, (bucket) => bucket.batch(changes, { consistency: 'stale' }));
   }
 
   /** Renews a TTL without waiting for other peers. Returns whether the key exists. */
   async touch(key: string, ttlMs: number): Promise<boolean> {
-    const { found } = await this.#call((bucket) => repeatOnce(() => bucket.touch(key, { ttlMs })));
+    const { found } = await this.call((bucket) => repeatOnce(() => bucket.touch(key, { ttlMs })));
     return found;
   }
 
   /** Is not repeated, because that would also delete the values that were saved meanwhile. */
   async clear(range: WithoutBucket<KeyRange> & { readonly prefix: string }): Promise<void> {
     const { prefix, from = '', to } = range;
-    const cleared = this.#call((bucket) => bucket.clear({ ...range, acks: 'visible' }));
+    const cleared = this.call((bucket) => bucket.clear(range));
     const isInRange = (key: string): boolean =>
       key.startsWith(prefix) && key >= from && (to === undefined || key < to);
     this.#repeater.supersede(isInRange, cleared);
@@ -83,15 +78,10 @@ export class StoreBucket<T = unknown> {
     return Promise.resolve(this.#bucket);
   }
 
-  /** See `flushBeforeClose`. Does nothing before the database has opened. */
-  beforeClose(flush: () => void): (() => void) | undefined {
-    return flushBeforeClose(this.#bucket, flush);
-  }
-
   /** Splits a read that has too many keys or bytes for one call. */
   async getMany(keys: readonly string[]): Promise<(T | undefined)[]> {
     try {
-      if (keys.length <= MAX_LIST) return await this.#call((bucket) => bucket.getMany(keys));
+      if (keys.length <= MAX_LIST) return await this.call((bucket) => bucket.getMany(keys));
     } catch (error) {
       const canSplit = hasCode(error, 'TOO_LARGE') && keys.length !== 1;
       if (!canSplit) throw error;
@@ -103,16 +93,14 @@ export class StoreBucket<T = unknown> {
   }
 
   #replace<R>(keys: readonly string[], write: (bucket: Bucket<T, T>) => Promise<R>): Promise<R | undefined> {
-    return this.#repeater.run(keys, () => this.#call(write));
+    return this.#repeater.run(keys, () => this.call(write));
   }
 
-  #call<R>(action: (bucket: Bucket<T, T>) => Promise<R>): Promise<R> {
+  /** Runs `action` at once, or in order when the database has opened. It is not repeated. */
+  call<R>(action: (bucket: Bucket<T, T>) => Promise<R>): Promise<R> {
     return this.#bucket instanceof Promise ? this.#bucket.then(action) : action(this.#bucket);
   }
 }
-
-const getAcks = ({ defaults }: Pick<Bucket, 'defaults'>): BucketDefaults['acks'] =>
-  defaults.acks ?? 'visible';
 
 function selectBucket<T>(source: unknown, name: string | undefined): Bucket<T, T> {
   if (isDatabase(source)) return source.bucket<unknown>(name ?? DEFAULT_BUCKET) as Bucket<T, T>;

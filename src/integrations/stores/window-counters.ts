@@ -1,14 +1,13 @@
 /** The stored fixed-window counters behind all rate limits. The first request of a key starts its window. */
+import type { Bucket } from '../../contract/database.ts';
 import { needsVoters } from '../../plumbing/async/retry.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { isBucketName } from '../../model/base/ids.ts';
 import { explainNewBucket } from '../../model/placement/bucket-hints.ts';
 import { getPolicy } from '../../model/policies/get-policy.ts';
+import { encodeId } from './conversions.ts';
 import { hasCode } from './has-code.ts';
 import type { StoreBucket } from './store-bucket.ts';
-
-/** When a window ends, if the write starts one. */
-export type WindowEnd = { readonly ttlMs: number } | { readonly expiresAt: number };
 
 /** The current window of a key. */
 export interface RateLimitUsage {
@@ -18,59 +17,73 @@ export interface RateLimitUsage {
   readonly resetTime: Date;
 }
 
+/** Maps the ids of one limiter's clients to counters. Calls wait for the database, and keep their order. */
 export class WindowCounters {
   readonly #bucket: StoreBucket<number>;
+  readonly #getPrefix: () => string;
 
-  constructor(bucket: StoreBucket<number>) {
+  /** @param getPrefix is called only once the database has opened */
+  constructor(bucket: StoreBucket<number>, getPrefix: () => string) {
     this.#bucket = bucket;
+    this.#getPrefix = getPrefix;
   }
 
-  async read(key: string): Promise<RateLimitUsage | undefined> {
-    const counter = await this.#bucket.entry(key);
+  async read(id: unknown): Promise<RateLimitUsage | undefined> {
+    const counter = await this.#call(id, (bucket, key) => bucket.entry(key));
     return counter && toUsage(counter.value, counter.expiresAt);
   }
 
-  async add(key: string, cost: number, end: WindowEnd): Promise<RateLimitUsage> {
-    // In a `counter` bucket, refunds at several peers can add up to a negative count.
-    // `min` raises the new count to at least the cost of this request.
-    const options = { min: cost, ...end };
-    const { value, expiresAt } = await this.#bucket
-      .incr(key, cost, options)
-      .catch((cause: unknown) => this.#rethrowWithHint(cause));
+  /** @param isAsynchronous whether to return before near peers can read the count. Requires a `counter` bucket. */
+  async add(id: unknown, cost: number, windowMs: number, isAsynchronous = false): Promise<RateLimitUsage> {
+    const counted = this.#call(id, (bucket, key) => {
+      const acks = bucket.defaults.acks ?? (isAsynchronous ? 1 : undefined);
+      // The bound sends the increment to the deciding peer. It also removes the negative count that refunds on
+      // both sides of a partition can leave.
+      return bucket.incr(key, cost, { min: cost, ttlMs: windowMs, acks });
+    });
+    const { value, expiresAt } = await counted.catch((cause: unknown) => this.#rethrowWithHint(cause));
     return toUsage(value, expiresAt);
   }
 
-  /** Does nothing if the key has no window. */
-  async refund(key: string, cost: number): Promise<RateLimitUsage | undefined> {
-    const counter = await this.#bucket.entry(key);
+  /** Subtracts `cost`, down to `min`. Does nothing if the key has no window. */
+  async refund(id: unknown, cost: number, min: number): Promise<RateLimitUsage | undefined> {
+    const counter = await this.#call(id, (bucket, key) => bucket.entry(key));
     if (!counter) return undefined;
     // If the window ends after the read, `expiresAt` keeps this call from starting another one.
     const { expiresAt } = counter;
-    const { value } = await this.#bucket.incr(key, -cost, { expiresAt, min: 0 });
+    const { value } = await this.#call(id, (bucket, key) => bucket.incr(key, -cost, { expiresAt, min }));
     return toUsage(value, expiresAt);
   }
 
   /** Moves the end of a window. Requires a leader bucket. */
-  async extend(key: string, ttlMs: number): Promise<void> {
-    await this.#bucket.touch(key, ttlMs);
+  async extend(id: unknown, ttlMs: number): Promise<void> {
+    await this.#call(id, (_bucket, key) => this.#bucket.touch(key, ttlMs));
   }
 
-  async reset(key: string): Promise<void> {
-    // Unlike the deletes of other stores, a reset neither waits for other peers nor is repeated.
-    const bucket = await this.#bucket.open();
-    await bucket.delete(key);
+  /** Unlike the deletes of other stores, a reset is not repeated, because that would delete newer counts. */
+  async reset(id: unknown): Promise<void> {
+    await this.#call(id, (bucket, key) => bucket.delete(key));
   }
 
-  async resetAll(prefix: string): Promise<void> {
-    const bucket = await this.#bucket.open();
-    await bucket.clear({ prefix });
+  async resetAll(): Promise<void> {
+    await this.#bucket.call((bucket) => bucket.clear({ prefix: this.#getPrefix() }));
   }
 
-  /** @param key a counter that exists, so that the policy is `counter` or `leader` */
-  async isCounterBucket(key: string): Promise<boolean> {
-    const bucket = await this.#bucket.open();
-    const { policy } = await bucket.explain(key);
+  /** @param id has a counter, so that the policy is `counter` or `leader` */
+  async isCounterBucket(id: unknown): Promise<boolean> {
+    const { policy } = await this.#call(id, (bucket, key) => bucket.explain(key));
     return !getPolicy(policy).usesConsensus;
+  }
+
+  /** @throws `UNSUPPORTED_BY_POLICY` unless the policy is `leader` */
+  async requireLeaderBucket(): Promise<void> {
+    // Only a leader bucket accepts a linearizable read. The key does not have to exist.
+    await this.#call('policy', (bucket, key) => bucket.has(key, { consistency: 'linearizable' }));
+  }
+
+  /** A `keyGenerator` in plain JavaScript may return a numeric user id, or `undefined` for a missing header. */
+  #call<R>(id: unknown, action: (bucket: Bucket<number>, key: string) => Promise<R>): Promise<R> {
+    return this.#bucket.call((bucket) => action(bucket, this.#getPrefix() + encodeId(String(id))));
   }
 
   /** Replaces the hint of an error that results from the bucket's config. */
@@ -89,7 +102,7 @@ function toUsage(count: number, expiresAt = Date.now()): RateLimitUsage {
 }
 
 function findHint(error: unknown, bucket: string): string | undefined {
-  const alternative = 'For an exact limit, use a leader bucket';
+  const alternative = 'For a limit that also holds in a partition, use a leader bucket';
   if (hasCode(error, 'BUCKET_UNKNOWN') && isBucketName(bucket)) {
     return `${explainNewBucket(bucket, 'counter')}. ${alternative}`;
   }

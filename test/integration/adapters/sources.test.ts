@@ -113,17 +113,6 @@ test('calls that wait for the database keep their order', async () => {
   expect(results).toEqual([undefined, '1', true, [undefined]]);
 });
 
-test('limits without a prefix share a count only if their settings are equal', async () => {
-  const count = async (limit: number, windowMs: number): Promise<number> => {
-    const { totalHits } = await new RateLimiter(bucket, { limit, windowMs }).consume('ada');
-    return totalHits;
-  };
-  expect(await count(5, 60_000)).toBe(1);
-  expect(await count(5, 900_000)).toBe(1);
-  expect(await count(9, 60_000)).toBe(1);
-  expect(await count(5, 60_000)).toBe(2);
-});
-
 test('a rate limit without its bucket advises the policy counter', async () => {
   const limiter = new RateLimiter(peer, { bucket: 'hits', limit: 1, windowMs: 1000 });
   const hint = expect.stringContaining('bucket create hits --policy counter');

@@ -95,9 +95,9 @@ describe.each([true, false])('with the first attempt applied: %s', (isApplied) =
   });
 });
 
-test('a save is repeated only once, with the acks of its handle', async () => {
-  const bucket = peer.bucket('default', { acks: 'all' });
+test('a save is repeated only once', async () => {
+  const bucket = peer.bucket('default');
   const set = jest.spyOn(bucket, 'set').mockRejectedValue(UNKNOWN);
   await expect(new RumeurKeyvStore(bucket).set('a', '1')).rejects.toBe(UNKNOWN);
-  expect(set.mock.calls.map(([, , options]) => options?.acks)).toEqual(['all', 'all']);
+  expect(set).toHaveBeenCalledTimes(2);
 });

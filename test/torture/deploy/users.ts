@@ -108,11 +108,12 @@ export class Users {
   /** Uses up a rate limit. Every process must then refuse this user, also a restarted or a new one. */
   async #collectCoupons(browser: Browser): Promise<void> {
     const { limit } = COUPON_LIMIT;
+    let admitted = 0;
     for (let count = 1; !this.#isStopped; count++) {
       const reply = await browser.send('GET', '/coupon', [200, 429]);
       const isTooStrict = reply?.status === 429 && count <= limit;
-      // Counts do not wait for other peers, so the first requests above the limit may pass.
-      const isTooLax = reply?.status === 200 && count > 2 * limit;
+      if (reply?.status === 200) admitted++;
+      const isTooLax = reply?.status === 200 && admitted > limit;
       if (isTooStrict || isTooLax) {
         this.#recorder.addProblem(
           'wrong rate limits',

@@ -183,18 +183,21 @@ test.each([
   ['a number', 100, ''],
   ['a function', () => 100, 'incr'],
 ])('express-rate-limit with %s as its limit', async (prefix, limit, calls) => {
-  const store = new RumeurRateLimitStore(peer.bucket('limits'), { prefix, syncIntervalMs: 240 * HOUR_MS });
+  const store = new RumeurRateLimitStore(peer.bucket('limits'), { prefix });
   rateLimit({ limit, store });
+  // The second request reserves a count for the third.
+  await store.increment('ada');
   await store.increment('ada');
   expect(await listCalls(() => store.increment('ada'))).toBe(calls);
 });
 
 test('@fastify/rate-limit', async () => {
   const app = Fastify();
-  const store = createRateLimitStore(peer.bucket('limits'), { syncIntervalMs: 240 * HOUR_MS });
+  const store = createRateLimitStore(peer.bucket('limits'));
   await app.register(fastifyRateLimit, { store });
   app.get('/', { config: { rateLimit: { max: 100 } } }, () => 'ok');
   expect(await listCalls(() => app.inject('/'))).toBe('incr explain');
+  expect(await listCalls(() => app.inject('/'))).toBe('incr');
   expect(await listCalls(() => app.inject('/'))).toBe('');
 });
 

@@ -87,10 +87,11 @@ describe('concurrent refunds leave no credit', () => {
     const pair = await openPair({ default: { policy: 'counter' } });
     try {
       const limiter = new RateLimiter(pair.peers[0], LIMIT);
+      const atSecond = new RateLimiter(pair.peers[1], LIMIT);
       await limiter.consume('ada', 5);
       await pair.sync();
       pair.proxy.partition();
-      for (const db of pair.peers) await new RateLimiter(db, LIMIT).refund('ada', 5);
+      for (const side of [limiter, atSecond]) await side.refund('ada', 5);
       pair.proxy.heal();
       await pair.sync();
       await limiter.consume('ada', 5);

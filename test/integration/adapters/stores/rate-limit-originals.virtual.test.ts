@@ -7,7 +7,6 @@ import { randomUUID } from 'node:crypto';
 import type { Peer } from '../../../../src/index.ts';
 import { createRateLimitStore } from '../../../../src/integrations/fastify-rate-limit.ts';
 import { type RateLimitUsage, RumeurRateLimitStore } from '../../../../src/integrations/rate-limit.ts';
-import { WindowCounters } from '../../../../src/integrations/stores/window-counters.ts';
 import { PeerFixture } from '../../../tools/peer-fixture.ts';
 import fc, { scaleRuns } from '../../../tools/properties.ts';
 import { ODD_IDS, SEED, testDifferences } from './comparison.ts';
@@ -102,12 +101,6 @@ testDifferences('Migrate from the memory store', {
     expect(await theirs.get('7')).toBeUndefined();
     expect(await ours.get('7')).toMatchObject({ totalHits: 1 });
   },
-  async 'Two stores'() {
-    const writer = new RumeurRateLimitStore(peer.bucket('counter'));
-    await writer.increment('a');
-    const reader = new RumeurRateLimitStore(peer.bucket('counter'));
-    expect(await reader.get('a')).toMatchObject({ totalHits: 1 });
-  },
   'A `windowMs` of 0, or above ten years'() {
     const { ours } = createStores();
     for (const windowMs of [0, Infinity]) expect(() => ours.init({ windowMs })).toThrow('"windowMs" must be');
@@ -196,8 +189,10 @@ describe('@fastify/rate-limit', () => {
   test('two servers share a limit over openShared', async () => {
     const { first, second, close } = await openSharedTwice();
     try {
-      const sendToA = await serve({ store: createRateLimitStore(first.bucket('limits')) });
-      const sendToB = await serve({ store: createRateLimitStore(second.bucket('limits')) });
+      // Two servers in one process are two limiters, unless they have one prefix.
+      const options = { bucket: 'limits', prefix: 'shared:' };
+      const sendToA = await serve({ store: createRateLimitStore(first, options) });
+      const sendToB = await serve({ store: createRateLimitStore(second, options) });
       expect(await sendToA('/own')).toMatchObject({ statusCode: 200 });
       expect(await sendToB('/own')).toMatchObject({ statusCode: 429 });
     } finally {
@@ -225,10 +220,6 @@ describe('@fastify/rate-limit', () => {
 
 test('an error from another copy of the package gets the hint', async () => {
   const foreign = Object.assign(new Error('no leader'), { code: 'NOT_LEADER' });
-  const bucket = { incr: () => Promise.reject(foreign), open: () => Promise.resolve({ name: 'limits' }) };
-  const counters = new WindowCounters(bucket as never);
-  await expect(counters.add('k', 1, { ttlMs: WINDOW_MS })).rejects.toHaveProperty(
-    'hint',
-    expect.stringContaining('forward'),
-  );
+  const store = new RumeurRateLimitStore({ ...peer.bucket('leader'), incr: () => Promise.reject(foreign) });
+  await expect(store.increment('k')).rejects.toHaveProperty('hint', expect.stringContaining('forward'));
 });
