@@ -9,11 +9,15 @@ const agent = new Agent({ keepAlive: true, timeout: TIMEOUT_MS });
 interface Options {
   readonly bucket: string;
 }
-type Change = { key: string; value: string } | { key: string; deleted: true };
+interface Conditions {
+  readonly ifVersion?: string | null;
+  readonly idempotencyKey?: string | undefined;
+}
+type Change = ({ key: string; value: string } & Conditions) | { key: string; deleted: true };
 
 /** The part of `Database` that the workloads also use over HTTP. */
 export interface DataCalls {
-  get(key: string, options: Options & { consistency?: 'linearizable' }): Promise<unknown>;
+  get(key: string, options: Options & { consistency?: 'stale' }): Promise<unknown>;
   set(key: string, value: string, options: Options & { ttlMs?: number; tags?: string[] }): Promise<unknown>;
   delete(key: string, options: Options): Promise<unknown>;
   touch(key: string, options: Options & { ttlMs: number }): Promise<unknown>;
@@ -28,11 +32,19 @@ export interface DataCalls {
 function formatQuery(options: object): string {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(options)) {
-    if (value === undefined) continue;
+    if (value === undefined || name === 'ifVersion' || name === 'idempotencyKey') continue;
     if (name === 'ttlMs') query.set('ttl', String(Number(value) / 1000));
     else query.set(name, String(value));
   }
   return query.toString();
+}
+
+function toConditionHeaders({ ifVersion, idempotencyKey }: Conditions): Record<string, string> {
+  return {
+    ...(ifVersion === null && { 'if-none-match': '*' }),
+    ...(ifVersion && { 'if-match': `"${ifVersion}"` }),
+    ...(idempotencyKey && { 'idempotency-key': idempotencyKey }),
+  };
 }
 
 const keyPath = (key: string): string => `/key/${encodeURIComponent(key)}`;
@@ -53,7 +65,8 @@ export class HttpDataClient implements DataCalls {
 
   /** @throws the error of the response, or `OUTCOME_UNKNOWN` without a response */
   async send<T>(method: string, path: string, options: object = {}, body?: unknown): Promise<T> {
-    const headers = this.#token ? { authorization: `Bearer ${this.#token}` } : {};
+    const authorization = this.#token ? { authorization: `Bearer ${this.#token}` } : {};
+    const headers = { ...authorization, ...toConditionHeaders(options) };
     const url = `${this.#url}${path}?${formatQuery(options)}`;
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     let response: IncomingMessage;
@@ -77,12 +90,12 @@ export class HttpDataClient implements DataCalls {
     return reply as T;
   }
 
-  /** Returns the text of each value of a bucket. */
+  /** Returns the text of each value of a bucket, from the peer's own copy if it has one. */
   async readBucket(bucket: string): Promise<Map<string, string>> {
     const contents = new Map<string, string>();
     let page: { entries: { key: string; value: unknown }[]; more?: boolean; after?: string } | undefined;
     do {
-      page = await this.send('GET', '/entries', { bucket, after: page?.after });
+      page = await this.send('GET', '/entries', { bucket, consistency: 'stale', after: page?.after });
       for (const { key, value } of page?.entries ?? []) {
         // A listing omits binary values.
         const whole = value === undefined ? await this.get(key, { bucket }) : value;
@@ -93,15 +106,23 @@ export class HttpDataClient implements DataCalls {
   }
 
   async get(key: string, options: Options): Promise<unknown> {
-    const reply = await this.send<{ value: unknown }>('GET', keyPath(key), options).catch(ignoreAbsence);
-    return reply?.value;
+    return (await this.entry(key, options))?.value;
   }
 
-  set(key: string, value: string, options: Options): Promise<unknown> {
+  entry(key: string, options: Options): Promise<{ value: unknown; version: string } | undefined> {
+    return this.send<{ value: unknown; version: string }>('GET', keyPath(key), options).catch(ignoreAbsence);
+  }
+
+  async getMany(keys: string[], options: Options): Promise<unknown[]> {
+    const { values } = await this.send<{ values: { value?: unknown }[] }>('POST', '/get-many', options, keys);
+    return values.map(({ value }) => value);
+  }
+
+  set(key: string, value: string, options: Options & Conditions & { tags?: string[] }): Promise<unknown> {
     return this.send('PUT', keyPath(key), options, value);
   }
 
-  delete(key: string, options: Options): Promise<unknown> {
+  delete(key: string, options: Options & Conditions): Promise<unknown> {
     return this.send('DELETE', keyPath(key), options).catch(ignoreAbsence);
   }
 
@@ -113,19 +134,23 @@ export class HttpDataClient implements DataCalls {
     return this.send('POST', '/batch', options, changes);
   }
 
-  clear(range: Options): Promise<unknown> {
+  clear(range: Options & { prefix: string }): Promise<unknown> {
     return this.send('DELETE', '/keys', range);
   }
 
-  invalidate(filter: Options): Promise<unknown> {
+  invalidate(filter: Options & { tag: string }): Promise<unknown> {
     return this.send('POST', '/invalidate', filter);
   }
 
-  incr(key: string, by: number, options: Options): Promise<unknown> {
+  incr(
+    key: string,
+    by: number,
+    options: Options & Conditions & { min?: number | undefined },
+  ): Promise<{ value: number }> {
     return this.send('POST', `${keyPath(key)}/incr`, options, by);
   }
 
-  sadd(key: string, member: string, options: Options): Promise<unknown> {
+  sadd(key: string, member: string, options: Options & Conditions): Promise<unknown> {
     return this.send('POST', `${keyPath(key)}/members`, options, [member]);
   }
 

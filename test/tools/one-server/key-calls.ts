@@ -1,0 +1,207 @@
+/** The calls that the comparison with one server makes on a key, each with its meaning for the checker. */
+import type { Database, KeyChange, TransactionResult } from '../../../src/index.ts';
+import { HttpDataClient } from '../../torture/cluster/testbed/http-data-client.ts';
+import type { Content, KeyOp, KeyResult } from './check-history.ts';
+
+export type KeyKind = 'value' | 'first value' | 'counter' | 'set';
+
+export interface KeyTarget {
+  readonly bucket: string;
+  /** No other key may start with it. It is also the tag of its values. */
+  readonly key: string;
+  readonly kind: KeyKind;
+  /** Present for a leader bucket: the leader bucket in which a transaction writes a second key. */
+  readonly partnerBucket?: string | undefined;
+}
+
+/** A value, and the version that a read has returned with it. */
+export interface SeenValue {
+  readonly value: string | null;
+  readonly version: string | null;
+}
+
+export interface CallContext extends KeyTarget {
+  /** No other call has this text. */
+  readonly unique: string;
+  /** The latest result of `entry`, which the callers share so that their conditions compete. */
+  readonly latest: { seen: SeenValue };
+  readonly pick: <T>(items: readonly T[]) => T;
+}
+
+export type Store = Database | HttpDataClient;
+
+export interface PlannedCall {
+  readonly op: KeyOp;
+  /**
+   * In a gossip bucket, a write may overlap only with the writes of its group, or with none if it is `alone`.
+   * A plain write does not pass the deciding peer, so a concurrent condition may miss it.
+   */
+  readonly group: 'read' | 'plain' | 'decided' | 'alone';
+  /** Resolves to `undefined` if the result promises nothing. A condition that fails may reject. */
+  readonly send: (db: Store) => Promise<KeyResult | undefined>;
+}
+
+type Calls = Record<string, (context: CallContext) => PlannedCall>;
+
+const MEMBERS = ['x', 'y'];
+
+function toContent(value: unknown): Content {
+  if (!Array.isArray(value)) return (value ?? null) as Content;
+  return value.length > 0 ? (value as string[]).toSorted() : null;
+}
+
+function read(send: (db: Store) => Promise<unknown>): PlannedCall {
+  return { op: { do: 'read' }, group: 'read', send: async (db) => toContent(await send(db)) };
+}
+
+function write(op: KeyOp, group: PlannedCall['group'], send: (db: Store) => Promise<unknown>): PlannedCall {
+  return { op, group, send: (db) => send(db).then(() => true) };
+}
+
+async function scan(db: Store, { bucket, key }: KeyTarget): Promise<unknown> {
+  const range = { bucket, prefix: key };
+  if (!(db instanceof HttpDataClient)) return (await db.entries(range).toArray())[0]?.value;
+  const { entries } = await db.send<{ entries: { value: unknown }[] }>('GET', '/entries', range);
+  return entries[0]?.value;
+}
+
+async function commit(db: Store, context: CallContext, version?: string | null): Promise<boolean> {
+  const { bucket, key, unique, partnerBucket } = context;
+  const partnerKey = `${key.slice(0, -1)}-${unique}`;
+  if (db instanceof HttpDataClient) {
+    const checks = version === undefined ? [] : [{ bucket, key, version }];
+    const writes = [
+      { bucket, key, value: unique },
+      { bucket: partnerBucket, key: partnerKey, deleted: true },
+    ];
+    const { ok } = await db.send<TransactionResult>('POST', '/txn', {}, [...checks, ...writes]);
+    return ok;
+  }
+  const operation = db.atomic();
+  if (version !== undefined) operation.check(key, version, { bucket });
+  operation.set(key, unique, { bucket }).delete(partnerKey, { bucket: partnerBucket });
+  const { ok } = await operation.commit();
+  return ok;
+}
+
+const READS: Calls = {
+  get: ({ bucket, key }) => read((db) => db.get(key, { bucket })),
+  getMany: ({ bucket, key }) => read(async (db) => (await db.getMany([key], { bucket }))[0]),
+  entries: (context) => read((db) => scan(db, context)),
+};
+
+const readEntry: Calls[string] = ({ bucket, key, latest }) =>
+  read(async (db) => {
+    const entry = await db.entry(key, { bucket });
+    latest.seen = { value: (entry?.value ?? null) as string | null, version: entry?.version ?? null };
+    return entry?.value;
+  });
+
+const setIfVersion: Calls[string] = ({ bucket, key, unique, latest: { seen } }) =>
+  write({ do: 'set', value: unique, ifValue: seen.value }, 'decided', (db) =>
+    db.set(key, unique, { bucket, ifVersion: seen.version }),
+  );
+
+const VALUE_WRITES: Calls = {
+  set: ({ bucket, key, unique }) =>
+    write({ do: 'set', value: unique, isTagged: true }, 'plain', (db) =>
+      db.set(key, unique, { bucket, tags: [key] }),
+    ),
+  batch: ({ bucket, key, unique }) =>
+    write({ do: 'set', value: unique }, 'plain', (db) => db.batch([{ key, value: unique }], { bucket })),
+  delete: ({ bucket, key }) => write({ do: 'delete' }, 'plain', (db) => db.delete(key, { bucket })),
+  clear: ({ bucket, key }) => write({ do: 'delete' }, 'plain', (db) => db.clear({ bucket, prefix: key })),
+  invalidate: ({ bucket, key }) =>
+    write({ do: 'invalidate' }, 'plain', (db) => db.invalidate({ bucket, tag: key })),
+  'set ifVersion': setIfVersion,
+  'set ifVersion null': (context) =>
+    setIfVersion({ ...context, latest: { seen: { value: null, version: null } } }),
+  'batch ifVersion'({ bucket, key, unique, latest: { seen } }) {
+    const change = { key, value: unique, ifVersion: seen.version } satisfies KeyChange;
+    return write({ do: 'set', value: unique, ifValue: seen.value }, 'decided', (db) =>
+      db.batch([change], { bucket }),
+    );
+  },
+  'delete ifVersion': ({ bucket, key, latest: { seen } }) =>
+    write({ do: 'delete', ifValue: seen.value }, 'decided', (db) =>
+      db.delete(key, { bucket, ifVersion: seen.version }),
+    ),
+  'set idempotencyKey'({ bucket, key }) {
+    const idempotencyKey = key;
+    return write({ do: 'set', value: 'once', idempotencyKey }, 'decided', (db) =>
+      db.set(key, 'once', { bucket, idempotencyKey }),
+    );
+  },
+};
+
+const TRANSACTIONS: Calls = {
+  transaction: (context) => ({
+    op: { do: 'set', value: context.unique },
+    group: 'decided',
+    send: (db) => commit(db, context),
+  }),
+  'transaction with a check'(context) {
+    const { value, version } = context.latest.seen;
+    const op = { do: 'set', value: context.unique, ifValue: value } as const;
+    return { op, group: 'decided', send: (db) => commit(db, context, version) };
+  },
+};
+
+function increment({ bucket, key, partnerBucket }: KeyTarget, op: KeyOp & { do: 'incr' }): PlannedCall {
+  const { by, min, idempotencyKey } = op;
+  const isDecided = min !== undefined || idempotencyKey !== undefined;
+  // A plain increment returns the sum at one peer, which may lack a concurrent increment.
+  const hasExactResult = isDecided || partnerBucket !== undefined;
+  return {
+    op,
+    group: isDecided ? 'decided' : 'plain',
+    async send(db) {
+      const { value } = await db.incr(key, by, { bucket, min, idempotencyKey });
+      return hasExactResult ? value : undefined;
+    },
+  };
+}
+
+const COUNTER_WRITES: Calls = {
+  incr: (context) => increment(context, { do: 'incr', by: context.pick([1, 10, 100]) }),
+  'incr min': (context) => increment(context, { do: 'incr', by: context.pick([-1, 2]), min: 0 }),
+  'incr idempotencyKey': (context) =>
+    increment(context, { do: 'incr', by: 1000, idempotencyKey: context.key + context.pick(['1', '2']) }),
+  delete: ({ bucket, key }) => write({ do: 'delete' }, 'alone', (db) => db.delete(key, { bucket })),
+};
+
+const SET_WRITES: Calls = {
+  sadd({ bucket, key, pick }) {
+    const member = pick(MEMBERS);
+    return write({ do: 'sadd', member }, 'plain', (db) => db.sadd(key, member, { bucket }));
+  },
+  'sadd a new member': ({ bucket, key, unique }) =>
+    write({ do: 'sadd', member: unique }, 'plain', (db) => db.sadd(key, unique, { bucket })),
+  srem({ bucket, key, pick }) {
+    const member = pick(MEMBERS);
+    return write({ do: 'srem', member }, 'plain', (db) => db.srem(key, member, { bucket }));
+  },
+  'sadd idempotencyKey': ({ bucket, key }) =>
+    write({ do: 'sadd', member: 'x', idempotencyKey: key }, 'decided', (db) =>
+      db.sadd(key, 'x', { bucket, idempotencyKey: key }),
+    ),
+  delete: ({ bucket, key }) => write({ do: 'delete' }, 'alone', (db) => db.delete(key, { bucket })),
+};
+
+const FIRST_WRITES: Calls = {
+  'first set': ({ bucket, key, unique }) =>
+    write({ do: 'set', value: unique, ifValue: null }, 'decided', (db) => db.set(key, unique, { bucket })),
+};
+
+const WRITES = { value: VALUE_WRITES, 'first value': FIRST_WRITES, counter: COUNTER_WRITES, set: SET_WRITES };
+
+export function listReads({ kind }: KeyTarget): Calls {
+  // Conditions need fresh versions, so half of the reads of a value return one.
+  if (kind !== 'value') return READS;
+  return { ...READS, entry: readEntry, 'entry again': readEntry };
+}
+
+export function listWrites({ kind, partnerBucket }: KeyTarget): Calls {
+  const hasTransactions = kind === 'value' && partnerBucket !== undefined;
+  return hasTransactions ? { ...VALUE_WRITES, ...TRANSACTIONS } : WRITES[kind];
+}
