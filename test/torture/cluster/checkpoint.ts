@@ -106,9 +106,9 @@ export async function waitUntilStable(deployment: Deployment): Promise<void> {
 async function findBrokenClients({ deployment, choose }: RunContext): Promise<string[]> {
   await deployment.clients.connectMissing(deployment.peers, choose);
   for (const { name, db } of deployment.clients.all) {
-    for (const { name: bucket, policy } of deployment.buckets) {
+    for (const { name: bucket } of deployment.buckets) {
       try {
-        await db.get('probe', policy === 'leader' ? { bucket, consistency: 'linearizable' } : { bucket });
+        await db.get('probe', { bucket });
       } catch (error) {
         return [`no recovery of a client: ${name} ${bucket}: ${describeError(error)}`];
       }

@@ -110,7 +110,7 @@ async function testRefusals({ db, group }: Site, bucket: PlacedBucket, key: stri
   if (!isHeld) calls.push(store.get(`${key}/read`));
   if (!isHeld || !hasQuorum(bucket, group)) calls.push(write(store, bucket, `${key}/write`));
   if (!hasQuorum(bucket, group)) {
-    calls.push(store.get(`${key}/linearizable`, { consistency: 'linearizable' }));
+    calls.push(store.get(`${key}/linearizable`));
     calls.push(db.locks.request(key, { bucket: bucket.name, timeoutMs: 1000 }, () => undefined));
   }
   await Promise.all(calls.map((call) => assertRefused(call, ...UNAVAILABLE)));
@@ -120,8 +120,8 @@ async function testService(split: Split, site: Site, bucket: PlacedBucket, key: 
   if (!hasHolder(bucket, site.group, key)) return;
   const store = site.db.bucket(bucket.name);
   if (!hasQuorum(bucket, site.group)) {
-    // A plain read needs no leader.
-    const read = store.get(key);
+    // A stale read needs no leader.
+    const read = store.get(key, { consistency: 'stale' });
     await read.catch(() => assertRefused(read, ...BEHIND));
     return;
   }
@@ -129,10 +129,8 @@ async function testService(split: Split, site: Site, bucket: PlacedBucket, key: 
   const value = await store.get(key);
   for (const { db } of listReachable(split, site)) {
     const other = db.bucket(bucket.name);
-    if (bucket.policy === 'leader') {
-      assert.equal(await other.get(key, { consistency: 'linearizable' }), value);
-    }
-    await assertSoon(() => other.get(key), value);
+    assert.deepEqual(await other.get(key), value);
+    await assertSoon(() => other.get(key, { consistency: 'stale' }), value);
   }
 }
 

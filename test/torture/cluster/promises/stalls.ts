@@ -1,4 +1,4 @@
-/** A stalled peer is late, not wrong: it returns each visible write that was confirmed before the read. */
+/** A stalled peer is late, not wrong: it returns each write that was confirmed before the read. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PooledClient } from '../testbed/client-pool.ts';
 import type { Deployment, LiveBucket } from '../testbed/deployment.ts';
@@ -13,16 +13,21 @@ const AFTER_STALL_MS = 500;
 function listPromisedBuckets({ plan, buckets }: Deployment): LiveBucket[] {
   // Zones come with a partial view, so all neighbours may be in zones that a write does not wait for.
   if (plan.hasZones) return [];
-  // The operations of a set take no `acks`.
-  const writable = buckets.filter(({ policy }) => policy !== 'set');
-  if (!plan.hasPartialView) return writable;
-  return writable.filter(
+  if (!plan.hasPartialView) return buckets;
+  return buckets.filter(
     ({ layout, isRelocated }) => !isRelocated && (layout === 'config' || layout === 'everywhere'),
   );
 }
 
-function writeVisibly({ db }: PooledClient, { name, policy }: LiveBucket, key: string): Promise<unknown> {
-  const options = { bucket: name, acks: 'visible' };
+function writeVisibly(
+  { plan }: Deployment,
+  { db }: PooledClient,
+  { name, policy }: LiveBucket,
+  key: string,
+): Promise<unknown> {
+  // In a partial view, a write waits only if it asks to.
+  const options = { bucket: name, acks: plan.hasPartialView ? 'visible' : undefined };
+  if (policy === 'set') return db.sadd(key, 'member', options);
   if (policy === 'counter') return db.incr(key, 1, options);
   return db.set(key, 'value', options);
 }
@@ -56,7 +61,7 @@ export async function checkStalledReads(
       const client = writers[round % writers.length];
       if (!client) return;
       const key = `${UNMODELLED_PREFIX}step${recorder.steps}/${stallName}/${round}`;
-      const write = (): Promise<unknown> => writeVisibly(client, bucket, key);
+      const write = (): Promise<unknown> => writeVisibly(deployment, client, bucket, key);
       const { status } = await deployment.call({ feature: 'visible', client, bucket }, `${key} write`, write);
       // The reads wait for the stalled peer, and the next write must not.
       if (status === 'acknowledged') reads.push(...readers.map((reader) => read(reader, bucket, key)));

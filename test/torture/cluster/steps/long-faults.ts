@@ -7,6 +7,7 @@ import { checkBucket } from '../promises/buckets.ts';
 import { checkConflicts } from '../promises/conflicts.ts';
 import { checkHeldLock } from '../promises/locks.ts';
 import { checkMetadata } from '../promises/metadata.ts';
+import { checkOneServer, compareEachSide } from '../promises/one-server.ts';
 import { checkRaces } from '../promises/races.ts';
 import * as services from '../promises/services.ts';
 import { checkSessions } from '../promises/sessions.ts';
@@ -69,6 +70,7 @@ async function prepareChecks(split: Split): Promise<FaultCheck[]> {
     ...(await holdLocks(split, split.sites)),
     ...split.buckets.map((bucket) => services.checkAcks(split, bucket)),
     services.checkVisibleWrites(split),
+    checkOneServer(split),
     ...(await checkSessions(split)),
     ...(await Promise.all(split.buckets.map((bucket) => checkMetadata(split, bucket)))),
     services.checkHealth(split),
@@ -196,5 +198,11 @@ export const race: OperatorAction = async (context) => {
   await operate(context, leader, ['voters', ONE_VOTER_BUCKET.name, choose.one(others).name]);
   await waitUntilStable(deployment);
   const split = await openSplit(deployment, [deployment.peers]);
-  return { run: () => checkRaces(split), finish: () => checkRecovery(split, []) };
+  return {
+    async run() {
+      await checkRaces(split);
+      await compareEachSide(split);
+    },
+    finish: () => checkRecovery(split, []),
+  };
 };

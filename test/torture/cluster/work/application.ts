@@ -11,6 +11,7 @@ import { JwtUser } from './jwt-user.ts';
 import { createKeyWorkloads } from './keys.ts';
 import { createLockWorkloads } from './locks.ts';
 import { createTakeWorkload, createVisibleWorkload } from './next-request.ts';
+import { createOneServerWorkload } from './one-server.ts';
 import { createReaderWorkloads } from './readers.ts';
 import { RemovalChecker } from './removal-checker.ts';
 import { createSnapshotWorkload } from './snapshots.ts';
@@ -63,7 +64,7 @@ export class TestApplication {
     planned.push(new CacheWorkload(deployment), createViewWorkload(deployment));
     planned.push(createVisibleWorkload(deployment), createTakeWorkload(deployment));
     planned.push(createSnapshotWorkload(deployment), createEmbeddedOrderWorkload(deployment));
-    planned.push(...createTopicWorkloads(deployment));
+    planned.push(createOneServerWorkload(deployment), ...createTopicWorkloads(deployment));
     this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }

@@ -138,9 +138,16 @@ async function scan(round: Round): Promise<void> {
   await round.read('entries', send, (state) => model.allowsStaleRead(state));
 }
 
+async function getStale(round: Round): Promise<void> {
+  const { client, key, options, model } = round;
+  const send = () => client.db.get(key, { ...options, consistency: 'stale' });
+  await round.read('stale get', send, (state) => model.allowsStaleRead(state));
+}
+
+/** In a leader bucket, this is the default. */
 async function getLinearizable(round: Round): Promise<void> {
   const { client, key, options, model } = round;
-  const send = () => client.db.get(key, { ...options, consistency: 'linearizable' });
+  const send = () => client.db.get(key, options);
   await round.read('linearizable get', send, (state) => model.allows(state));
 }
 
@@ -154,6 +161,13 @@ async function setAndGetLinearizable(round: Round): Promise<void> {
   await set(round);
   round.useAnyClient();
   await getLinearizable(round);
+}
+
+/** The next call on the key may miss this write. */
+async function setAsynchronously(round: Round): Promise<void> {
+  const { client, key, value } = round;
+  const options = { ...round.options, acks: 1 };
+  await round.write('set with acks 1', value, () => client.db.set(key, value, options));
 }
 
 async function setOnce(round: Round): Promise<void> {
@@ -345,7 +359,7 @@ async function repeatSessionRead(round: Round): Promise<void> {
 
 type Operations = Partial<Record<PlannedBucket['policy'], ((round: Round) => Promise<void>)[]>>;
 
-const READS = [get, getMany, scan];
+const READS = [get, getStale, getMany, scan];
 const VALUES = [...READS, set, set, set, batch, remove, remove, clear, setIfAbsent, load];
 const TTLS = [get, set, setWithTtl, setWithTtl, setWithTtl, touch];
 const COUNTERS = [increment, increment, incrementWithKey, createDeletableCounter, deleteCounter];
@@ -355,7 +369,7 @@ const TAGS = [get, setWithTag, setWithTag, invalidate];
 /** The operations of each workload, by policy. An operation that is listed twice is twice as frequent. */
 const OPERATIONS = {
   values: {
-    lww: VALUES,
+    lww: [...VALUES, setAsynchronously],
     leader: [...VALUES, getLinearizable, setAndGetLinearizable, setAndGetLinearizable],
     fww: [setOnce],
     siblings: [...READS, set, set, removeObserved],
