@@ -12,6 +12,8 @@ import type { PlainSession } from '../../client/sessions/plain-session.ts';
 import type { EmbeddedConfig } from '../embedded-config.ts';
 import type { Invoker } from '../../contract/invoker.ts';
 import { OwnerElection, type OwnerElectionOptions } from './owner-election.ts';
+import { PROTOCOL_18 } from '../../contract/operations/protocol-18-options.ts';
+import { Protocol18Connection } from './protocol-18-connection.ts';
 import { OWNER_HOST, SECRET_HEADER } from './shared-peer-owner.ts';
 import type { OwnerRecord } from './shared-directory.ts';
 import { addCache } from '../../client/cache/add-cache.ts';
@@ -69,8 +71,9 @@ export async function openSharedClient(
   return { invoker, session, close };
 }
 
-function createOwnerConnection({ port, secret }: OwnerRecord, timeoutMs: number): Connection {
-  return new Connection(io, `http://${OWNER_HOST}:${port}`, {
+function createOwnerConnection({ port, secret, protocol }: OwnerRecord, timeoutMs: number): Connection {
+  const OwnerConnection = protocol === PROTOCOL_18 ? Protocol18Connection : Connection;
+  return new OwnerConnection(io, `http://${OWNER_HOST}:${port}`, {
     timeoutMs,
     isLibrary: true,
     platform: NODE_PLATFORM,

@@ -5,6 +5,7 @@
 import { constants, open, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { PROTOCOL_18 } from '../../contract/operations/protocol-18-options.ts';
 import { waitAtMost } from '../../plumbing/async/abort.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { getErrorCode } from '../../storage/disk-errors.ts';
@@ -24,6 +25,8 @@ const ownerRecord = z.object({
   /** Authenticates the owner to the other processes, because any program can take its port after a crash. */
   proof: z.string(),
   config: z.record(z.string(), z.string()),
+  /** The owner's newest peer protocol. */
+  protocol: z.number().default(PROTOCOL_18),
 });
 const ownerFile = z.object({ directoryId: z.string(), owner: ownerRecord });
 

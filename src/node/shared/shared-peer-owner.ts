@@ -15,6 +15,7 @@ import { pollUntil } from '../../plumbing/async/poll-until.ts';
 import type { DirectoryLock } from '../../storage/lock/directory-lock.ts';
 import { PeerNode } from '../peer-node.ts';
 import { digestConfig } from './shared-config.ts';
+import { PROTOCOL_MAX } from '../../protocol/limits.ts';
 import type { OwnerRecord, SharedDirectory } from './shared-directory.ts';
 
 export const OWNER_HOST = '127.0.0.1';
@@ -56,6 +57,7 @@ export class SharedPeerOwner {
       secret: this.#secret,
       proof: this.#proof,
       config: digestConfig(config),
+      protocol: PROTOCOL_MAX,
     };
     // Publish the address first, so that the other processes can distinguish a long start from a frozen owner.
     await directory.writeOwner(record);

@@ -7,6 +7,11 @@ const view = db.view({ prefix: 'viewed:' });
 
 const CALLS = {
   set: (key, value) => db.set(key, value),
+  // The session stores pass these options.
+  saveAndRenew: async (key) => {
+    await db.batch([{ key, value: 1 }], { consistency: 'stale' });
+    return (await db.touch(key, { ttlMs: 60_000, acks: 1 })).found;
+  },
   get: (key) => db.get(key),
   incr: (key) => db.incr(key, 1, { bucket: 'locks' }).then(({ value }) => value),
   readView: (key) => view.get(key),

@@ -67,6 +67,7 @@ test.each(['no port', 'a port', 'a secret'])(
     const newWorker = await startWorker(CURRENT_BUILD, config);
     await expectSameData(oldOwner, newWorker, 'from the old owner');
     expect(await newWorker('incr', 'count')).toBe(1);
+    expect(await newWorker('saveAndRenew', 'session')).toBe(true);
 
     await oldOwner('close');
     expect(await newWorker('incr', 'count')).toBe(2);

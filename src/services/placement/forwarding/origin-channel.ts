@@ -1,4 +1,5 @@
 import type { Reply } from '../../../contract/operation.ts';
+import { PROTOCOL_18, toProtocol18Options } from '../../../contract/operations/protocol-18-options.ts';
 import type { Options } from '../../../contract/shared-options.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import { CALL_PROTECTION_MS } from '../../../protocol/link-state.ts';
@@ -6,7 +7,6 @@ import { findDeadline } from '../../call-waits.ts';
 import type { Caller, Channel } from '../../define-operation.ts';
 import { toForwardedSession } from '../../sessions/session-request.ts';
 import { decodeMarked } from './marked-values.ts';
-import { PROTOCOL_18, toProtocol18Options } from './protocol-18-options.ts';
 import type { PacketOf, RelayStream } from './relay-stream.ts';
 
 /** A call is overdue after this many milliseconds, or after its `timeoutMs` if that is shorter. */
