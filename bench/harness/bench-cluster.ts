@@ -7,7 +7,10 @@ import { now } from './test-data.ts';
 import type { ResourceUsage } from './peer-driver.ts';
 import { ChildPeer } from './child-peer.ts';
 
-export interface BenchClusterOptions extends Pick<BenchPeerSettings, 'variant' | 'config' | 'beforeDir'> {
+export interface BenchClusterOptions extends Pick<
+  BenchPeerSettings,
+  'variant' | 'config' | 'beforeDir' | 'asynchronousBuckets'
+> {
   /** An empty directory for the peers' data. */
   readonly dataDir: string;
   readonly profileDir?: string | undefined;
@@ -100,8 +103,16 @@ export class BenchCluster {
     const forked = now();
     const peer = new ChildPeer(this.#options.profileDir);
     this.#started.push(peer);
-    const { variant, config, beforeDir, dataDir } = this.#options;
-    const settings = { variant, name, peers: this.urls, config, beforeDir, dataDir: join(dataDir, name) };
+    const { variant, config, beforeDir, asynchronousBuckets, dataDir } = this.#options;
+    const settings = {
+      variant,
+      name,
+      peers: this.urls,
+      config,
+      beforeDir,
+      asynchronousBuckets,
+      dataDir: join(dataDir, name),
+    };
     await peer.call('prepare', settings);
     await beforeOpen?.(peer);
     // A rival's data is in its server, which starts next. Other systems keep it in the forked process.

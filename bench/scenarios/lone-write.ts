@@ -1,4 +1,4 @@
-/** Counts the functions of Rumeur that one `set` runs at a peer with a disk and one neighbour, by V8's coverage. */
+/** Counts the functions of Rumeur that one `set` with `acks: 1` runs at a peer with a disk and one neighbour, by V8's coverage. */
 import { Command } from 'commander';
 import { Session } from 'node:inspector/promises';
 import { join } from 'node:path';
@@ -47,7 +47,7 @@ async function measure(cluster: InstanceType<typeof Cluster>): Promise<Functions
     await writer.whenSynced();
     for (let i = 0; i < WRITES; i++) {
       await takeCoverage();
-      await writer.set(`key${i}`, { count: i });
+      await writer.set(`key${i}`, { count: i }, { acks: 1 });
       runs.push(await takeCoverage());
     }
   } finally {

@@ -103,7 +103,7 @@ async function measureWrites(cluster: Cluster, settings: object) {
   await waitForSync(cluster);
   printStep('the bucket is in place');
   await using db = await connect({ endpoints: peers.map(({ url }) => url), timeoutMs: 60_000 });
-  const bucket = db.bucket(BUCKET);
+  const bucket = db.bucket(BUCKET, { acks: 1 });
   const single = await measureCalls(cluster, 'single writes', writes, (index) =>
     bucket.set(buildKey('w', index), { ...buildValue(index) }),
   );

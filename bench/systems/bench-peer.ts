@@ -38,6 +38,8 @@ export interface BenchPeerSettings {
   readonly beforeDir?: string | undefined;
   /** The server that the client of a rival connects to. */
   readonly server?: ServerAddress | undefined;
+  /** The buckets whose writes have `acks: 1`, because a scenario compares asynchronous replication. */
+  readonly asynchronousBuckets?: readonly string[] | undefined;
   /** Additional Rumeur config. */
   readonly config?: Partial<ConfigInput> | undefined;
 }

@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { connect } from '../../src/client/connect.ts';
-import type { Database, Peer } from '../../src/index.ts';
+import type { ConfigInput, Database, Peer } from '../../src/index.ts';
 import type { BenchValue } from '../harness/test-data.ts';
 import type { BenchPeer, BenchPeerSettings } from './bench-peer.ts';
 
@@ -56,6 +56,16 @@ export async function connectClient(checkout: string, endpoints: string | string
   return typeof endpoints === 'string' ? client.connect(endpoints) : client.connect({ endpoints });
 }
 
+/** A build whose config has no field `acks` replicates asynchronously without it. */
+function configureAcks(settings: BenchPeerSettings): Pick<ConfigInput, 'buckets'> {
+  const { asynchronousBuckets = [], config } = settings;
+  const knowsAcks = existsSync(join(findCheckout(settings), 'src/services/configured-defaults.ts'));
+  if (!knowsAcks || asynchronousBuckets.length === 0) return {};
+  const buckets = { ...config?.buckets };
+  for (const name of asynchronousBuckets) buckets[name] = { ...buckets[name], acks: 1 };
+  return { buckets };
+}
+
 /** Drives Rumeur through its public library API. */
 export class RumeurPeer implements BenchPeer {
   readonly #peer: Peer;
@@ -64,10 +74,8 @@ export class RumeurPeer implements BenchPeer {
     this.#peer = peer;
   }
 
-  static async open(
-    library: { Peer: typeof Peer },
-    { variant, name, peers, dataDir, config }: BenchPeerSettings,
-  ): Promise<RumeurPeer> {
+  static async open(library: { Peer: typeof Peer }, settings: BenchPeerSettings): Promise<RumeurPeer> {
+    const { variant, name, peers, dataDir, config } = settings;
     const peer = await library.Peer.open({
       name,
       port: 0,
@@ -77,6 +85,7 @@ export class RumeurPeer implements BenchPeer {
       durability: variant === 'memory' || variant === 'buffered' ? variant : 'fsync',
       log: { level: 'warn' },
       ...config,
+      ...configureAcks(settings),
     });
     return new RumeurPeer(peer);
   }

@@ -22,7 +22,7 @@ export const VARIANTS = Object.keys(SYSTEM_NAMES) as readonly Variant[];
 
 /** What each system promises when it acknowledges a write, as the benchmark configures it. */
 export const ACKNOWLEDGEMENTS: Readonly<Partial<Record<Variant, string>>> = {
-  fsync: 'The writing peer has flushed it to disk. In a leader bucket, two of three peers have.',
+  fsync: 'The writing peer has flushed it to disk (`acks: 1`). In a leader bucket, two of three peers have.',
   redis: 'The primary has flushed it to disk (`appendfsync always`). The replicas may not have it.',
   'redis-everysec': 'The primary has applied it. A power loss can lose about a second of writes.',
   nats: 'Two of three servers have written it to a file. They have not flushed it.',

@@ -83,8 +83,10 @@ async function measureInNewFolder(run: AppRun, setup: AppSetup): Promise<AppMetr
 async function measureRumeur(run: AppRun, { kind, hasCache }: AppSetup): Promise<AppMetrics> {
   const checkout = findCheckout(run);
   if (kind === 'client') {
-    return BenchCluster.with({ ...run, config: { buckets: APP_BUCKETS } }, CLUSTER_SIZE, ({ urls }) =>
-      measureApp(run, () => ({ kind, checkout, hasCache, endpoints: urls })),
+    return BenchCluster.with(
+      { ...run, config: { buckets: APP_BUCKETS }, asynchronousBuckets: [] },
+      CLUSTER_SIZE,
+      ({ urls }) => measureApp(run, () => ({ kind, checkout, hasCache, endpoints: urls })),
     );
   }
   const copies = kind === 'shared' ? 1 : CLUSTER_SIZE;

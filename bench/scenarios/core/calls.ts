@@ -14,8 +14,10 @@ const LARGE_VALUE_KEYS = 200;
 const MEASURED_SHARE = 0.5;
 const COUNTER_BUCKET = 'counters';
 const CONFIG = { buckets: { [COUNTER_BUCKET]: { policy: 'counter' } } } as const;
+const SHARDED_BUCKET = 'sharded';
+const GOSSIP_BUCKETS = ['default', COUNTER_BUCKET, SHARDED_BUCKET];
 const CREATED_BUCKETS: Partial<Record<CallRow['access'], { name: string; options: CreateBucketOptions }>> = {
-  '16 shards': { name: 'sharded', options: { shards: 16, replicas: CLUSTER_SIZE } },
+  '16 shards': { name: SHARDED_BUCKET, options: { shards: 16, replicas: CLUSTER_SIZE } },
   'leader bucket': { name: 'strong', options: { policy: 'leader' } },
 };
 
@@ -88,18 +90,22 @@ class CallRunner {
 
 const defineScenario = (name: string, rows: readonly CallRow[]): BenchScenario =>
   runInterleaved(name, (options, sizes, { figures, progress }) =>
-    BenchCluster.with({ ...options, config: CONFIG }, CLUSTER_SIZE, async (cluster) => {
-      const runner = new CallRunner(cluster, sizes);
-      await runner.loadKeys();
-      const rates: Record<string, number> = {};
-      for (const row of rows) {
-        const figure = formatCallRow(row);
-        if (!figures.includes(figure)) continue;
-        progress(figure);
-        Object.assign(rates, toMetrics(figure, await runner.measure(row)));
-      }
-      return rates;
-    }),
+    BenchCluster.with(
+      { ...options, config: CONFIG, asynchronousBuckets: GOSSIP_BUCKETS },
+      CLUSTER_SIZE,
+      async (cluster) => {
+        const runner = new CallRunner(cluster, sizes);
+        await runner.loadKeys();
+        const rates: Record<string, number> = {};
+        for (const row of rows) {
+          const figure = formatCallRow(row);
+          if (!figures.includes(figure)) continue;
+          progress(figure);
+          Object.assign(rates, toMetrics(figure, await runner.measure(row)));
+        }
+        return rates;
+      },
+    ),
   );
 
 export const calls = defineScenario('calls', CALL_ROWS);

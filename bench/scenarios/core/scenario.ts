@@ -94,10 +94,14 @@ export function runInterleaved(
         const progress = (text: string): void => context.progress(`${step}: ${text}`);
         const dataDir = await freshDir();
         try {
-          metrics[variant] = await measure({ variant, dataDir, profileDir, beforeDir }, sizes, {
-            figures,
-            progress,
-          });
+          metrics[variant] = await measure(
+            { variant, dataDir, profileDir, beforeDir, asynchronousBuckets: ['default'] },
+            sizes,
+            {
+              figures,
+              progress,
+            },
+          );
         } catch (error) {
           context.reportFailure(`${step}: ${(error as Error).message}`);
         }

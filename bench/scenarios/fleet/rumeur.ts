@@ -57,7 +57,7 @@ async function measurePeers(
 async function writeInTurns(peers: readonly FleetPeer[]): Promise<void> {
   for (let i = 0; i < WRITES; i++) {
     const { db } = peers[i % peers.length] as FleetPeer;
-    await Promise.all([db.set(`key-${i}`, i), sleep(WRITE_INTERVAL_MS)]);
+    await Promise.all([db.set(`key-${i}`, i, { acks: 1 }), sleep(WRITE_INTERVAL_MS)]);
   }
 }
 
@@ -93,7 +93,7 @@ async function measureSpread(peers: readonly FleetPeer[]): Promise<number> {
     const { db } = peers[Math.floor((i * peers.length) / SPREAD_WRITES)] as FleetPeer;
     await sleep(WRITE_INTERVAL_MS);
     const begin = performance.now();
-    await db.set(key, i);
+    await db.set(key, i, { acks: 1 });
     const hasArrived = (): boolean => getArrivals(key).size === peers.length;
     await eventually(`every peer has ${key}`, hasArrived, { withinMs: TIMEOUT_MS });
     times.push(Math.max(...getArrivals(key).values()) - begin);
