@@ -292,6 +292,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     level: ackLevel,
     zone: fc.constant('eu'),
     skipped: fc.array(peer, { maxLength: 3 }),
+    exempt: fc.array(peer, { maxLength: 3 }),
   }),
   vectorQuery: messageOf('vectorQuery', {
     ...transientHeader,
@@ -316,6 +317,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     level: ackLevel,
     buckets: rows(vector),
     holders: rows(namedPeers),
+    far: fc.array(peer, { maxLength: 3 }),
   }),
   statusRequest: messageOf('statusRequest', {
     ...transientHeader,
