@@ -73,7 +73,7 @@ export function parseInteger(command: string, name: string, text: unknown, min: 
 export const COMMIT_FLAGS = [
   [
     '--acks <peers>',
-    'wait until this many peers have stored the write: a number, majority, all, or zones:2 for peers in two zones. With visible, wait until the other peers can read it',
+    '1: wait for no other peer. visible: wait until far peers of this zone can read the write too. A larger number, majority, all or zones:2: wait until that many peers or zones have stored it',
   ],
   ['--idempotency-key <key>', 'a retry with the same key within ten minutes returns the original result'],
   ['--consistency <level>', "stale: check the conditions of the write on this peer's own copy"],

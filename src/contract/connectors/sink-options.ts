@@ -101,7 +101,7 @@ const rumeurOptions = z
       .literal([0, 1, 'majority', 'all'])
       .default('majority')
       .describe(
-        'How many holders of the target bucket must have a batch on disk. Use 0 for in-memory peers.',
+        'How many holders of the target bucket must have a batch on disk. With 1, that is the peer that executes the write. Use 0 for in-memory peers.',
       ),
     tokenFile: z.string().min(1).optional().describe('A file with a client token for a secure target.'),
     fingerprint: z

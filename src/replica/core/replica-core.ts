@@ -121,7 +121,7 @@ export const createCounters = () => ({
   lateWrites: 0,
   /** How often versions were removed from a version vector because their writer id was reused. */
   vectorRollbacks: 0,
-  /** Waits of `acks: 'visible'` that have run out. */
+  /** Waits for other holders that have run out. */
   visibleTimeouts: 0,
   bytesSent: 0,
   bytesReceived: 0,
