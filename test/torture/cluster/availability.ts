@@ -5,8 +5,10 @@ import type { OperatorActionName, PlannedBucket, PlannedStep } from './plan.ts';
 import type { PooledClient } from './testbed/client-pool.ts';
 import type { OperatedPeer } from './testbed/operated-peer.ts';
 
-/** The calls of these workloads need only the peer of their client, unless they have `acks`. */
+/** The calls of these workloads need only the peer of their client, unless they have `acks` or a condition. */
 const LOCAL_FEATURES = ['values', 'ttls', 'tags', 'ephemeral', 'counters', 'visible', 'call-order'];
+/** A condition ends in this way if a fault hits its deciding peer. */
+const UNDECIDED = ['OUTCOME_UNKNOWN', 'CATCHING_UP'];
 const PLANNED_CHANGES: readonly OperatorActionName[] = ['restart', 'restart-leader', 'decommission'];
 
 /** The names of the permanent peers that have a role in a bucket. */
@@ -47,6 +49,7 @@ export function hasQuorum({ voters }: BucketRoles, group: readonly string[]): bo
 
 export interface WorkloadCall {
   readonly feature: string;
+  readonly isCondition?: boolean;
   readonly client: PooledClient;
   readonly bucket: PlannedBucket & { readonly isRelocated: boolean };
 }
@@ -70,7 +73,8 @@ export class AvailabilityModel {
   findBrokenPromise(call: WorkloadCall, code: string): string | undefined {
     if (code === 'QUORUM_NOT_REACHED') return undefined;
     if (call.client.peer?.isDisturbed) return undefined;
-    if (this.#isLocal(call)) return 'failure at a holder';
+    const isUndecided = call.isCondition && UNDECIDED.includes(code);
+    if (this.#isLocal(call) && !isUndecided) return 'failure at a holder';
     if (this.#outlastsPlannedChange(call)) return 'failure in a planned change';
     return undefined;
   }

@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import type { ConfigInput } from '../../../../src/index.ts';
 import { JWT_CLAIMS, JwtSigner } from '../../../tools/jwt-signer.ts';
 import type { Proxy } from '../../../tools/proxy.ts';
-import { AvailabilityModel } from '../availability.ts';
+import { AvailabilityModel, type WorkloadCall } from '../availability.ts';
 import { BucketModel } from '../model.ts';
 import type { ClusterPlan, PlannedBucket, PeerChoice } from '../plan.ts';
 import { type CallOutcome, HistoryRecorder } from '../recorder.ts';
-import { ClientPool, type PooledClient } from './client-pool.ts';
+import { ClientPool } from './client-pool.ts';
 import { OperatedPeer } from './operated-peer.ts';
 import { APPLICATION_HOST, MAX_HOSTS, POD_HOST, RoutedNetwork } from './routed-network.ts';
 
@@ -36,9 +36,7 @@ export interface LiveBucket extends PlannedBucket {
   isRelocated: boolean;
 }
 
-interface CallTarget {
-  readonly feature: string;
-  readonly client: PooledClient;
+interface CallTarget extends WorkloadCall {
   readonly bucket: LiveBucket;
   /** The errors with which the call may lose against a concurrent call on the same key. */
   readonly conflictCodes?: readonly string[];
@@ -156,17 +154,14 @@ export class Deployment {
   }
 
   /** Makes and records one call of a workload. */
-  call<T>(
-    { feature, client, bucket, conflictCodes = [] }: CallTarget,
-    text: string,
-    send: () => Promise<T>,
-  ): Promise<CallOutcome<T>> {
+  call<T>(target: CallTarget, text: string, send: () => Promise<T>): Promise<CallOutcome<T>> {
+    const { feature, client, bucket, conflictCodes = [] } = target;
     const features = [feature, client.kind, bucket.policy, bucket.layout];
     if (this.plan.isSecure) features.push('secure');
     if (client.peer?.isTemporary) features.push('temporary');
     const mayFailWith = (code: string): boolean => bucket.isDeleted || conflictCodes.includes(code);
     const findBrokenPromise = (code: string): string | undefined =>
-      this.availability.findBrokenPromise({ feature, client, bucket }, code);
+      this.availability.findBrokenPromise(target, code);
     const call = { text: `${client.name} ${bucket.name} ${text}`, features, mayFailWith, findBrokenPromise };
     return this.recorder.call(call, send);
   }

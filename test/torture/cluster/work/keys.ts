@@ -38,6 +38,7 @@ class Round {
   readonly #feature: WorkloadName;
   key: string;
   client: PooledClient;
+  isCondition = false;
 
   constructor(deployment: Deployment, choose: Choices, feature: WorkloadName, bucket: LiveBucket) {
     this.deployment = deployment;
@@ -68,7 +69,8 @@ class Round {
   }
 
   call<T>(operation: string, send: () => Promise<T>): Promise<CallOutcome<T>> {
-    const target = { feature: this.#feature, client: this.client, bucket: this.bucket };
+    const { client, bucket, isCondition } = this;
+    const target = { feature: this.#feature, client, bucket, isCondition };
     return this.deployment.call(target, `${this.key} ${operation}`, send);
   }
 
@@ -171,11 +173,13 @@ async function setAsynchronously(round: Round): Promise<void> {
 }
 
 async function setOnce(round: Round): Promise<void> {
+  round.isCondition = true;
   round.useNewKey();
   await set(round);
 }
 
 async function setIfAbsent(round: Round): Promise<void> {
+  round.isCondition = true;
   round.useNewKey();
   const { key, value, options } = round;
   const db = round.useLibraryClient();
@@ -293,6 +297,7 @@ async function increment(round: Round, amount = round.choose.one([-2, 1, 3])): P
 
 /** A client may send this write again after a failover or a takeover. It must still count once. */
 async function incrementWithKey(round: Round): Promise<void> {
+  round.isCondition = true;
   const { key, value, options } = round;
   const db = round.useLibraryClient();
   const send = () => db.incr(key, 1, { ...options, idempotencyKey: value });
