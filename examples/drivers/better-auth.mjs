@@ -27,7 +27,8 @@ export function createSecondaryStorage(db, { bucket: name = 'auth' } = {}) {
       const bucket = await openBucket();
       // Without the idempotency key, a repeat could restore a session after its logout.
       const options = { ...toExpiry(ttlSeconds), idempotencyKey: randomUUID() };
-      await repeatOnce(() => bucket.set(toStoredKey(key), value, options));
+      // Only that repeat has the key, so the peer can check its own copy.
+      await repeatOnce(() => bucket.set(toStoredKey(key), value, { ...options, consistency: 'stale' }));
     },
 
     /** @param {string} key */

@@ -37,7 +37,7 @@ test('a peer logs the key, the origin and the neighbour of each write, but no va
   const one = await start('one');
   const two = await start('two', { peers: [one.url], log: {} });
   const three = await start('three', { peers: [two.url] });
-  await one.value('set', 'first', 'secret', { acks: 3, idempotencyKey: 'k' });
+  await one.value('set', 'first', 'secret', { acks: 3, idempotencyKey: 'k', consistency: 'stale' });
   await one.value('sadd', 'colours', ['secret'], { bucket: 'tags' });
   await waitForWrites(three, 2);
   await one.value('delete', 'first');

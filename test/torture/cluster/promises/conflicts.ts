@@ -24,8 +24,9 @@ interface Conflict {
 }
 
 const get: Call = (store, key) => store.get(key);
-const setA: Call = (store, key) => store.set(key, 'a');
-const setB: Call = (store, key) => store.set(key, 'b');
+// A write to an `fww` bucket would otherwise go to a deciding peer that the fault has just cut off.
+const setA: Call = (store, key) => store.set(key, 'a', { consistency: 'stale' });
+const setB: Call = (store, key) => store.set(key, 'b', { consistency: 'stale' });
 const remove: Call = (store, key) => store.delete(key);
 const touch: Call = (store, key) => store.touch(key, { ttlMs: 3_600_000 });
 const invalidate: Call = (store, key) => store.invalidate({ prefix: key });
