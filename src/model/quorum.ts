@@ -3,10 +3,6 @@
 /** A number of peers, or of their distinct zones. The peer that applies the write counts too. */
 export type Quorum = number | 'majority' | 'all' | `zones:${number}`;
 
-/** Whether the option `acks` asks for the disks of other peers. */
-export const isQuorum = (acks: unknown): acks is Quorum =>
-  acks !== undefined && acks !== 1 && acks !== 'visible';
-
 /** Returns the number of zones that a quorum asks for, or `undefined` if it counts peers. */
 export function getZoneCount(quorum: Quorum): number | undefined {
   const prefix = 'zones:';

@@ -1,5 +1,5 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
-import { isQuorum } from '../../model/quorum.ts';
+import { isQuorum } from '../../model/base/acks.ts';
 import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.ts';
 import { needsVoters } from '../../plumbing/async/retry.ts';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';

@@ -1,4 +1,4 @@
-import { isQuorum } from '../../model/quorum.ts';
+import { isQuorum } from '../../model/base/acks.ts';
 import type { BucketDefaults } from '../types/options.ts';
 import type { OperationTraits } from './operation-table.ts';
 

@@ -45,7 +45,7 @@ import { BULK_DELETE_OPERATIONS } from './writes/bulk-delete-operations.ts';
 import { checkAttachments } from './reads/check-attachments.ts';
 import type { ReadBudget } from './reads/read-budget.ts';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.ts';
-import { isQuorum } from '../../model/quorum.ts';
+import { isQuorum } from '../../model/base/acks.ts';
 import { checkSince, isBehindCacheFeed, SINCE_OPTIONS } from '../watch/check-since.ts';
 import type { SetResult } from '../../contract/types/options.ts';
 import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.ts';

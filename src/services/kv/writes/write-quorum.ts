@@ -1,5 +1,6 @@
 import { RumeurError } from '../../../model/base/errors.ts';
-import { isQuorum, type Quorum } from '../../../model/quorum.ts';
+import { isQuorum } from '../../../model/base/acks.ts';
+import type { Quorum } from '../../../model/quorum.ts';
 import type { Options } from '../../../contract/shared-options.ts';
 import type { MutationResult } from '../../../contract/types/options.ts';
 import type { PeerRef } from '../../../contract/schemas/shared-reply-fields.ts';
