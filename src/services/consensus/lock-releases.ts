@@ -10,13 +10,14 @@ import type { BucketName } from '../../model/base/ids.ts';
 import type { SessionRow } from '../../model/base/session-token.ts';
 import { toUserName } from '../../model/placement/stored-names.ts';
 import { waitAtMost } from '../../plumbing/async/abort.ts';
-import { MAX_VISIBLE_WAIT_MS } from '../../replica/waits/visibility.ts';
 import type { Caller, FullCaller, Operation } from '../define-operation.ts';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.ts';
 import { MAX_TRANSIT_MS } from './recent-writes.ts';
 
-/** A holder may wait for the writes of the session, and then for the other holders. */
-const MAX_RELEASE_WAIT_MS = 2 * MAX_VISIBLE_WAIT_MS;
+/** The time for reaching a holder, and for its wait for the writes of the session. */
+const MAX_HOLDER_WAIT_MS = 1_000;
+/** It also covers the second for which that holder waits for the others. */
+const MAX_RELEASE_WAIT_MS = 2_000;
 
 export const CONFIRM_WRITES = definePeerOperation({
   name: 'confirmWrites',
@@ -73,7 +74,7 @@ function confirmWrites(caller: FullCaller, options: Options): Promise<unknown> |
   const calls = buckets.map(async (bucket) => {
     const explicit = options.session && sessions.narrow(options, bucket).session;
     const session = explicit ?? caller.session?.getRequest(bucket).text;
-    const holderOptions = { bucket, timeoutMs: MAX_VISIBLE_WAIT_MS, ...(session && { session }) };
+    const holderOptions = { bucket, timeoutMs: MAX_HOLDER_WAIT_MS, ...(session && { session }) };
     return callHolder(CONFIRM_WRITES, caller, [], holderOptions);
   });
   return waitAtMost(Promise.allSettled(calls), MAX_RELEASE_WAIT_MS);

@@ -6,15 +6,19 @@ import { VersionVector } from '../../model/vector/version-vector.ts';
 import { MAX_BUCKETS } from '../../protocol/limits.ts';
 import type { BucketState } from '../../replica/core/bucket-state.ts';
 import type { Engine } from '../../runtime/engine.ts';
-import type { VisibleWrites } from '../kv/writes/visible-writes.ts';
 
 /** An older write has reached every holder that keeps up, also behind the slowest supported link. */
 export const MAX_TRANSIT_MS = 10_000;
 
+/** The part of `VisibleWrites` that a release uses. */
+interface HolderWaits {
+  awaitDots(bucket: BucketName, dots: VersionVector, scope: 'cluster'): Promise<void>;
+}
+
 /** The writes to gossip buckets that this peer has acknowledged, and that a far holder may still lack. */
 export class RecentWrites {
   readonly #engine: Engine;
-  readonly #visibleWrites: Pick<VisibleWrites, 'awaitDots'>;
+  readonly #visibleWrites: HolderWaits;
   /** The writes that every holder in sync has confirmed. */
   readonly #confirmed = new QuickLRU<BucketName, VersionVector>({ maxSize: MAX_BUCKETS });
   /** The writes that a decider has made for this peer, with all earlier ones of that decider. */
@@ -22,7 +26,7 @@ export class RecentWrites {
   /** When a holder last replied to a write that this peer had forwarded. */
   readonly #forwardedAt = new QuickLRU<BucketName, number>({ maxSize: MAX_BUCKETS });
 
-  constructor(engine: Engine, visibleWrites: Pick<VisibleWrites, 'awaitDots'>) {
+  constructor(engine: Engine, visibleWrites: HolderWaits) {
     this.#engine = engine;
     this.#visibleWrites = visibleWrites;
   }
