@@ -59,7 +59,7 @@ export class StoreBucket<T = unknown> {
 
   /** Renews a TTL without waiting for other peers. Returns whether the key exists. */
   async touch(key: string, ttlMs: number): Promise<boolean> {
-    const { found } = await this.call((bucket) => repeatOnce(() => bucket.touch(key, { ttlMs })));
+    const { found } = await this.call((bucket) => repeatOnce(() => bucket.touch(key, { ttlMs, acks: 1 })));
     return found;
   }
 
