@@ -103,7 +103,9 @@ export class DatabaseStore<T> implements CacheStore<T> {
       const startedAt = Math.floor(item.startedAt + measureClockOffset());
       const bytes = await compress(serialize({ ...item, startedAt, storedAt: Date.now() }));
       const expireMs = Math.max(1, Math.ceil(expireSeconds * 1000));
-      await bucket.set(this.#toKey(key), bytes, { ttlMs: Math.min(expireMs, this.#ttlMs) });
+      // No reader depends on a cache fill, because a server that misses it renders the page itself.
+      const acks = bucket.defaults.acks ?? 1;
+      await bucket.set(this.#toKey(key), bytes, { ttlMs: Math.min(expireMs, this.#ttlMs), acks });
       return true;
     });
   }

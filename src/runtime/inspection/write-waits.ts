@@ -1,7 +1,7 @@
 import type { WriteWaits } from '../../contract/schemas/shared-reply-fields.ts';
 import { isSystemBucket, type PeerId } from '../../model/base/ids.ts';
 import type { Link } from '../../protocol/link-state.ts';
-import { isFullMesh } from '../../replica/core/replica-core.ts';
+import { findLink } from '../../replica/core/replica-core.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { isInOtherZone } from '../../replica/waits/linked-holders.ts';
 
@@ -26,8 +26,15 @@ export function describeWriteWaits(replica: Replica, links: readonly Link[]): Wr
   if (awaited.length + skipped.length === 0) return undefined;
   awaited.sort();
   skipped.sort((a, b) => a.name.localeCompare(b.name));
-  const includesUnlinked = awaited.length > 0 && !isFullMesh(core);
+  const includesUnlinked = awaited.length > 0 && mayHaveUnlinkedHolders(replica);
   return { awaited, skipped, ...(includesUnlinked && { includesUnlinked }) };
+}
+
+function mayHaveUnlinkedHolders({ core, liveness }: Replica): boolean {
+  // Temporary peers never link to each other.
+  if (core.options.temporary) return true;
+  const isUnlinked = (peer: PeerId): boolean => peer !== core.self.peer && !findLink(core, peer);
+  return core.members.listActive().some(({ peer }) => isUnlinked(peer) && !liveness.isDown(peer));
 }
 
 function findSkipReason({ core, visibility }: Replica, peer: PeerId, link: Link): SkipReason | undefined {

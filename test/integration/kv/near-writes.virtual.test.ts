@@ -1,6 +1,9 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.ts';
 import type { Bucket, Database, Peer } from '../../../src/index.ts';
+import { StoreBucket } from '../../../src/integrations/stores/store-bucket.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { Proxy } from '../../tools/proxy.ts';
@@ -144,6 +147,20 @@ describe('three near peers', () => {
     expect(await c.get('page', STALE)).toBeUndefined();
   });
 
+  test('the renewal of an adapter waits for no other peer, but its save does', async () => {
+    const store = new StoreBucket(a, undefined);
+    await store.set('session', 1);
+    expect(await c.get('session', STALE)).toBe(1);
+    expect(await measureMs(() => store.touch('session', 60_000))).toBeLessThan(NEAR_DELAY_MS);
+  });
+
+  test('another peer can read an import at once', async () => {
+    const file = join(fixture.folder, 'import.ndjson');
+    await writeFile(file, '{"key":"imported","value":1}\n');
+    expect(await cli(['--url', a.url, 'import', file])).toMatchObject({ code: 0 });
+    expect(await c.get('imported', STALE)).toBe(1);
+  });
+
   test('the first write of a peer that has just restarted waits for its links', async () => {
     const peers = linksOfC.map(({ port }) => port);
     await c.close();
@@ -188,22 +205,22 @@ test('status and doctor name the awaited holders, and the reason for each other 
     buckets: { hits: { policy: 'counter', acks: 1 } },
     gossip: CONFIG.gossip,
   });
-  const join = async (name: string, delayMs: number, zone = 'eu'): Promise<Proxy> => {
+  const add = async (name: string, delayMs: number, zone = 'eu'): Promise<Proxy> => {
     const link = fixture.track(await Proxy.to(a.port));
     link.delayMs = delayMs;
     const peer = await fixture.open(name, { peers: [link.port], labels: { zone }, gossip: CONFIG.gossip });
     await peer.whenReady();
     return link;
   };
-  await join('b', 1);
-  await join('site', FAR_DELAY_MS);
-  await join('abroad', 1, 'us');
-  const frozen = await join('frozen', 1);
+  await add('b', 1);
+  await add('site', FAR_DELAY_MS);
+  await add('abroad', 1, 'us');
+  const frozen = await add('frozen', 1);
   frozen.hold('both');
   await a.set('k', 1);
 
   const line = [
-    'writes wait for b and any near holder without a link',
+    'writes wait for b',
     'not for abroad (in another zone)',
     'not for frozen (out of sync, more than a second behind)',
     'not for site (no round trip under 25 ms)',
@@ -214,5 +231,5 @@ test('status and doctor name the awaited holders, and the reason for each other 
   expect(writeWaits?.awaited).toEqual(['b']);
   expect(peers.find(({ id }) => id === self)?.status?.writeWaits).toEqual(writeWaits);
   expect((await cli(['--url', a.url, 'status'])).stdout).toContain(line);
-  expect((await cli(['--url', a.url, 'doctor'])).stdout).toContain('writes wait for b and');
+  expect((await cli(['--url', a.url, 'doctor'])).stdout).toContain('writes wait for b');
 });

@@ -60,7 +60,7 @@ describe.each(['embedded', 'remote'] as const)('a handle of the %s database', (k
   });
 
   test('lets the option of a call win, and skips the calls that cannot take a default', async () => {
-    const bucket = db.bucket('default', { acks: 1, consistency: 'linearizable' });
+    const bucket = db.bucket('default', { acks: 'majority', consistency: 'linearizable' });
     expect(await bucket.set('a', 1)).toHaveProperty('ackedBy');
     expect(await bucket.set('a', 1, { acks: 'visible' })).not.toHaveProperty('ackedBy');
     expect(await bucket.get('a', { consistency: 'stale' })).toBe(1);
