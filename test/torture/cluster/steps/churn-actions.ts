@@ -28,8 +28,9 @@ async function request(
     } catch (error) {
       const isDone = attempts > 1 && error instanceof RumeurError && error.code === doneCode;
       if (isDone) return [];
-      if (recorder.isHealthy)
+      if (recorder.isHealthy) {
         recorder.failWithError(`command failed in a healthy cluster: ${describeError(error)}`);
+      }
       return [`command keeps failing: ${describeError(error)}`];
     }
   });
