@@ -176,7 +176,10 @@ function serve(
   request: FastifyRequest,
   reply: FastifyReply,
 ): void {
-  const response = respond(dispatcher, caller, request, reply);
+  const bucketWait = awaitBucket(caller.services, request);
+  const response = bucketWait
+    ? bucketWait.then(respond.bind(undefined, dispatcher, caller, request, reply))
+    : respond(dispatcher, caller, request, reply);
   if (response instanceof Promise) {
     response.catch((thrown: unknown) => {
       const error = thrown instanceof Error ? thrown : toRumeurError(thrown);
@@ -187,6 +190,16 @@ function serve(
 
 const wantsNdjson = ({ raw }: FastifyRequest): boolean =>
   accepts(raw).type(['application/json', NDJSON]) === NDJSON;
+
+/** The parsing of a request needs the policy of its bucket, which a starting peer may still have to learn. */
+function awaitBucket(
+  { catchUp, lagGuard, placement }: Services,
+  { query }: FastifyRequest,
+): MaybePromise<void> {
+  if (!catchUp.delaysReads) return;
+  const { bucket } = query as { readonly bucket?: unknown };
+  if (typeof bucket === 'string' && placement.find(bucket).length === 0) return lagGuard.whenCaughtUp();
+}
 
 function respond(
   dispatcher: Dispatcher,

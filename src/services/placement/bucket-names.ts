@@ -56,6 +56,17 @@ export class BucketNames {
     return this.#engine.placement.isPlain(name);
   }
 
+  /**
+   * Whether the config gives a bucket shards, whose stored names are unknown until its definition exists.
+   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`
+   */
+  awaitsShards(userName: string): boolean {
+    if (this.#configured[userName]?.shards === undefined) return false;
+    if (this.resolve(userName).definition) return false;
+    // If peers hold an unsharded bucket of this name, the config is ignored.
+    return this.#engine.placement.listCopies(userName as BucketName).length === 0;
+  }
+
   /** Whether a name selects a leader bucket. */
   hasLeader(userName: string): boolean {
     if (this.isPlain(userName)) return this.#engine.bucket(userName).policy.usesConsensus;

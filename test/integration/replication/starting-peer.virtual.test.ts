@@ -131,3 +131,27 @@ test('a burst of first reads waits for room', async () => {
   const values = await Promise.all(Array.from({ length: 51_000 }, () => web.get('cart')));
   expect(new Set(values)).toEqual(new Set(['new']));
 });
+
+describe.each([
+  ['get', (peer: Peer) => peer.get('k', { bucket: 'orders' })],
+  [
+    'http',
+    async (peer: Peer) => {
+      const response = await fetch(`${peer.url}/key/k?bucket=orders`);
+      return ((await response.json()) as { value: unknown }).value;
+    },
+  ],
+])('the first read of a new peer (%s) waits for the definition', (_how, read) => {
+  test('of a bucket that was created at run time', async () => {
+    await other.createBucket('orders');
+    await other.set('k', 1, { bucket: 'orders' });
+    expect(await read(await start('fresh'))).toBe(1);
+  });
+
+  test('of a sharded bucket in its config', async () => {
+    const buckets = { orders: { shards: 3 } };
+    const seed = await fixture.open('seed', { buckets });
+    await seed.set('k', 1, { bucket: 'orders' });
+    expect(await read(await fixture.open('fresh', { buckets, peers: [seed.url] }))).toBe(1);
+  });
+});

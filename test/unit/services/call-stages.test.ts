@@ -8,7 +8,12 @@ test('a call does not overtake an earlier one that has waited for its bucket', a
   const catchUp = { isPending: true };
   const waitingCalls = new WaitingCalls();
   const configuredDefaults = { apply: (_traits: unknown, options: unknown) => options };
-  const services = { catchUp, waitingCalls, configuredDefaults, placement: { isPlain: () => false } };
+  const services = {
+    catchUp,
+    waitingCalls,
+    configuredDefaults,
+    placement: { isPlain: () => false, awaitsShards: () => false },
+  };
   const caller = { services, auth: {} } as unknown as Caller;
   const written: unknown[] = [];
   const operation = buildOperation({
