@@ -11,3 +11,5 @@ export const getMaxTransferMs = (bytes: number): number => Math.ceil(bytes / MIN
 
 /** A link is near if its fastest recent round trip is below this time. Writes wait for near holders. */
 export const NEAR_RTT_MS = 25;
+/** A write waits at most this long for a holder, which is then out of sync. */
+export const MAX_VISIBLE_WAIT_MS = 1_000;

@@ -8,6 +8,7 @@
  */
 import { getOrCreate } from '../../model/base/collections.ts';
 import type { BucketName, PeerId } from '../../model/base/ids.ts';
+import { MAX_VISIBLE_WAIT_MS } from '../../model/base/supported-links.ts';
 import type { AckResponse } from '../../protocol/messages.ts';
 import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.ts';
 import type { HolderScope, ReplicaInput } from '../core/inputs-and-effects.ts';
@@ -26,7 +27,6 @@ import {
 
 type Request = Extract<ReplicaInput, { kind: 'awaitVisible' }>;
 
-export const MAX_VISIBLE_WAIT_MS = 1_000;
 /** Beyond this number of waiting writes, a write does not wait. */
 const MAX_VISIBLE_WAITS = 50_000;
 /** A holder keeps up if it needs less than half the limit. The margin keeps it from changing state at each write. */

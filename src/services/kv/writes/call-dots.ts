@@ -1,12 +1,12 @@
 /** Finds the writes that other peers must have, before a read there reflects a completed call. */
 import type { Reply } from '../../../contract/operation.ts';
 import type { Options } from '../../../contract/shared-options.ts';
+import { MAX_VISIBLE_WAIT_MS } from '../../../model/base/supported-links.ts';
 import type { WriterId } from '../../../model/base/ids.ts';
 import { highest } from '../../../model/base/intervals.ts';
 import { stampMillis } from '../../../model/timestamp.ts';
 import type { VersionVector } from '../../../model/vector/version-vector.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
-import { MAX_VISIBLE_WAIT_MS } from '../../../replica/waits/visibility.ts';
 import type { Engine } from '../../../runtime/engine.ts';
 import { listWrittenDots } from '../../sessions/call-rows.ts';
 

@@ -10,12 +10,12 @@ import type { OperationTraits, SpecWithTraits } from '../../../contract/operatio
 import { getBucket, type Options } from '../../../contract/shared-options.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
+import { MAX_VISIBLE_WAIT_MS } from '../../../model/base/supported-links.ts';
 import { VersionVector } from '../../../model/vector/version-vector.ts';
 import { waitAtMost } from '../../../plumbing/async/abort.ts';
 import { andThen, type MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 import { pollUntil } from '../../../plumbing/async/poll-until.ts';
 import type { HolderScope } from '../../../replica/core/inputs-and-effects.ts';
-import { MAX_VISIBLE_WAIT_MS } from '../../../replica/waits/visibility.ts';
 import type { Engine } from '../../../runtime/engine.ts';
 import { getRemainingMs, type WaitingCaller } from '../../call-waits.ts';
 import type { LagGuard } from '../../lag/lag-guard.ts';
