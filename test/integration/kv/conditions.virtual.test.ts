@@ -56,18 +56,23 @@ async function tryAdd(db: Database, key: string, bucket = 'default'): Promise<bo
 }
 
 /** Adds at each peer while `change` runs, and expects that no addition is lost. */
-async function addDuring(peers: readonly Peer[], key: string, change: () => Promise<unknown>): Promise<void> {
+async function addDuring(
+  peers: readonly Peer[],
+  key: string,
+  change: () => Promise<unknown>,
+  bucket = 'default',
+): Promise<void> {
   let isChanging = true;
   let added = 0;
   const add = async (peer: Peer): Promise<void> => {
     for (let tries = 0; isChanging || tries < 10; tries++) {
-      if (await tryAdd(peer, key)) added++;
+      if (await tryAdd(peer, key, bucket)) added++;
     }
   };
   const changed = change().finally(() => (isChanging = false));
   await Promise.all([changed, ...peers.map(add)]);
   await peers[0]?.whenSynced();
-  expect(await peers[0]?.get(key)).toBe(added);
+  expect(await peers[0]?.get(key, { bucket })).toBe(added);
 }
 
 describe('three healthy peers', () => {
@@ -215,6 +220,22 @@ describe('planned changes', () => {
       peers.push(joiner);
       await addDuring(peers, name, () => findDecider(peers));
     }
+  });
+
+  test('no update is lost while a bucket moves to other holders', async () => {
+    const peers: Peer[] = [];
+    for (const [name, site] of Object.entries({ a: 'old', b: 'old', c: 'new', d: 'new' })) {
+      peers.push(await fixture.open(name, { labels: { site }, peers: peers.map(({ port }) => port) }));
+    }
+    const [first] = peers as [Peer];
+    await waitUntilLinked(...peers);
+    await first.createBucket('moved', { on: ['site=old'] });
+    for (const peer of peers) await waitForHolders(peer, 'moved', ['a', 'b']);
+    const move = async (): Promise<void> => {
+      await first.updateBucket('moved', { on: ['site=new'] });
+      await waitForHolders(first, 'moved', ['c', 'd']);
+    };
+    await addDuring(peers, 'key', move, 'moved');
   });
 
   test('a partial view has one decider', async () => {
