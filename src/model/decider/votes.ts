@@ -22,6 +22,14 @@ export interface Voter {
   readonly link: LinkId | undefined;
 }
 
+/** The link to a neighbour that has a vote. */
+export interface VotingLink extends Voter {
+  readonly link: LinkId;
+  readonly isServing: boolean;
+  /** Whether the neighbour responds, and the link is not congested. */
+  readonly isPrompt: boolean;
+}
+
 /** Of two peers that claim at once, the one with the older ticket wins. So neither starves. */
 export interface Ticket {
   readonly peer: PeerId;

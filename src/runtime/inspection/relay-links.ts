@@ -1,4 +1,5 @@
 import type { BucketName, LinkId, PeerId } from '../../model/base/ids.ts';
+import type { VotingLink } from '../../model/decider/votes.ts';
 import type { Link } from '../../protocol/link-state.ts';
 import { activeLinks, findLink } from '../../replica/core/replica-core.ts';
 import type { Replica } from '../../replica/replica.ts';
@@ -10,14 +11,6 @@ const MAX_DUPLICATE_WAIT_MS = 2_000;
 const DECIDER_PROTOCOL = 19;
 /** More than twice the longest supported round trip. For conditions, a slower link counts as a partition. */
 const MAX_PROMPT_RTT_MS = 2_500;
-
-export interface VotingLink {
-  readonly peer: PeerId;
-  readonly link: LinkId;
-  readonly isServing: boolean;
-  /** Whether the neighbour responds, and the link is not congested. */
-  readonly isPrompt: boolean;
-}
 
 /** Read-only facts about the links that can carry forwarded calls. */
 export class RelayLinks {

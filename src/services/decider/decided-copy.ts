@@ -1,28 +1,18 @@
-import type { IncrementOptions } from '../../contract/types/options.ts';
 import type { RumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
-import type { SetMembersOp } from '../../model/consensus/leader-command-types.ts';
 import type { Cause } from '../../model/entry-metadata.ts';
 import { toSetMemberKey } from '../../model/policies/set.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
-import type { IncrementOp, RawWriteOp } from '../../model/write-op.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import type { RecentWrites } from '../consensus/recent-writes.ts';
 import type { KvService } from '../kv/kv-service.ts';
 import { findCopyError } from '../kv/reads/find-copy-error.ts';
 import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
 import type { WriteCauses } from '../sessions/write-causes.ts';
+import type { DecidedWrite } from './decider.ts';
 
 /** A link of the supported range delivers a write within these limits, unless it is congested. */
 const WAIT_LIMITS = { idleMs: 1_500, withinMs: 2_000 };
-
-type IncrementSettings = Pick<IncrementOptions, 'ttlMs' | 'expiresAt' | 'min' | 'idempotencyKey'>;
-
-/** The arguments of `KvService.write`, `increment` or `changeSetMembers`. */
-export type DecidedWrite =
-  | { readonly ops: readonly RawWriteOp[] }
-  | { readonly increment: Pick<IncrementOp, 'key' | 'increment'> & IncrementSettings }
-  | { readonly members: Omit<SetMembersOp, 'idempotencyKey'> & Pick<IncrementSettings, 'idempotencyKey'> };
 
 export interface CopyDependencies {
   readonly engine: Engine;

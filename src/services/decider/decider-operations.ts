@@ -7,33 +7,17 @@ import { ERROR_CODES, RumeurError } from '../../model/base/errors.ts';
 import { type BucketName, isId, type LinkId, type PeerId, type WriterId } from '../../model/base/ids.ts';
 import { type Intervals, isIntervals } from '../../model/base/intervals.ts';
 import type { Ticket } from '../../model/decider/votes.ts';
-import type { Cause } from '../../model/entry-metadata.ts';
 import { contextFromText, contextToText } from '../../model/policies/client-causal-context.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import { toTextOp } from '../../model/write-op.ts';
 import type { Caller, Operation } from '../define-operation.ts';
 import { ownerSchema } from '../ephemeral/operations.ts';
 import { definePeerOperation } from '../placement/peer-operation.ts';
-import type { DecidedWrite } from './decided-copy.ts';
+import type { DecidedWrite, DecisionRequest, Decisions, VoteReply } from './decider.ts';
 
-export interface DecisionRequest {
-  readonly writes: readonly DecidedWrite[];
-  /** The writes that the decider must have first. */
-  readonly inputs: VersionVector;
-  readonly causes: readonly Cause[];
-}
-
-export interface Decisions {
-  /** For each write, its result or its `RumeurError`. */
-  readonly outcomes: readonly unknown[];
-  /** The writes that the keys hold afterwards. */
-  readonly outputs: VersionVector;
-}
-
-/** Both calls return the writes of the remote peer, or `undefined` if it refuses. */
 export interface VoteTransport {
-  claim(link: LinkId, claimant: Ticket): Promise<VersionVector | undefined>;
-  recall(link: LinkId, voter: PeerId, claimant: Ticket): Promise<VersionVector | undefined>;
+  claim(link: LinkId, claimant: Ticket): Promise<VoteReply>;
+  recall(link: LinkId, voter: PeerId, claimant: Ticket): Promise<VoteReply>;
 }
 
 export interface DecisionTransport {
@@ -87,7 +71,7 @@ const defineRequest = <T>(schema: z.ZodType<T>) =>
 
 const encodeVector = (dots: VersionVector): z.input<typeof vector> => [...dots.entries()];
 
-const toVoteReply = (dots: VersionVector | undefined): Reply => ({ value: dots ? encodeVector(dots) : null });
+const encodeVoteReply = (dots: VoteReply): Reply => ({ value: dots ? encodeVector(dots) : null });
 
 function encodeWrite(decided: DecidedWrite): object {
   if (!('ops' in decided)) return decided;
@@ -134,7 +118,7 @@ const CLAIM_VOTE = definePeerOperation({
   access: 'write',
   uses: ['decider'],
   handler: async ({ services }, [claimant], options) =>
-    toVoteReply(await services.decider.getRole(getBucket(options)).vote(claimant)),
+    encodeVoteReply(await services.decider.getRole(getBucket(options)).vote(claimant)),
 });
 
 const RECALL_VOTE = definePeerOperation({
@@ -144,7 +128,7 @@ const RECALL_VOTE = definePeerOperation({
   access: 'write',
   uses: ['decider'],
   handler: async ({ services }, [voter, claimant], options) =>
-    toVoteReply(await services.decider.getRole(getBucket(options)).release(voter, claimant)),
+    encodeVoteReply(await services.decider.getRole(getBucket(options)).release(voter, claimant)),
 });
 
 /** A copy that has stopped serving still answers these, because it may have the last decisions. */
@@ -167,15 +151,15 @@ export class DeciderTransport implements VoteTransport, DecisionTransport {
     return { outcomes: outcomes.map(decodeOutcome), outputs: new VersionVector(outputs) };
   }
 
-  claim(link: LinkId, claimant: Ticket): Promise<VersionVector | undefined> {
+  claim(link: LinkId, claimant: Ticket): Promise<VoteReply> {
     return this.#askVote(link, CLAIM_VOTE, [claimant]);
   }
 
-  recall(link: LinkId, voter: PeerId, claimant: Ticket): Promise<VersionVector | undefined> {
+  recall(link: LinkId, voter: PeerId, claimant: Ticket): Promise<VoteReply> {
     return this.#askVote(link, RECALL_VOTE, [voter, claimant]);
   }
 
-  async #askVote(link: LinkId, operation: Operation, args: unknown[]): Promise<VersionVector | undefined> {
+  async #askVote(link: LinkId, operation: Operation, args: unknown[]): Promise<VoteReply> {
     const rows = vector.nullable().parse(await this.#call(link, operation, args));
     return rows ? new VersionVector(rows) : undefined;
   }

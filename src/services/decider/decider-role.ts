@@ -5,6 +5,7 @@ import type { PeerId } from '../../model/base/ids.ts';
 import { type Claim, type Ticket, Votes } from '../../model/decider/votes.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import type { DecidedCopy } from './decided-copy.ts';
+import type { VoteHandlers, VoteReply } from './decider.ts';
 import type { DeciderRoutes } from './decider-routes.ts';
 import type { VoteTransport } from './decider-operations.ts';
 
@@ -13,11 +14,8 @@ const RETRY_MS = 20;
 /** A voter takes its vote back after this time, even if the holder has not responded. */
 const MAX_RECALL_WAIT_MS = 2_000;
 
-/** The writes that a peer has when it gives up a vote, or `undefined` if it refuses. */
-type VoteReply = VersionVector | undefined;
-
 /** Runs `Votes` for one stored bucket. Each vote carries the writes of its voter and of its last holder. */
-export class DeciderRole {
+export class DeciderRole implements VoteHandlers {
   readonly #routes: DeciderRoutes;
   readonly #copy: DecidedCopy;
   readonly #transport: VoteTransport;
@@ -96,7 +94,6 @@ export class DeciderRole {
     if (writes) this.#granted.notify();
   }
 
-  /** Handles a claim. */
   async vote(claimant: Ticket): Promise<VoteReply> {
     const started = this.#votes.startVote(claimant.peer);
     if (started === 'busy') return undefined;
@@ -123,7 +120,6 @@ export class DeciderRole {
     return isFree ?? true;
   }
 
-  /** Handles a recall. */
   async release(voter: PeerId, claimant: Ticket): Promise<VoteReply> {
     if (!this.#votes.release(voter, claimant)) return undefined;
     await Promise.allSettled(this.#running);

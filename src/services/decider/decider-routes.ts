@@ -1,9 +1,8 @@
 import type { BucketName, LinkId, PeerId } from '../../model/base/ids.ts';
 import { rankHolders } from '../../model/decider/rank-holders.ts';
-import type { Voter } from '../../model/decider/votes.ts';
+import type { Voter, VotingLink } from '../../model/decider/votes.ts';
 import type { PlacementView } from '../../model/placement/placement-view.ts';
 import type { Engine } from '../../runtime/engine.ts';
-import type { VotingLink } from '../../runtime/inspection/relay-links.ts';
 import type { CatchUpState } from '../status/catch-up-state.ts';
 
 /** How long a holder that has refused to decide is left out. */

@@ -18,8 +18,9 @@ import type { EngineListener } from '../../runtime/engine.ts';
 import type { Caller } from '../define-operation.ts';
 import type { LagGuard } from '../lag/lag-guard.ts';
 import { ConditionalCalls } from './conditional-calls.ts';
-import { type CopyDependencies, DecidedCopy, type DecidedWrite, describeWrite } from './decided-copy.ts';
-import { type DecisionRequest, type Decisions, DeciderTransport } from './decider-operations.ts';
+import { type CopyDependencies, DecidedCopy, describeWrite } from './decided-copy.ts';
+import type { DecidedWrite, Decider, DecisionRequest, Decisions } from './decider.ts';
+import { DeciderTransport } from './decider-operations.ts';
 import { DeciderRole } from './decider-role.ts';
 import { DeciderRoutes, type RouteDependencies } from './decider-routes.ts';
 import { DecisionQueue } from './decision-queue.ts';
@@ -46,7 +47,7 @@ interface DecidedBucket {
   readonly queue: DecisionQueue;
 }
 
-export class DeciderService implements EngineListener {
+export class DeciderService implements Decider, EngineListener {
   readonly calls = new ConditionalCalls();
   readonly #dependencies: DeciderDependencies;
   readonly #buckets = new Map<BucketName, DecidedBucket>();
@@ -57,16 +58,10 @@ export class DeciderService implements EngineListener {
     this.#dependencies = dependencies;
   }
 
-  /** The share of their limit that the waiting writes fill, from 0 to 1. */
   get load(): number {
     return this.#undecidedBytes / MAX_UNDECIDED_BYTES;
   }
 
-  /**
-   * Executes a write at the decider, and resolves when this peer can read the outcome.
-   * @param deadline on the monotonic clock
-   * @throws the errors of the write; `OUTCOME_UNKNOWN`; `CATCHING_UP` or `OVERLOADED` if it was not started
-   */
   async submit<R>(name: string, write: DecidedWrite, deadline: number): Promise<R> {
     const { queue } = this.#getBucket(name);
     const bytes = measureWrite(write);
@@ -89,7 +84,6 @@ export class DeciderService implements EngineListener {
     }
   }
 
-  /** Executes the writes of another peer. @throws `BUCKET_UNAVAILABLE` before it has started any */
   async decide(name: BucketName, { writes, inputs, causes }: DecisionRequest): Promise<Decisions> {
     const { copy, routes, role } = this.#getBucket(name);
     if (!routes.isFit || !(await this.#awaitCatchUp())) throw createRefusal();
@@ -118,12 +112,10 @@ export class DeciderService implements EngineListener {
     return outcomes?.[0].status === 'fulfilled';
   }
 
-  /** @throws `BUCKET_UNKNOWN` unless this peer has a copy */
   getRole(name: string): DeciderRole {
     return this.#getBucket(name).role;
   }
 
-  /** Returns the peer to which this peer would send a condition now, unless it is alone or the bucket has a leader. */
   findDecider(name: BucketName): PeerId | undefined {
     const { engine } = this.#dependencies;
     const { copy, policy } = engine.bucket(name);
@@ -132,7 +124,6 @@ export class DeciderService implements EngineListener {
     return 'awaited' in route ? route.awaited[0] : route.peer;
   }
 
-  /** Makes other holders decide from now on, and waits briefly until they have the decisions of this peer. */
   async handOver(): Promise<void> {
     this.#isStopping = true;
     const deadline = performance.now() + MAX_HANDOVER_MS;

@@ -2,8 +2,9 @@ import { sleep, waitAtMost } from '../../plumbing/async/abort.ts';
 import { type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { LinkId, PeerId } from '../../model/base/ids.ts';
 import { DEFAULT_CALL_TIMEOUT_MS } from '../call-waits.ts';
-import type { DecidedCopy, DecidedWrite } from './decided-copy.ts';
-import type { Decisions, DecisionTransport } from './decider-operations.ts';
+import type { DecidedCopy } from './decided-copy.ts';
+import type { DecidedWrite, Decisions } from './decider.ts';
+import type { DecisionTransport } from './decider-operations.ts';
 import type { DeciderRole } from './decider-role.ts';
 import type { DeciderRoute, DeciderRoutes } from './decider-routes.ts';
 

@@ -19,7 +19,7 @@ import type { Keyring } from '../../security/keyring.ts';
 import type { ThrottledCallers } from '../auth/throttled-callers.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';
 import type { EventLoopMonitor } from '../diagnostics/event-loop-monitor.ts';
-import type { DeciderService } from '../decider/decider-service.ts';
+import type { Decider } from '../decider/decider.ts';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.ts';
 import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
 import type { PlacementService } from '../placement/placement-service.ts';
@@ -44,7 +44,7 @@ export interface SnapshotSources {
   readonly lagGuard: { readonly laggedReads: number; readonly hasDelayedReads: boolean };
   readonly latency: LatencyTracker;
   readonly eventLoop: EventLoopMonitor;
-  readonly getDecider: () => Pick<DeciderService, 'findDecider'>;
+  readonly getDecider: () => Pick<Decider, 'findDecider'>;
   readonly getPeers: () => PeerInfo[];
   /** Absent if `peers` has no DNS entries. */
   readonly dns: { readonly status: NonNullable<Status['dns']> } | undefined;

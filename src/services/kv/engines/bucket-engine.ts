@@ -10,7 +10,7 @@ import type { LogEvent } from '../../../replica/core/inputs-and-effects.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
 import type { Engine } from '../../../runtime/engine.ts';
 import type { ConsensusService } from '../../consensus/consensus-service.ts';
-import type { DeciderService } from '../../decider/decider-service.ts';
+import type { Decider } from '../../decider/decider.ts';
 import type { EphemeralService } from '../../ephemeral/ephemeral-service.ts';
 import type { LagGuard } from '../../lag/lag-guard.ts';
 import type { LatencyTracker } from '../../status/latency-tracker.ts';
@@ -43,7 +43,7 @@ export interface KvDependencies {
   readonly engine: Engine;
   readonly lagGuard: LagGuard;
   /** The decider exists only after `KvService` does. */
-  readonly getDecider: () => DeciderService;
+  readonly getDecider: () => Decider;
   readonly reads: ReaderProvider;
   readonly ttl: TtlTracker;
   readonly ephemeral: EphemeralService;

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { RumeurError } from '../../../../src/model/base/errors.ts';
 import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
-import type { DecisionRequest, Decisions } from '../../../../src/services/decider/decider-operations.ts';
+import type { DecisionRequest, Decisions } from '../../../../src/services/decider/decider.ts';
 import { DecisionQueue } from '../../../../src/services/decider/decision-queue.ts';
 
 const SELF = { peer: 'self', link: undefined };
@@ -23,6 +23,7 @@ function openQueue(decide: (request: DecisionRequest) => Promise<Decisions>): ()
     findError: () => undefined,
     listInputs: () => new VersionVector(),
     awaitWrites: () => Promise.resolve(true),
+    recordDecided: () => undefined,
     execute: () => 'here',
   };
   const transport = { decide: (_link: unknown, request: DecisionRequest) => decide(request) };
