@@ -13,7 +13,6 @@ import type { DnsStatus, NotReady } from '../../contract/schemas/status.ts';
 import { describeWait } from '../../reporting/wait-errors.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
-import type { CatchUpProgress } from '../../runtime/inspection/catch-up-tracker.ts';
 import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
@@ -37,6 +36,8 @@ export const describeVersionRefusal = (urls: readonly string[]): NotReady =>
 
 /** This file exists until the first catch-up of a peer that has seeds, and started empty or from a backup. */
 export const getNewPeerMarkerPath = (dataDir: string): string => join(dataDir, 'new-peer');
+
+type CatchUpProgress = ReturnType<Engine['inspector']['measureCatchUp']>;
 
 interface CatchUpDependencies {
   readonly engine: Engine;

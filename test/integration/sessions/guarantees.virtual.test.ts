@@ -202,7 +202,7 @@ test.each(['a session', 'the peer'])(
 test('a session does not read a write before that write is durable', async () => {
   // The read stops waiting after one second, so a stalled disk needs another attempt.
   await eventually('the read ends after the write', async () => {
-    const write = pair.a.set('unflushed', 1).then(() => 'write');
+    const write = pair.a.set('unflushed', 1, { acks: 1 }).then(() => 'write');
     const read = pair.a
       .session()
       .get('unflushed')
