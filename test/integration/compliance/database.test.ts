@@ -152,7 +152,7 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   test('supports conditions, idempotency keys and acks', async () => {
     const first = await db.set('cas', 1, { ifVersion: null, idempotencyKey: 'req-1' });
     expect(await db.set('cas', 1, { ifVersion: null, idempotencyKey: 'req-1' })).toEqual(first);
-    const second = await db.set('cas', 2, { ifVersion: first.version, acks: 1 });
+    const second = await db.set('cas', 2, { ifVersion: first.version, acks: 'majority' });
     expect(second).toEqual({ ...WRITTEN, ackedBy: [{ id: peer.id, name: 'one' }] });
     const error = await db.set('cas', 3, { ifVersion: first.version }).catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(RumeurError);

@@ -116,7 +116,7 @@ export const MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'visible: a write does not wait',
-    patch: ['services/kv/kv-service', 'inspector.linkCount === 0', 'inspector.linkCount >= 0'],
+    patch: ['services/kv/writes/visible-writes', 'dots.size === 0', 'dots.size >= 0'],
     expected: /^invisible write/,
     firstSeed: 200,
     gateTest: 'test/integration/kv/visible-writes.virtual.test.ts',

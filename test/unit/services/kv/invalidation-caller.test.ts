@@ -16,6 +16,7 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
   const services = {
     kv: service,
     engine: { state: {} },
+    visibleWrites: { run: <C>(call: C, next: (call: C) => unknown) => next(call) },
     lagGuard: { mayDelay: () => false },
     decider: { calls: new ConditionalCalls() },
     waitingCalls: new WaitingCalls(),
