@@ -1,9 +1,11 @@
 /** One limit in a `counter` bucket, shared by two processes at each of three peers. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../../src/client/connect.ts';
-import type { Database } from '../../../src/index.ts';
+import type { Database, Peer } from '../../../src/index.ts';
 import { RateLimiter } from '../../../src/integrations/rate-limit.ts';
+import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
@@ -71,4 +73,48 @@ describe.each(Object.keys(buckets))('a %s bucket', (bucket) => {
       await other.reset('ada');
     }
   });
+});
+
+test('no two requests get the same total while each peer restarts, and another one joins', async () => {
+  await using cluster = new PeerFixture({ buckets: { default: { policy: 'counter' } } });
+  const ports = await findFreePorts(4);
+  const limiters = new Map<number, { peer: Peer; limiter: RateLimiter }>();
+  async function start(port: number): Promise<Peer> {
+    const peer = await cluster.open(`peer${port}`, { port, peers: ports.slice(0, 3) });
+    // With this interval, most requests write. Under a large limit, those writes wait for no other peer.
+    const options = { limit: 1_000_000, windowMs: 3_600_000, syncIntervalMs: 1 };
+    limiters.set(port, { peer, limiter: new RateLimiter(peer, options) });
+    return peer;
+  }
+  const first = await Promise.all(ports.slice(0, 3).map(start));
+  await Promise.all(first.map((peer) => peer.whenReady()));
+
+  const totals: number[] = [];
+  let isChanging = true;
+  async function send(port: number): Promise<void> {
+    while (isChanging) {
+      const usage = await limiters.get(port)?.limiter.consume('ada');
+      if (usage) totals.push(usage.totalHits);
+      await sleep(3);
+    }
+  }
+  async function waitForRequests(): Promise<void> {
+    const wanted = totals.length + 30;
+    await eventually('requests are counted', () => totals.length >= wanted);
+  }
+  async function change(): Promise<void> {
+    for (const port of ports) {
+      const running = limiters.get(port);
+      limiters.delete(port);
+      await running?.peer.close();
+      await waitForRequests();
+      await (await start(port)).whenReady();
+      await waitForRequests();
+    }
+  }
+  const changed = change().finally(() => {
+    isChanging = false;
+  });
+  await Promise.all([changed, ...ports.map(send)]);
+  expect(totals).toHaveLength(new Set(totals).size);
 });

@@ -118,6 +118,8 @@ test.each(listSeeds(1))(
     await Promise.all([traffic.sweep(), cluster.waitUntilSettled()]);
     await traffic.sweep();
     expect(traffic.listViolations()).toEqual([]);
+    // A failed call promises nothing, so failures would hide violations.
+    expect(traffic.failures).toEqual([]);
   },
   TIMEOUT_MS,
 );
