@@ -1,7 +1,7 @@
 import { avalanche, fnv1a } from '../base/hashes.ts';
 import type { BucketName, PeerId } from '../base/ids.ts';
 
-export interface RankedHolder {
+interface RankedHolder {
   readonly peer: PeerId;
   readonly zone: string | undefined;
   /** Whether other peers can dial it. */
