@@ -77,14 +77,20 @@ export class Bootstrapper {
   /** Whether the bucket continues from the backup of a rebuilt cluster. */
   get #isRestored(): boolean {
     const { core, log } = this.#context;
-    const { name } = log.bucket;
-    const definition = core.placement.catalog.findOwner(name);
-    // `bucket update --recover` removes `initialVoters`, because the restored data is lost.
-    if (definition?.voters) {
-      const wasRecovered = definition.epoch > 1 && !definition.initialVoters;
-      if (wasRecovered) return false;
-    }
-    return core.generation?.leaderBuckets.includes(name) ?? false;
+    if (!core.generation?.leaderBuckets.includes(log.bucket.name)) return false;
+    return !this.#wasRecovered;
+  }
+
+  /** Whether `bucket update --recover` has started the bucket again since the rebuild. Its restored data is then lost. */
+  get #wasRecovered(): boolean {
+    const { core, log } = this.#context;
+    const definition = core.placement.catalog.findOwner(log.bucket.name);
+    // A backup adds `initialVoters`, and a recovery removes it.
+    if (!definition || definition.epoch === 1 || definition.initialVoters) return false;
+    if (definition.voters) return true;
+    // Here a backup of release 0.1.0 adds none. Its initial holder, however, belongs to the lost cluster.
+    const { initialHolder } = definition;
+    return initialHolder === core.self.peer || core.members.get(initialHolder) !== undefined;
   }
 
   sendHello(turn: Turn, link: Link): void {

@@ -45,3 +45,21 @@ test('a rebuilt bucket that loses its only holder can be recovered, with higher 
   await eventually('it recovers', () => survivor.updateBucket('jobs', { everywhere: true, recover: true }));
   expect(await takeToken(survivor)).toBeGreaterThan(before);
 }, 90_000);
+
+test('a rebuilt bucket of the config, whose definition names no voters, can be recovered too', async () => {
+  const buckets = { jobs: LOCKS };
+  const labels = { site: 'old' };
+  const old = await cluster.open('old', { labels, buckets });
+  await takeToken(old);
+  await old.updateBucket('jobs', { on: ['site=old'] });
+  const file = await saveBackup(old, cluster.folder);
+  await cluster.closePeers();
+  const holder = await cluster.open('holder', { labels, buckets }, { restoreFrom: file });
+  const before = await takeToken(holder);
+  const survivor = await cluster.open('survivor', { peers: [holder.url], buckets });
+  await waitForHolders(survivor, 'jobs', ['holder']);
+  await holder.close();
+  await survivor.removePeer(holder.id, { evict: true });
+  await eventually('it recovers', () => survivor.updateBucket('jobs', { everywhere: true, recover: true }));
+  expect(await takeToken(survivor)).toBeGreaterThan(before);
+}, 90_000);
