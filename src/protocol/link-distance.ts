@@ -24,6 +24,11 @@ export class LinkDistance {
   #slowMs = 0;
   #probeGapMs = PROBE_GAP_MS.first;
 
+  /** Whether the link is far, or has had only slow round trips. A transfer can delay the verdict for minutes. */
+  get seemsFar(): boolean {
+    return this.isFar || (this.#nearAt === undefined && this.#slowRoundTrips > 0);
+  }
+
   /** @param wasBusy whether a transfer has shared the link with this round trip */
   addSample(ms: number, now: number, wasBusy: boolean): void {
     this.probeAt = Infinity;

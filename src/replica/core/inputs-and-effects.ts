@@ -110,6 +110,8 @@ export type ReplicaInput =
       readonly scope: VectorScope;
       /** Whether a peer that the failure detector suspects counts as silent at once. */
       readonly skipsSuspects?: boolean;
+      /** A shorter `withinMs` for the neighbours that are far or in another zone. */
+      readonly farWithinMs?: number;
     } & WaitLimits)
   /** Waits until the vectors of this peer cover `target`, or a limit has run out. */
   | ({

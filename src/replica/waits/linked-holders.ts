@@ -1,5 +1,5 @@
 import type { BucketName, PeerId } from '../../model/base/ids.ts';
-import { isCrossZone } from '../../protocol/link-state.ts';
+import { isCrossZone, type Link } from '../../protocol/link-state.ts';
 import type { NamedPeer } from '../../protocol/messages.ts';
 import type { EventListeners } from '../core/component.ts';
 import type { HolderScope } from '../core/inputs-and-effects.ts';
@@ -43,6 +43,9 @@ export function hasLinkIn({ links, isPartialView }: ReplicaCore, scope: HolderSc
   }
   return false;
 }
+
+/** Whether a neighbour is in another zone, or seems far. By default, its writes then do not wait for this peer. */
+export const isDistant = (link: Link): boolean => link.distance.seemsFar || isCrossZone(link);
 
 /** Lists the neighbours whose link is far. */
 export function listFarNeighbours(core: ReplicaCore): PeerId[] {

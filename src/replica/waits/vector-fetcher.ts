@@ -10,6 +10,7 @@ import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import { checkRemoteVector } from '../sync/remote-vectors.ts';
 import type { Flood } from '../sync/flood.ts';
+import { isDistant } from './linked-holders.ts';
 import { type AwaitedPeer, VectorRound } from './vector-round.ts';
 import { CHECK_INTERVAL_MS, getDeadline } from './wait-limits.ts';
 
@@ -127,7 +128,11 @@ export class VectorFetcher implements Component {
 
   #getDeadline({ round, startedAt }: RunningRound, request: Request, { peer, link }: AwaitedPeer): number {
     if (request.skipsSuspects && this.#isSuspect(peer)) return -Infinity;
-    if (link && !round.answers.has(peer)) return getDeadline(request, startedAt, link.heardAt);
+    if (link && !round.answers.has(peer)) {
+      const { farWithinMs = Infinity } = request;
+      const deadline = getDeadline(request, startedAt, link.heardAt);
+      return isDistant(link) ? Math.min(deadline, startedAt + farWithinMs) : deadline;
+    }
     // A report may wait behind other data on any link.
     const { links, pauses } = this.#core;
     const receivingAt = Math.max(...Array.from(links.values(), (other) => other.receivingAt));

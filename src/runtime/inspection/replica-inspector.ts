@@ -29,7 +29,7 @@ import { isEvicted } from '../../protocol/member-records.ts';
 import type { BucketState } from '../../replica/core/bucket-state.ts';
 import { activeLinks, canStore, findLink, type ReplicaCounters } from '../../replica/core/replica-core.ts';
 import type { HolderScope } from '../../replica/core/inputs-and-effects.ts';
-import { hasLinkIn } from '../../replica/waits/linked-holders.ts';
+import { hasLinkIn, isDistant } from '../../replica/waits/linked-holders.ts';
 import { isReachableFrom } from '../../replica/core/remote-host.ts';
 import { findVersionRefusal, type VersionRefusal } from '../../replica/overlay/version-refusal.ts';
 import { isUnjoined } from '../../replica/overlay/generation-check.ts';
@@ -164,6 +164,12 @@ export class ReplicaInspector {
   /** Whether a write may have to wait for a neighbour. It is cheap enough for the path of a request. */
   hasLinkIn(scope: HolderScope): boolean {
     return hasLinkIn(this.#replica.core, scope);
+  }
+
+  /** Whether a peer is a neighbour that is far or in another zone. */
+  isDistantNeighbour(id: PeerId): boolean {
+    const link = findLink(this.#replica.core, id);
+    return link !== undefined && isDistant(link);
   }
 
   describeWriteWaits(): WriteWaits | undefined {

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import type { PeerVectors } from '../../replica/core/inputs-and-effects.ts';
+import type { PeerVectors, WaitLimits } from '../../replica/core/inputs-and-effects.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import { listMissingWrites } from '../cluster/missing-writes.ts';
 
@@ -11,6 +11,11 @@ const MAX_SILENCE_MS = 1_000;
 const VECTOR_LIMITS = { idleMs: MAX_SILENCE_MS, withinMs: 60_000 };
 /** After either limit, the catch-up checks whether the neighbours still respond. */
 const WRITE_LIMITS = { idleMs: MAX_SILENCE_MS, withinMs: 10_000 };
+/**
+ * How long a catch-up waits for the neighbours that are far or in another zone. Their writes do not wait for this peer
+ * by default, and their backlog may take hours.
+ */
+const MAX_FAR_WAIT_MS = 2_000;
 /** How often a catch-up waits for writes that no link offers, such as those that a wrong clock has deferred. */
 const MAX_FRUITLESS_WAITS = 3;
 /** The waits of this module count polls, so that a further pause of this process does not use them up. */
@@ -18,7 +23,7 @@ const POLL_MS = 20;
 
 /**
  * Resolves when this peer has the writes that its neighbours have now, or when it cannot get them. It lasts as long
- * as a neighbour responds, and has writes that this peer can fetch.
+ * as a near neighbour responds, and has writes that this peer can fetch.
  * @param expectsLinks whether the stall may have closed all links. A neighbour may then have to dial this peer.
  * @param onAwaitingLinks called while the peer waits for links, which a long stall has closed
  * @throws the error in `Engine.failure`
@@ -29,6 +34,7 @@ export async function catchUpAfterLag(
   onAwaitingLinks: () => void,
 ): Promise<void> {
   const isLinking = (): boolean => engine.inspector.measureCatchUp().isWaiting;
+  const farDeadline = performance.now() + MAX_FAR_WAIT_MS;
   let waitedMs = 0;
   let maxWaitMs = expectsLinks ? MAX_RELINK_WAIT_MS : MAX_SILENCE_MS;
   let fruitlessWaits = 0;
@@ -38,9 +44,12 @@ export async function catchUpAfterLag(
       kind: 'fetchVectors',
       scope: 'neighbours',
       skipsSuspects: true,
+      farWithinMs: Math.max(0, farDeadline - performance.now()),
       ...VECTOR_LIMITS,
     });
-    const isCovered = await awaitWrites(engine, fetched.peers);
+    await awaitFarWrites(engine, fetched.peers, farDeadline);
+    const near = fetched.peers.filter(({ peer }) => !engine.inspector.isDistantNeighbour(peer));
+    const isCovered = await awaitWrites(engine, near, WRITE_LIMITS);
     if (!isCovered) {
       if (!engine.inspector.isBehind()) fruitlessWaits++;
       if (engine.inspector.canStore && fruitlessWaits < MAX_FRUITLESS_WAITS) continue;
@@ -57,13 +66,27 @@ export async function catchUpAfterLag(
   }
 }
 
+async function awaitFarWrites(
+  engine: Engine,
+  peers: readonly PeerVectors[],
+  deadline: number,
+): Promise<void> {
+  const far = peers.filter(({ peer }) => engine.inspector.isDistantNeighbour(peer));
+  const withinMs = deadline - performance.now();
+  if (withinMs > 0) await awaitWrites(engine, far, { idleMs: MAX_SILENCE_MS, withinMs });
+}
+
 /** Returns whether the writes of these peers have arrived. */
-async function awaitWrites(engine: Engine, peers: readonly PeerVectors[]): Promise<boolean> {
+async function awaitWrites(
+  engine: Engine,
+  peers: readonly PeerVectors[],
+  limits: WaitLimits,
+): Promise<boolean> {
   // A new copy serves no reads, and may need minutes.
   const serving = engine.inspector.listBuckets().filter(({ copy }) => copy === 'serving');
   const target = listMissingWrites(serving, peers);
   if (target.length === 0) return true;
-  const { isCovered } = await engine.request({ kind: 'awaitCovered', target, ...WRITE_LIMITS });
+  const { isCovered } = await engine.request({ kind: 'awaitCovered', target, ...limits });
   return isCovered;
 }
 
