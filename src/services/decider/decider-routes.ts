@@ -10,8 +10,10 @@ const SKIP_MS = 1_000;
 /** In a partial view, a condition waits this long for a link to a holder, and dials at most this many. */
 const MAX_DIAL_WAIT_MS = 2_000;
 const MAX_DIALLED_HOLDERS = 2;
-/** After a failed dial, conditions do not wait for that holder for this long. */
+/** A failed dial is repeated after this time. */
 const REDIAL_MS = 60_000;
+/** A restart can fail one dial. A live holder that fails more is behind a firewall, so conditions stop waiting. */
+const MAX_AWAITED_DIALS = 2;
 
 export interface RouteDependencies {
   readonly engine: Engine;
@@ -31,7 +33,8 @@ export class DeciderRoutes {
   readonly #isTemporary: boolean;
   readonly #bucket: BucketName;
   readonly #skippedUntil = new Map<PeerId, number>();
-  readonly #dialledAt = new Map<PeerId, number>();
+  /** The dials to each holder since its last link. */
+  readonly #dials = new Map<PeerId, { readonly count: number; readonly lastAt: number }>();
   #ranking: { view: PlacementView; version: number; peers: readonly PeerId[] } | undefined;
 
   constructor({ engine, catchUp, config }: RouteDependencies, bucket: BucketName) {
@@ -106,26 +109,34 @@ export class DeciderRoutes {
   }
 
   #hasDialFailed(peer: PeerId): boolean {
-    const waitedMs = performance.now() - (this.#dialledAt.get(peer) ?? -Infinity);
-    return waitedMs >= MAX_DIAL_WAIT_MS && waitedMs < REDIAL_MS;
+    const dials = this.#dials.get(peer);
+    if (!dials) return false;
+    return dials.count > MAX_AWAITED_DIALS || performance.now() - dials.lastAt >= MAX_DIAL_WAIT_MS;
   }
 
   dial(awaited: readonly PeerId[]): void {
-    const now = performance.now();
-    const peers = awaited.filter((peer) => !this.#dialledAt.has(peer));
-    for (const peer of peers) this.#dialledAt.set(peer, now);
-    if (peers.length > 0) this.#engine.enqueue({ kind: 'reach', peers });
+    for (const peer of awaited) {
+      if (!this.#dials.has(peer)) this.#startDial(peer);
+    }
+  }
+
+  #startDial(peer: PeerId): void {
+    const count = (this.#dials.get(peer)?.count ?? 0) + 1;
+    this.#dials.set(peer, { count, lastAt: performance.now() });
+    this.#engine.enqueue({ kind: 'reach', peers: [peer] });
   }
 
   /** Call it before each choice that a condition follows. It lets the holders that are left out come back. */
   refresh(): void {
     const now = performance.now();
     for (const { peer, link, isPrompt } of this.#engine.inspector.relayLinks.listVoting(this.#bucket)) {
-      this.#dialledAt.delete(peer);
+      this.#dials.delete(peer);
       if (!isPrompt) this.#engine.enqueue({ kind: 'checkLink', link });
     }
-    for (const [peer, at] of this.#dialledAt) {
-      if (now - at >= REDIAL_MS) this.#dialledAt.delete(peer);
+    for (const [peer, { lastAt }] of this.#dials) {
+      if (now - lastAt < REDIAL_MS) continue;
+      if (this.#engine.inspector.canDialOnDemand(peer)) this.#startDial(peer);
+      else this.#dials.delete(peer);
     }
     for (const [peer, until] of this.#skippedUntil) {
       if (now >= until) this.#skippedUntil.delete(peer);
