@@ -185,7 +185,7 @@ export class DecisionQueue {
 
 const createUnknownOutcomeError = (cause?: RumeurError): RumeurError =>
   new RumeurError('OUTCOME_UNKNOWN', 'the peer that decides the conditions of the bucket has not replied', {
-    hint: 'the write may have been applied: read the key before you repeat it',
+    hint: "the write may have been applied: read the key before you repeat it. Behind a slow line, consistency: 'stale' checks only this peer's copy",
     cause,
   });
 
