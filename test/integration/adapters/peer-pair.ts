@@ -10,6 +10,8 @@ export interface ProxiedPair {
   readonly proxy: Proxy;
   /** Waits until each peer has received the earlier writes of the other peer to the bucket `default`. */
   sync(): Promise<void>;
+  /** Closes the link, and waits until both peers have noticed. A condition in flight would fail. */
+  split(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -28,6 +30,13 @@ export async function openPair(buckets: ConfigInput['buckets'] = {}): Promise<Pr
       await eventually('the peers have seen the same writes', async () => {
         const [firstVector, secondVector] = await Promise.all(peers.map(readVector));
         return isDeepStrictEqual({ ...firstVector }, { ...secondVector });
+      });
+    },
+    async split() {
+      proxy.partition();
+      await eventually('the link has closed', async () => {
+        const links = await Promise.all(peers.map((peer) => peer.getPeers()));
+        return links.flat().every(({ state }) => state !== 'connected');
       });
     },
     close: () => fixture.close(),

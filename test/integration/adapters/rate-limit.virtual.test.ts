@@ -133,16 +133,18 @@ describe.each([
   });
 });
 
-test('in a counter bucket, each side of a partition admits the limit until it heals', async () => {
+test('in a counter bucket, each side of a partition admits the rest of the limit until it heals', async () => {
   const pair = await openPair({ default: { policy: 'counter' } });
   try {
-    pair.proxy.partition();
     const limiters = pair.peers.map((peer) => new RateLimiter(peer, { ...LIMIT, limit: 10 }));
-    expect(await countAllowed(limiters, 15)).toBe(20);
+    await Promise.all(pair.peers.map((peer) => peer.whenReady()));
+    expect(await countAllowed(limiters, 2)).toBe(4);
+    await pair.split();
+    expect(await countAllowed(limiters, 15)).toBe(12);
     pair.proxy.heal();
     await pair.sync();
-    // Rejected requests count too: 15 on each side, and this one.
-    expect(await limiters[0]?.consume('ada')).toMatchObject({ allowed: false, totalHits: 31 });
+    // Rejected requests count too: 17 at each peer, and this one.
+    expect(await limiters[0]?.consume('ada')).toMatchObject({ allowed: false, totalHits: 35 });
   } finally {
     await pair.close();
   }

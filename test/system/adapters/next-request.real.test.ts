@@ -27,7 +27,8 @@ const CHUNKS = Array.from({ length: 20 }, (_, index) => String(index).repeat(20_
 
 const fixture = new PeerFixture({
   gossip: { discovery: false },
-  buckets: { leader: { policy: 'leader', voters: 1 } },
+  // The link is too slow for a near peer, for which a write waits by default.
+  buckets: { default: { acks: 'visible' }, leader: { policy: 'leader', voters: 1 } },
 });
 const first = await fixture.open('first');
 await first.whenReady();

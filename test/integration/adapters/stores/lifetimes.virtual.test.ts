@@ -90,7 +90,7 @@ describe('concurrent refunds leave no credit', () => {
       const atSecond = new RateLimiter(pair.peers[1], LIMIT);
       await limiter.consume('ada', 5);
       await pair.sync();
-      pair.proxy.partition();
+      await pair.split();
       for (const side of [limiter, atSecond]) await side.refund('ada', 5);
       pair.proxy.heal();
       await pair.sync();
