@@ -10,13 +10,16 @@ const STALE_HINT =
 /** The errors of a read that has not reached a leader with a majority. */
 const NO_MAJORITY_CODES: readonly ErrorCode[] = ['NOT_LEADER', 'TIMEOUT'];
 
-/** @param options `bucket` must be a stored name */
+/**
+ * @param traits those of a read that takes the option `consistency`
+ * @param options `bucket` must be a stored name
+ */
 export function isLinearizableByDefault(
-  traits: OperationTraits | undefined,
+  traits: OperationTraits,
   options: Options,
   consensus: ConsensusService,
 ): boolean {
-  if (traits?.defaults !== 'consistency' || options.consistency !== undefined) return false;
+  if (options.consistency !== undefined) return false;
   // `explain` describes the copy of one peer.
   if (traits.subject === 'admin') return false;
   // A cache or a connector reads at the position of its feed.
