@@ -7,8 +7,13 @@
  */
 import { NEAR_RTT_MS } from '../model/base/supported-links.ts';
 
-/** A new link is far after this many slow round trips, if they have also taken this long together. */
-const FIRST_VERDICT = { roundTrips: 3, totalMs: 500 };
+/**
+ * Distance gives round trips a floor, whereas load scatters them. So a new link is far once this many of its
+ * fastest round trips differ by at most the factor `spread`.
+ */
+const FLOOR = { roundTrips: 4, spread: 1.1 };
+/** The slow round trips of a new link take this long together before it is far: with a floor, and without one. */
+const MEASURING_MS = { withFloor: 500, withoutFloor: 10_000 };
 /** A link that was near is far after this time without a fast round trip, and without a transfer to explain it. */
 const NEAR_MEMORY_MS = 600_000;
 /** A start or a catch-up may have caused the first verdict, so further pings follow, with gaps that double. */
@@ -20,13 +25,14 @@ export class LinkDistance {
   probeAt = Infinity;
   /** When a round trip was last fast, or had a reason to be slow. Absent until the first fast one. */
   #nearAt: number | undefined;
-  #slowRoundTrips = 0;
+  /** The fastest of the slow round trips, in ascending order. */
+  #fastestMs: number[] = [];
   #slowMs = 0;
   #probeGapMs = PROBE_GAP_MS.first;
 
   /** Whether the link is far, or has had only slow round trips. A transfer can delay the verdict for minutes. */
   get seemsFar(): boolean {
-    return this.isFar || (this.#nearAt === undefined && this.#slowRoundTrips > 0);
+    return this.isFar || (this.#nearAt === undefined && this.#fastestMs.length > 0);
   }
 
   /** @param wasBusy whether a transfer has shared the link with this round trip */
@@ -46,9 +52,10 @@ export class LinkDistance {
 
   /** Counts a round trip of a link that has never had a fast one. */
   #addFirstSample(ms: number, now: number, wasBusy: boolean): void {
-    this.#slowRoundTrips++;
+    this.#fastestMs = [...this.#fastestMs, ms].sort((a, b) => a - b).slice(0, FLOOR.roundTrips);
     this.#slowMs += ms;
-    this.isFar = this.#slowRoundTrips >= FIRST_VERDICT.roundTrips && this.#slowMs >= FIRST_VERDICT.totalMs;
+    const measuringMs = this.#hasFloor() ? MEASURING_MS.withFloor : MEASURING_MS.withoutFloor;
+    this.isFar ||= this.#fastestMs.length === FLOOR.roundTrips && this.#slowMs >= measuringMs;
     if (!this.isFar) {
       this.probeAt = now;
       return;
@@ -56,5 +63,11 @@ export class LinkDistance {
     if (this.#probeGapMs > PROBE_GAP_MS.last) return;
     this.probeAt = now + this.#probeGapMs;
     if (!wasBusy) this.#probeGapMs *= 2;
+  }
+
+  #hasFloor(): boolean {
+    const [fastestMs = 0] = this.#fastestMs;
+    const lastMs = this.#fastestMs[FLOOR.roundTrips - 1] ?? Infinity;
+    return lastMs <= FLOOR.spread * fastestMs;
   }
 }
