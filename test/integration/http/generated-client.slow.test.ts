@@ -64,7 +64,7 @@ test('a client generated from the OpenAPI document compiles and works', async ()
   symlinkSync(packages, join(folder, 'node_modules'), 'junction');
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
   writeFileSync(join(folder, 'program.ts'), PROGRAM);
-  const compilerOptions = { noEmit: false, lib: ['ES2023', 'DOM'] };
+  const compilerOptions = { noEmit: false, allowImportingTsExtensions: false, lib: ['ES2023', 'DOM'] };
   const config = { extends: join(ROOT, 'tsconfig.json'), compilerOptions, include: ['*.ts'] };
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
 
