@@ -7,13 +7,16 @@
  */
 import { NEAR_RTT_MS } from '../model/base/supported-links.ts';
 
-/**
- * Distance gives round trips a floor, whereas load scatters them. So a new link is far once this many of its
- * fastest round trips differ by at most the factor `spread`.
- */
-const FLOOR = { roundTrips: 4, spread: 1.1 };
-/** The slow round trips of a new link take this long together before it is far: with a floor, and without one. */
-const MEASURING_MS = { withFloor: 500, withoutFloor: 10_000 };
+/** A new link needs this many slow round trips to be far. */
+const MIN_ROUND_TRIPS = 4;
+/** Distance gives round trips a floor, whereas load scatters them. Half of them lie within this factor of a floor. */
+const FLOOR_FACTOR = 1.1;
+/** Even a heavy load lets some round trips of a near link take less than this. */
+const LOADED_RTT_MS = 100;
+/** How long a new link has only slow round trips before it is far, by the strength of their evidence. */
+const MEASURING_MS = { withFloor: 500, longerThanLoad: 10_000, scattered: 60_000 };
+/** Once a floor would have shown, pings pause for this share of the time so far. A minute then takes about 70. */
+const PAUSE_SHARE = 1 / 16;
 /** A link that was near is far after this time without a fast round trip, and without a transfer to explain it. */
 const NEAR_MEMORY_MS = 600_000;
 /** A start or a catch-up may have caused the first verdict, so further pings follow, with gaps that double. */
@@ -25,14 +28,14 @@ export class LinkDistance {
   probeAt = Infinity;
   /** When a round trip was last fast, or had a reason to be slow. Absent until the first fast one. */
   #nearAt: number | undefined;
-  /** The fastest of the slow round trips, in ascending order. */
-  #fastestMs: number[] = [];
-  #slowMs = 0;
+  /** The round trips of a new link until its first verdict. `MEASURING_MS` bounds their number. */
+  readonly #firstMs: number[] = [];
+  #startedAt: number | undefined;
   #probeGapMs = PROBE_GAP_MS.first;
 
   /** Whether the link is far, or has had only slow round trips. A transfer can delay the verdict for minutes. */
   get seemsFar(): boolean {
-    return this.isFar || (this.#nearAt === undefined && this.#fastestMs.length > 0);
+    return this.isFar || (this.#nearAt === undefined && this.#firstMs.length > 0);
   }
 
   /** @param wasBusy whether a transfer has shared the link with this round trip */
@@ -41,6 +44,7 @@ export class LinkDistance {
     if (ms < NEAR_RTT_MS) {
       this.isFar = false;
       this.#nearAt = now;
+      this.#firstMs.length = 0;
     } else if (this.#nearAt === undefined) {
       this.#addFirstSample(ms, now, wasBusy);
     } else if (wasBusy) {
@@ -52,22 +56,29 @@ export class LinkDistance {
 
   /** Counts a round trip of a link that has never had a fast one. */
   #addFirstSample(ms: number, now: number, wasBusy: boolean): void {
-    this.#fastestMs = [...this.#fastestMs, ms].sort((a, b) => a - b).slice(0, FLOOR.roundTrips);
-    this.#slowMs += ms;
-    const measuringMs = this.#hasFloor() ? MEASURING_MS.withFloor : MEASURING_MS.withoutFloor;
-    this.isFar ||= this.#fastestMs.length === FLOOR.roundTrips && this.#slowMs >= measuringMs;
+    this.#startedAt ??= now - ms;
+    const elapsedMs = now - this.#startedAt;
     if (!this.isFar) {
-      this.probeAt = now;
+      this.#firstMs.push(ms);
+      this.isFar = provesDistance(this.#firstMs, elapsedMs);
+    }
+    if (!this.isFar) {
+      this.probeAt = elapsedMs < MEASURING_MS.withFloor ? now : now + PAUSE_SHARE * elapsedMs;
       return;
     }
+    this.#firstMs.length = 0;
     if (this.#probeGapMs > PROBE_GAP_MS.last) return;
     this.probeAt = now + this.#probeGapMs;
     if (!wasBusy) this.#probeGapMs *= 2;
   }
+}
 
-  #hasFloor(): boolean {
-    const [fastestMs = 0] = this.#fastestMs;
-    const lastMs = this.#fastestMs[FLOOR.roundTrips - 1] ?? Infinity;
-    return lastMs <= FLOOR.spread * fastestMs;
-  }
+/** Whether load is an unlikely cause of these slow round trips. */
+function provesDistance(roundTripsMs: readonly number[], elapsedMs: number): boolean {
+  if (roundTripsMs.length < MIN_ROUND_TRIPS) return false;
+  const fastestMs = Math.min(...roundTripsMs);
+  const atFloor = roundTripsMs.filter((ms) => ms <= FLOOR_FACTOR * fastestMs);
+  const hasFloor = atFloor.length >= Math.max(MIN_ROUND_TRIPS, roundTripsMs.length / 2);
+  if (hasFloor) return elapsedMs >= MEASURING_MS.withFloor;
+  return elapsedMs >= (fastestMs >= LOADED_RTT_MS ? MEASURING_MS.longerThanLoad : MEASURING_MS.scattered);
 }
