@@ -27,8 +27,8 @@ describe('suspecting a neighbour', () => {
     fixture.advance(800);
     fixture.answerPings([fixture.x]);
     // The timeout is 2,400 ms: the round-trip time of 800 ms, plus four times a margin of 400 ms.
-    // The next ping follows at once, because the distance of the link is still unknown.
-    fixture.advance(2 * 2_400 - 1);
+    // The next ping follows after 50 ms, because the distance of the link is still unknown.
+    fixture.advance(50 + 2 * 2_400 - 1);
     expect(fixture.isSuspect).toBe(false);
     fixture.advance(1);
     expect(fixture.isSuspect).toBe(true);
