@@ -82,7 +82,8 @@ async function connectTo(port: number): Promise<LeaderConnection> {
   socket.on('error', fail).on('close', () => fail(new Error('connection closed')));
   socket.on('message', (bytes: Buffer) => {
     const text = bytes.toString();
-    if (text === PING) {
+    // A ping may carry a number.
+    if (text.startsWith(PING)) {
       socket.send(PONG);
       return;
     }
