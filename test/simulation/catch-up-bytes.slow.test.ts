@@ -213,6 +213,19 @@ describe('a healed partition, on links that the writes fill to 60%', () => {
     expect(load.catchUp()).toBe(true);
     expect(load.finish()).toBeLessThanOrEqual(missed);
   });
+
+  test('that has held a ping, whose round trip then includes the partition', () => {
+    const sites = startGossipBucket(2);
+    const { world, distant } = sites;
+    world.network.getBytesPerMs = (_from, to) => (to === distant ? WRITTEN_BYTES_PER_MS / 0.6 : Infinity);
+    const load = new Load(sites, LARGE);
+    for (const peer of world.peers.slice(0, -1)) world.network.partition(peer, distant, 'hold');
+    world.run(world.now + 1_000);
+    for (const link of distant.replica.core.links.keys()) distant.take({ kind: 'checkLink', link });
+    world.run(world.now + 5_000);
+    world.network.heal();
+    expect(load.catchUp()).toBe(true);
+  });
 });
 
 test('a distant peer fetches a large value whose request a busy link has lost', () => {

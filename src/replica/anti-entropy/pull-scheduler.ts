@@ -142,11 +142,12 @@ export class PullScheduler {
   #findArriving({ now }: Turn, bucket: BucketState, source?: Link): VersionVector {
     const arriving = new VersionVector();
     for (const link of this.#core.links.values()) {
-      const { requestedValues, receivingAt, rttMs } = link;
+      const { requestedValues, receivingAt, rtt } = link;
       // A busy link may never send a requested value. If it does, the pause of its own delta follows that value.
       const isReceiving = link !== source && now - receivingAt < ARRIVING_MS;
       for (const { bucket: name, dots, askedAt } of requestedValues) {
-        const isRecent = now - askedAt < ARRIVING_ROUND_TRIPS * (rttMs ?? 0);
+        // The last round trip alone may have spanned a partition.
+        const isRecent = now - askedAt < ARRIVING_ROUND_TRIPS * rtt.recentMinMs;
         if (name === bucket.name && (isReceiving || isRecent)) arriving.merge(dots);
       }
     }
