@@ -227,7 +227,7 @@ export interface ConfigInput {
                   readonly bucket: string;
                   /** Text to put before each key. Default: `""`. */
                   readonly keyPrefix?: string | undefined;
-                  /** How many holders of the target bucket must have a batch on disk. Use 0 for in-memory peers. Default: `"majority"`. */
+                  /** How many holders of the target bucket must have a batch on disk. With 1, that is the peer that executes the write. Use 0 for in-memory peers. Default: `"majority"`. */
                   readonly acks?: 0 | 1 | 'majority' | 'all' | undefined;
                   /** A file with a client token for a secure target. */
                   readonly tokenFile?: string | undefined;

@@ -9,7 +9,7 @@ import type { DeciderRole } from './decider-role.ts';
 import type { DeciderRoute, DeciderRoutes } from './decider-routes.ts';
 
 /** A batch has at least one write, and more only within this size. */
-const MAX_BATCH_BYTES = 2 ** 18;
+const MAX_DECISION_BATCH_BYTES = 2 ** 18;
 const CHECK_INTERVAL_MS = 20;
 /** The errors of a batch of which the decider has started no write. */
 const REFUSALS: ReadonlySet<ErrorCode> = new Set(['BUCKET_UNAVAILABLE', 'OVERLOADED']);
@@ -157,7 +157,7 @@ export class DecisionQueue {
     let bytes = 0;
     for (const queued of this.#waiting) {
       bytes += queued.bytes;
-      if (batch.length > 0 && bytes > MAX_BATCH_BYTES) break;
+      if (batch.length > 0 && bytes > MAX_DECISION_BATCH_BYTES) break;
       batch.push(queued);
     }
     return batch;
