@@ -28,7 +28,7 @@ import { DecisionQueue } from './decision-queue.ts';
 /** The total size of the conditional writes that wait for their decider. */
 const MAX_UNDECIDED_BYTES = 32 * 2 ** 20;
 /** Added to the size of each write, which limits their number too. */
-const WRITE_OVERHEAD_BYTES = 2 ** 10;
+const DECISION_OVERHEAD_BYTES = 2 ** 10;
 /** A decider that needs longer after a lag lets another holder decide. */
 const MAX_CATCH_UP_WAIT_MS = 1_000;
 /** How long a stopping decider waits for its successor. */
@@ -165,7 +165,7 @@ export class DeciderService implements Decider, EngineListener {
 function measureWrite(write: DecidedWrite): number {
   const sizes =
     'ops' in write ? write.ops.map(estimateOpSize) : describeWrite(write).keys.map(({ length }) => length);
-  return sizes.reduce((total, size) => total + size, WRITE_OVERHEAD_BYTES);
+  return sizes.reduce((total, size) => total + size, DECISION_OVERHEAD_BYTES);
 }
 
 const createRefusal = (): RumeurError =>

@@ -15,7 +15,7 @@ export interface KeyTarget {
 }
 
 /** A value, and the version that a read has returned with it. */
-export interface SeenValue {
+interface SeenValue {
   readonly value: string | null;
   readonly version: string | null;
 }
