@@ -54,4 +54,4 @@ test('a build with no common protocol or log format is refused by name, and chan
   newer.build = incompatible;
   await newer.start();
   expect(await newer.get('k')).toBe('newer');
-}, 120_000);
+});

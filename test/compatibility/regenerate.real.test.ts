@@ -30,4 +30,4 @@ test('regeneration writes an unreleased format, and never a released one', async
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
-}, 60_000);
+});

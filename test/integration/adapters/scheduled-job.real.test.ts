@@ -90,4 +90,4 @@ test('another process repeats a job that has failed, or whose process was killed
   await eventually('the lock has expired', () => tickOthers().then(() => started.length > 2), options);
   await tickOthers();
   expect(started).toEqual([1, 1, 1]);
-}, 60_000);
+});

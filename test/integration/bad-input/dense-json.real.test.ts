@@ -19,7 +19,7 @@ beforeAll(async () => {
   peer = cluster.configure('small', { port: 0, limits: { valueBytes: VALUE_BYTES } });
   peer.flags = ['--max-old-space-size=128'];
   await peer.start();
-}, 60_000);
+});
 afterAll(async () => {
   // A polling client sends its last packets after `close` has returned.
   const engines = sockets.map(({ io }) => io.engine);
@@ -105,7 +105,7 @@ test('a wide value is stored if it arrives as text', async () => {
   await db.set('library', JSON.parse(WIDE));
   expect(await db.get('http')).toHaveLength(1_700_001);
   expect(await send('PUT', '/key/http', WIDE.slice(0, -1))).toMatchObject({ code: 'VALUE_INVALID' });
-}, 60_000);
+});
 
 test('the peer survives a burst of wide values', async () => {
   const socket = await open();

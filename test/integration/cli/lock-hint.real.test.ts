@@ -14,4 +14,4 @@ test('the command in a hint makes a lock work on one host', async () => {
   expect(await peer.cli(...readCommand(peer, stderr))).toMatchObject({ code: 0 });
   const option = /--bucket \w+/.exec(stderr)?.[0].split(' ') ?? [];
   expect(await cli([peer.config, ...args, ...option], { cwd: cluster.folder })).toMatchObject({ code: 0 });
-}, 90_000);
+});

@@ -161,7 +161,7 @@ describe('npm start', () => {
     await peers[0]?.start();
     expect(peers[0]?.log).not.toContain('not closed cleanly');
     expect(await peers[0]?.get('city')).toBe('Lyon');
-  }, 90_000);
+  });
 
   test('stops all peers and exits with 1 when one fails to start', async () => {
     const [free = 0, taken = 0] = await findFreePorts(2);
@@ -173,11 +173,11 @@ describe('npm start', () => {
     expect(output()).toMatch(/broken \| rumeur: .*IN_USE/);
     expect(output()).toContain('broken exited with code 4; stopping the others');
     expect((await fine.cli('status')).code).toBe(3);
-  }, 90_000);
+  });
 
   test('exits with 2 when a config does not exist', async () => {
     const { output, end } = spawnInGroup([START, 'nowhere']);
     expect(await end).toEqual({ code: 2, signal: null });
     expect(output()).toContain('no config "nowhere"');
-  }, 90_000);
+  });
 });

@@ -46,4 +46,4 @@ test('the leader demo reports the leader, stops and restarts a node, and exits o
   await ended;
   expect(demo.exitCode).toBe(0);
   for (const port of ports) await expect(seat(port)).rejects.toThrow();
-}, 60_000);
+});

@@ -68,4 +68,4 @@ test('the code of docs/guides/client.md runs, prints what its comments say, and 
   const expected = logCallsWithComments.map(([, line]) => line);
   expect(expected.length).toBeGreaterThan(5);
   expect(stdout.trimEnd().split('\n')).toEqual(expected);
-}, 90_000);
+});

@@ -42,4 +42,4 @@ test('the type tests compile against the built declarations', () => {
   const { stdout, status } = spawnSync(process.execPath, [TSC, '-p', project], { encoding: 'utf8' });
   expect(stdout).toBe('');
   expect(status).toBe(0);
-}, 120_000);
+});

@@ -16,4 +16,4 @@ test('the pings between the fragments of large replies do not end a fast TLS con
   }
   const backup = await peer.cli('backup', 'create', join(cluster.folder, 'large.backup'));
   expect(backup).toMatchObject({ code: 0 });
-}, 60_000);
+});

@@ -25,7 +25,7 @@ beforeAll(async () => {
     );
     for (const peer of [hq, shop]) await waitForHolders(peer, name, ['shop']);
   }
-}, 90_000);
+});
 afterAll(() => peers.close());
 
 async function write(peer: Peer, key: string, ...buckets: string[]): ReturnType<typeof commit> {
@@ -52,7 +52,7 @@ test('a peer finishes a transaction in a bucket that has moved to it without the
   jest.restoreAllMocks();
   const read = (): Promise<unknown> => shop.bucket('moved').get('pending', LINEARIZABLE);
   expect(await eventually('the key is unlocked', read)).toBe(1);
-}, 90_000);
+});
 
 test('getOrSet fails for a refused lease only if it has a value to store', async () => {
   interceptCommands((command) =>

@@ -166,7 +166,7 @@ test('Chromium sees each item after a redirect to the other process', async () =
   } finally {
     await browser.close();
   }
-}, 120_000);
+});
 
 describe.each(['default', 'leader'])('in the bucket %s', (bucket) => {
   test('Fastify sees the login of a guest, and a logout', async () => {

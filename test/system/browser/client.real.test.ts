@@ -39,7 +39,7 @@ describe('a client in a browser', () => {
     await page.goto(`${peer.url}/livez`);
     await page.addScriptTag({ url: '/socket.io/socket.io.js' });
     await page.evaluate(CONNECT);
-  }, 60_000);
+  });
   afterAll(async () => {
     await browser.close();
     await cluster.stop();
@@ -219,7 +219,7 @@ test('the cluster client loads on demand in a page, discovers a peer and fails o
     site.close();
     await cluster.stop();
   }
-}, 90_000);
+});
 
 describe('a cross-origin page', () => {
   const cluster = new Cluster();
@@ -242,7 +242,7 @@ describe('a cross-origin page', () => {
     const bundleResponse = await fetch(`${peer.url}/socket.io/socket.io.js`);
     const bundle = await bundleResponse.text();
     await page.addScriptTag({ content: bundle });
-  }, 60_000);
+  });
   afterAll(async () => {
     await browser.close();
     site.closeAllConnections();

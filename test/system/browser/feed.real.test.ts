@@ -39,5 +39,5 @@ describe('the feed in a browser', () => {
       await browser.close();
       await cluster.stop();
     }
-  }, 60_000);
+  });
 });

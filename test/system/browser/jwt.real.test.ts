@@ -59,4 +59,4 @@ test("a user cannot read another's keys, and a feed misses nothing across an exp
   for (const keys of await page.evaluate<string[][]>('seen')) {
     expect(keys.toSorted()).toEqual(written.toSorted());
   }
-}, 60_000);
+});

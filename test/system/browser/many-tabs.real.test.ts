@@ -86,7 +86,7 @@ test('the site responds if the peer shares its HTTP server', async () => {
     security: { mode: 'off' },
   });
   await checkTabs(`http://127.0.0.1:${port}`, peer);
-}, 120_000);
+});
 
 test("the site responds with a secure peer behind the application's proxy", async () => {
   const fixture = track(new PeerFixture());
@@ -97,4 +97,4 @@ test("the site responds with a secure peer behind the application's proxy", asyn
   const server = createTlsServer(certificate, await createApplication(RECIPE));
   server.on('upgrade', (upgrade, socket) => forwardUpgrade(upgrade, socket, peer.port));
   await checkTabs(`https://${HOST}:${await listen(server)}`, peer);
-}, 120_000);
+});

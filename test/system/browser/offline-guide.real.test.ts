@@ -97,7 +97,7 @@ test('the code of the guide stores, renders, keeps a rejected write, and signs o
   await page.getByText('Buy tea').waitFor();
   await page.evaluate('signOut()');
   await waitFor({ status: 'closed', entries: [] });
-}, 120_000);
+});
 
 test.each([
   { resolve: 'lastUploadWins', base: 'a', mine: 'b', theirs: 'c', merged: 'b' },

@@ -8,7 +8,7 @@ beforeAll(async () => {
   await server.start();
   await server.query(`CREATE DOMAIN price AS numeric(6,2); CREATE DOMAIN prices AS price[];
     CREATE TYPE pair AS (a price, b text[]); CREATE TYPE mood AS ENUM ('good', 'bad')`);
-}, 90_000);
+});
 afterAll(() => server.stop());
 
 const fixture = new SinkFixture({

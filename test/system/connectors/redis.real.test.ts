@@ -95,7 +95,7 @@ describe('in Redis', () => {
       stop.abort();
       await running;
     }
-  }, 60_000);
+  });
 
   test('an oversized value is rejected, and its batch writes nothing', async () => {
     await redis.command('CONFIG', 'SET', 'proto-max-bulk-len', '1mb');
@@ -152,5 +152,5 @@ describe('a full Redis', () => {
     await eventually('the delete arrives', async () => !(await has('old')));
     await redis.command('CONFIG', 'SET', 'maxmemory', '0');
     await eventually('the write arrives', () => has('new'));
-  }, 60_000);
+  });
 });

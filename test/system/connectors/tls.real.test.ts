@@ -81,7 +81,7 @@ const listeners: Server[] = [];
 beforeAll(async () => {
   [redis.tlsPort = 0] = await findFreePorts(1);
   await Promise.all(servers.map((server) => server.start()));
-}, 90_000);
+});
 afterAll(async () => {
   for (const listener of listeners) listener.close();
   await Promise.all(servers.map((server) => server.stop()));

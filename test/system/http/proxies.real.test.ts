@@ -124,7 +124,7 @@ describe.each(['nginx', 'haproxy'] as const)(
         withinMs: 25_000,
       });
       for (const { response } of streams) response.destroy();
-    }, 60_000);
+    });
 
     test('passes Socket.IO over a WebSocket', async () => {
       const options = { transports: ['websocket'], auth: { token }, rejectUnauthorized: false };
@@ -180,7 +180,7 @@ describe.each(['nginx', 'haproxy'] as const)(
         await restarted.whenReady({ timeoutMs: 30_000 });
         if (name === 'haproxy') await proxy.waitForOutput('peer1 is UP');
       }
-    }, 120_000);
+    });
 
     test('repeats a PUT, but not a POST, that a stopping peer has refused', async () => {
       const stopping = peers.peers.at(-1) as Peer;
@@ -230,7 +230,7 @@ test('three peers that each have a proxy address link again after each restart',
     const urls = (await restarted.getPeers()).map(({ url }) => url);
     expect(new Set(urls)).toEqual(new Set(proxyUrls.toSpliced(i, 1)));
   }
-}, 120_000);
+});
 
 test('promtool accepts the metrics and the alert rules', async () => {
   const config = { storage: 'memory' } as const;

@@ -120,7 +120,7 @@ test('rotating certificates, CA and secret on five peers under load fails no wri
   await five.pop()?.close();
   const returned = await peers.open('e', { ...files('e', old, former), peers: [a.url] });
   await waitUntilLinked(...five, returned);
-}, 60_000);
+});
 
 test('a peer renews its own certificate while it runs, with the same key', async () => {
   let lead = -700 * 86_400_000;
@@ -174,7 +174,7 @@ test('security can be enabled peer by peer, while each write reaches all running
     return keyCounts.every((keys) => keys === count);
   });
   await expect(RawPeer.dial(first.url)).rejects.toThrow('426');
-}, 60_000);
+});
 
 test('an unencrypted link is replaced by an encrypted one after an invitation', async () => {
   const a = await peers.open('a', { security: { mode: 'permissive' } });

@@ -48,7 +48,7 @@ beforeAll(async () => {
   for (const { url } of peers) {
     await eventually(`${url} accepts the client`, () => checkConnection(url), SLOWLY);
   }
-}, 60_000);
+});
 afterAll(() => cluster.stop());
 
 test('the client and curl verify every peer behind a load balancer that passes TCP through', async () => {

@@ -63,7 +63,7 @@ beforeAll(async () => {
       everyMs: 250,
     });
   }
-}, 60_000);
+});
 afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
 afterAll(() => cluster.stop());
 
@@ -196,4 +196,4 @@ test('watch and subscribe move on from a frozen peer and from a killed peer', as
     await one.cli('publish', 'news', '1');
     return subscribe.text.includes('news 1');
   });
-}, 60_000);
+});

@@ -58,7 +58,7 @@ test('a peer, a backup and an export work without them, but an I/O error fails',
   const failingEnv = await failOptionalCalls('EIO');
   const failed = await cli([...backUp, folder], { env: failingEnv, cwd: folder });
   expect(failed.stderr).toContain('DISK_FAILED');
-}, 90_000);
+});
 
 test('without hard links, all creators of a key file get the same content', async () => {
   const error = Object.assign(new Error('no links'), { code: 'EPERM' });

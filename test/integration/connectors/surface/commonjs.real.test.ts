@@ -16,4 +16,4 @@ test("a peer that CommonJS requires loads a user's ES modules", async () => {
     .open({ port: 0, storage: 'memory', connectors: { file: ${JSON.stringify(FILE)} } }).then((peer) => peer.set('a', 3));`;
   const child = spawn(NODE, ['-e', program], { cwd: fixture.folder, stdio: 'ignore' });
   await waitForTarget(fixture.folder, 'a', 6).finally(() => child.kill('SIGKILL'));
-}, 120_000);
+});

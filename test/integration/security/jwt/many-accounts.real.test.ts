@@ -34,4 +34,4 @@ test('many accounts cannot fill the heap for the backend, and can still delete',
   for (let round = 0; round < 5; round++) await backend.setMany(listLongKeys(`orders/${round}.`));
   const first = await open(signer.sign('mal0'));
   await first.batch(listLongKeys('users/mal0/').map(([key]) => ({ key, deleted: true })));
-}, 120_000);
+});

@@ -33,5 +33,5 @@ inBrowser('the bucket forms', (visit) => {
     } finally {
       await peer.close();
     }
-  }, 90_000);
+  });
 });

@@ -65,7 +65,7 @@ inBrowser('the console of a secure peer', (visit) => {
       await peers.close();
       server.close().closeAllConnections();
     }
-  }, 60_000);
+  });
 
   test('logs in once with the link of the command, and keeps its secret out of URLs and headers', async () => {
     const cluster = new Cluster();
@@ -103,5 +103,5 @@ inBrowser('the console of a secure peer', (visit) => {
     } finally {
       await cluster.stop();
     }
-  }, 60_000);
+  });
 });

@@ -47,5 +47,5 @@ inBrowser('the console of a real peer', (visit) => {
       await peer.close();
       server.close().closeAllConnections();
     }
-  }, 60_000);
+  });
 });
