@@ -14,10 +14,18 @@ const PREFIXES = ['', '', '', 'ttls/', 'quiet/'];
 
 type ReaderKind = 'watch' | 'feed' | 'consumer';
 
+/** Returns the sorted members after a change, or `undefined` for an empty set. */
+function changeMembers(stored: string | undefined, member: string, isAdded: boolean): string[] | undefined {
+  const members = new Set(JSON.parse(stored ?? '[]') as string[]);
+  if (isAdded) members.add(member);
+  else members.delete(member);
+  return members.size === 0 ? undefined : [...members].sort();
+}
+
 export function applyChange(copy: Map<string, string>, item: FeedItem): void {
   if (item.key === undefined) return;
-  // Each set of the workloads has at most one member.
-  const value = item.added ? [item.member] : item.value;
+  const value =
+    item.member === undefined ? item.value : changeMembers(copy.get(item.key), item.member, item.added);
   if (value === undefined) copy.delete(item.key);
   else copy.set(item.key, formatValue(value));
 }
