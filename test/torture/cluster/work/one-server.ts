@@ -48,8 +48,16 @@ function isPromised({ plan, recorder, availability: { step } }: Deployment, buck
   return isCleanChange && !step.fault && !step.takeover;
 }
 
+/** Each access token has its own idempotency keys. So callers with and without the token cannot race on one key. */
+function listCallers({ clients }: Deployment): PooledClient<Store>[] {
+  const all = clients.all as PooledClient<Store>[];
+  if (clients.token === undefined) return all;
+  const withToken = all.filter(({ kind }) => kind !== 'embedded' && kind !== 'shared');
+  return withToken.length > 0 ? withToken : all;
+}
+
 export function createOneServerWorkload(deployment: Deployment): ClusterWorkload {
-  const { recorder, clients, plan } = deployment;
+  const { recorder, plan } = deployment;
   let keys = 0;
   return {
     ownChoices: new Choices(plan.seed),
@@ -60,7 +68,7 @@ export function createOneServerWorkload(deployment: Deployment): ClusterWorkload
       if (!bucket || !target) return;
       const history = new KeyHistory(target, {
         random: Random.fromNumber(choose.nextSeed()),
-        listStores: () => clients.all as PooledClient<Store>[],
+        listStores: () => listCallers(deployment),
         async attempt(client, method, send) {
           const call = { feature: 'one-server', client, bucket };
           const { status } = await deployment.call(call, `${target.key} ${method}`, send);
