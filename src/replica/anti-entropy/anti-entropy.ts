@@ -52,7 +52,6 @@ export class AntiEntropy implements Component {
     this.on = {
       linked: (turn, { link, hello }) => digests.linkUp(turn, link, hello.buckets),
       shared: (turn, { link, bucket }) => digests.onShared(turn, link, bucket),
-      copyChanged: (turn, { bucket }) => core.links.forEach((link) => digests.sendVector(turn, link, bucket)),
       caughtUp: (turn) => digests.onCaughtUp(turn),
       unshared: (turn, { link, bucket }) => {
         source.stop(link, bucket);

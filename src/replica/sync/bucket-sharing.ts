@@ -76,6 +76,8 @@ export class BucketSharing implements Component {
     if (link.announced.get(name) !== copy) {
       link.announced.set(name, copy);
       turn.send(link, { type: 'bucketHeld', bucket: name, policy: policy.name, copy });
+      // The neighbour stops trusting the vector that it has of an incomplete copy.
+      if (link.shared.has(name)) turn.emit({ kind: 'vectorNeeded', link, bucket });
     }
     if (this.#tryShare(turn, link, bucket)) turn.emit({ kind: 'shared', link, bucket });
   }

@@ -68,6 +68,14 @@ test('the vector of a joining copy does not count as the vector of the complete 
   expect(b.link.completeVectors.has(ORDERS)).toBe(true);
 });
 
+test('a copy that starts to serve during the handshake sends its vector', () => {
+  const [a, b] = createPair(1, (end) => end.open('joining'));
+  a.inTurn((turn) => setCopyState(turn, a.orders as BucketState, 'serving'));
+  settle(a, b, { stepMs: 0 });
+  expect(b.link.shared.get(ORDERS)).toBe('serving');
+  expect(b.link.completeVectors.has(ORDERS)).toBe(true);
+});
+
 test('closing a bucket fails its waiters, and frees its idempotency records', () => {
   const [a, b] = createHolders();
   a.write('k', 'caller once');
