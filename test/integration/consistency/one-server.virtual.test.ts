@@ -10,6 +10,8 @@ useVirtualTime();
 
 const TIMEOUT_MS = 600_000;
 const PARALLEL_KEYS = 3;
+/** One history may fit one server by chance, so the control goes on until it has found each violation. */
+const MAX_CONTROL_SWEEPS = 20;
 
 /** Random calls on ever new keys, with each kind of key and bucket in turn. */
 class Traffic {
@@ -131,15 +133,13 @@ test(
     await using cluster = new PlannedCluster(random, { acks: 1, consistency: 'stale' });
     await cluster.open();
     const traffic = new Traffic(cluster, random);
-    await traffic.sweep();
-    await traffic.sweep();
-    const violations = traffic.listViolations();
-    expect(new Set(violations.map(({ bucket }) => bucket))).toEqual(
-      new Set(TARGETS.map(({ bucket }) => bucket)),
-    );
-    const kinds = violations.map(({ violation }) => violation);
-    expect(kinds).toContain('wrong read');
-    expect(kinds).toContain('conflicting writes');
+    const expected = new Set([...TARGETS.map(({ bucket }) => bucket), 'wrong read', 'conflicting writes']);
+    const listMissing = (): string[] => {
+      const found = traffic.listViolations().flatMap(({ bucket, violation }) => [bucket, violation]);
+      return [...expected.difference(new Set(found))];
+    };
+    for (let i = 0; i < MAX_CONTROL_SWEEPS && listMissing().length > 0; i++) await traffic.sweep();
+    expect(listMissing()).toEqual([]);
   },
   TIMEOUT_MS,
 );
