@@ -4,6 +4,7 @@ import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { BucketLocks } from './bucket-locks.ts';
+import type { ReadSet } from '../../model/base/key-range.ts';
 import { SharedBarrier } from './shared-barrier.ts';
 import type { ConsensusState, Engine } from '../../runtime/engine.ts';
 import { findCopyError } from '../kv/reads/find-copy-error.ts';
@@ -86,15 +87,18 @@ export class ConsensusBucket {
   /**
    * Resolves when reads at this peer include every write that the leader has acknowledged so far.
    * Concurrent callers share a round trip.
-   * @param keys the keys whose prepared transactions must finish first. Default: all keys
+   * @param readSet the keys whose prepared transactions must finish first. Default: all keys
    */
-  readBarrier(keys?: readonly string[], timeoutMs = this.defaultTimeoutMs): Promise<unknown> {
-    if (!keys) return this.#barrierOfAllKeys.join(timeoutMs);
+  readBarrier(readSet?: ReadSet, timeoutMs = this.defaultTimeoutMs): Promise<unknown> {
+    if (!readSet) return this.#barrierOfAllKeys.join(timeoutMs);
     const deadline = performance.now() + timeoutMs;
     return this.#barrierOfNoKey.join(timeoutMs).then((hasPreparedWrites) => {
       // The shared request names no key, so that one locked key cannot delay the reads of the others.
-      if (!hasPreparedWrites || !this.state.hasPreparedWrite({ keys })) return undefined;
-      return this.propose({ do: 'read', keys }, Math.max(1, deadline - performance.now()));
+      if (!hasPreparedWrites || !this.state.hasPreparedWrite(readSet)) return undefined;
+      const leftMs = Math.max(1, deadline - performance.now());
+      // A request cannot name a range.
+      if ('range' in readSet) return this.#barrierOfAllKeys.join(leftMs);
+      return this.propose({ do: 'read', keys: readSet.keys }, leftMs);
     });
   }
 

@@ -32,15 +32,14 @@ export function readWithConsistency<T>(
  * @param read may run several times
  */
 export function readManyWithConsistency<T extends object>(
-  services: Pick<Services, 'consensus' | 'kv'>,
+  services: Pick<Services, 'consensus'>,
   options: Options,
   read: () => MaybePromise<T>,
   readSet: ReadSet,
 ): MaybePromise<T> {
   if (options.consistency !== 'linearizable') return read();
-  const bucket = getBucket(options);
-  return services.kv.readBarrier(bucket, toBarrierKeys(readSet), findRemainingMs(options)).then(async () => {
-    const group = services.consensus.bucket(bucket);
+  const group = services.consensus.bucket(getBucket(options));
+  return group.readBarrier(readSet, findRemainingMs(options)).then(async () => {
     const result = await tryRead(group, read, readSet);
     return result ?? readDuringPause(group, read, readSet);
   });
@@ -78,7 +77,7 @@ async function readDuringPause<T>(
   try {
     for (let durationMs = FIRST_PAUSE_MS; durationMs <= MAX_PREPARE_PAUSE_MS; durationMs *= 2) {
       pauseFor(durationMs);
-      await group.readBarrier(toBarrierKeys(readSet));
+      await group.readBarrier(readSet);
       const result = await tryRead(group, read, readSet);
       if (result !== undefined) return result;
     }
@@ -93,7 +92,3 @@ async function readDuringPause<T>(
 /** A call that has not waited yet has the default time of its bucket, which outlasts an election. */
 const findRemainingMs = (options: Options): number | undefined =>
   findDeadline(options) && getRemainingMs(options, Infinity);
-
-/** A read barrier cannot name a range, so that of a scan covers all keys. */
-const toBarrierKeys = (readSet: ReadSet): readonly string[] | undefined =>
-  'keys' in readSet ? readSet.keys : undefined;

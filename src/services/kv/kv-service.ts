@@ -246,7 +246,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   readBarrier(bucket: string, keys?: readonly string[], timeoutMs?: number): Promise<unknown> {
-    return this.#consensus.bucket(bucket).readBarrier(keys, timeoutMs);
+    return this.#consensus.bucket(bucket).readBarrier(keys && { keys }, timeoutMs);
   }
 
   /** Takes a snapshot of all buckets. The caller must end it. @throws `LIMIT_REACHED` */

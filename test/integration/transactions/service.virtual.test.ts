@@ -126,6 +126,18 @@ test('prepared keys refuse writes and delay linearizable reads, but other keys d
   expect(await readBoth('held')).toEqual([-5, 5]);
 });
 
+test('a prepared key delays the scans of its range, but no other scan', async () => {
+  await us.bucket('us').set('beside', 1);
+  const { reached, release } = holdCommands('decide', 'resolve');
+  const committed = commit(atOffice, transfer('ranged'));
+  await reached;
+  const inRange = us.bucket('us').keys({ prefix: 'range' }).toArray();
+  const beside = await us.bucket('us').keys({ prefix: 'beside' }).toArray().finally(release);
+  expect(beside).toEqual(['beside']);
+  expect(await inRange).toEqual(['ranged']);
+  await committed;
+});
+
 test('the leaders abort a transaction whose coordinator has stopped before the decision', async () => {
   const { reached, release } = holdCommands('decide');
   const late = call(atOffice, 'txn', transfer('stopped'));
