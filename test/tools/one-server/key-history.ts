@@ -25,6 +25,8 @@ export interface HistoryOptions<S extends NamedStore> {
   readonly random: Random;
   /** Returns the interfaces that the next call may use. */
   readonly listStores: () => readonly S[];
+  /** The methods of `listWrites` that it never calls. */
+  readonly omittedWrites?: readonly string[];
   /** Makes a call, and reports its failure. It resolves to whether the call has succeeded. */
   readonly attempt: (store: S, method: string, send: () => Promise<void>) => Promise<boolean>;
 }
@@ -68,7 +70,10 @@ export class KeyHistory<S extends NamedStore> {
       method,
       call: plan(context),
     }));
-    const allowed = writes.filter(({ call }) => this.#mayStart(call));
+    const { omittedWrites = [] } = this.#options;
+    const allowed = writes.filter(
+      ({ method, call }) => !omittedWrites.includes(method) && this.#mayStart(call),
+    );
     if (allowed.length === 0) return;
     const { method, call } = this.#pick(allowed);
     this.#runningWrites.add(call);

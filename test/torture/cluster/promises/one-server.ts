@@ -6,6 +6,9 @@ import { hasQuorum } from '../availability.ts';
 import { listTargets } from '../work/one-server.ts';
 import { check, type FaultCheck, listReachable, type PlacedBucket, type Site, type Split } from './split.ts';
 
+/** In a leader bucket, these wait for all prepared transactions, and the fault may have cut off the decision of one. */
+const BULK_DELETES = ['clear', 'invalidate'];
+
 /** A scan and a `clear` need every shard. */
 function isServed(bucket: PlacedBucket, { group }: Site): boolean {
   return (
@@ -20,6 +23,7 @@ async function checkKey(split: Split, site: Site, target: KeyTarget): Promise<vo
   const history = new KeyHistory(target, {
     random: Random.fromNumber(plan.seed + recorder.steps),
     listStores: () => stores,
+    omittedWrites: target.partnerBucket === undefined ? [] : BULK_DELETES,
     async attempt({ name }, method, send) {
       let hasSucceeded = false;
       await check(split, `each side answers, at ${name}: ${subject} ${method}`, async () => {
