@@ -18,8 +18,9 @@ const WRITE_LIMITS = { idleMs: MAX_SILENCE_MS, withinMs: 10_000 };
 const MAX_FAR_WAIT_MS = 2_000;
 /** How often a catch-up waits for writes that no link offers, such as those that a wrong clock has deferred. */
 const MAX_FRUITLESS_WAITS = 3;
-/** The waits of this module count polls, so that a further pause of this process does not use them up. */
 const POLL_MS = 20;
+/** One round counts at most this much towards a wait, so that a further pause of this process does not use it up. */
+const MAX_COUNTED_ROUND_MS = 250;
 
 /**
  * Resolves when this peer has the writes that its neighbours have now, or when it cannot get them. It lasts as long
@@ -39,6 +40,7 @@ export async function catchUpAfterLag(
   let maxWaitMs = expectsLinks ? MAX_RELINK_WAIT_MS : MAX_SILENCE_MS;
   let fruitlessWaits = 0;
   while (waitedMs < maxWaitMs) {
+    const roundStartedAt = performance.now();
     const wasLinking = isLinking();
     const fetched = await engine.request({
       kind: 'fetchVectors',
@@ -62,7 +64,7 @@ export async function catchUpAfterLag(
     if (hasNeighbour) maxWaitMs = Math.min(maxWaitMs, waitedMs + MAX_SILENCE_MS);
     onAwaitingLinks();
     await sleep(POLL_MS);
-    waitedMs += POLL_MS;
+    waitedMs += Math.min(performance.now() - roundStartedAt, MAX_COUNTED_ROUND_MS);
   }
 }
 
