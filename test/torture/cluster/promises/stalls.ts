@@ -62,7 +62,9 @@ export async function checkStalledReads(
       if (!client) return;
       const key = `${UNMODELLED_PREFIX}step${recorder.steps}/${stallName}/${round}`;
       const write = (): Promise<unknown> => writeVisibly(deployment, client, bucket, key);
-      const { status } = await deployment.call({ feature: 'visible', client, bucket }, `${key} write`, write);
+      // The stalled peer may be the one that decides a first write.
+      const call = { feature: 'visible', client, bucket, isCondition: bucket.policy === 'fww' };
+      const { status } = await deployment.call(call, `${key} write`, write);
       // The reads wait for the stalled peer, and the next write must not.
       if (status === 'acknowledged') reads.push(...readers.map((reader) => read(reader, bucket, key)));
       await sleep(WRITE_INTERVAL_MS);

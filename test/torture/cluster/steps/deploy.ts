@@ -42,7 +42,7 @@ async function write(
   lastValue++;
   const value = `v${lastValue}`;
   const key = `deploys/${value}`;
-  const target = { feature: 'values', client, bucket };
+  const target = { feature: 'values', client, bucket, isCondition: bucket.policy === 'fww' };
   const { status } = await deployment.call(target, `${key} set`, () => db.set(key, value, options));
   return { status, addToModel: (final) => bucket.model.register(key).write(toValueState(value), final) };
 }
