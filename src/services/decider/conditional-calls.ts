@@ -20,6 +20,10 @@ export class ConditionalCalls {
   /** For each connection, by `<bucket>` and `<bucket> <key>`: resolves when the calls so far have ended. */
   readonly #ends = new Map<AbortSignal | undefined, Map<string, Promise<unknown>>>();
 
+  get isEmpty(): boolean {
+    return this.#ends.size === 0;
+  }
+
   /** Marks a conditional call, and runs it. */
   run<C extends WaitingCall, R>(call: C, next: (call: C) => MaybePromise<R>): MaybePromise<R> {
     const timed = withDeadline(call.caller, call.options);
@@ -46,7 +50,7 @@ export class ConditionalCalls {
 
   /** Returns `undefined` if no earlier call delays this one. It is cheap enough for the path of a request. */
   findEarlier(call: WaitingCall): Promise<unknown> | undefined {
-    if (this.#ends.size === 0) return undefined;
+    if (this.isEmpty) return undefined;
     const { operation, caller, options } = call;
     const ends = this.#ends.get(caller.disconnectSignal?.());
     if (!ends || !operation.traits) return undefined;

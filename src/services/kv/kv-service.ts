@@ -117,12 +117,14 @@ export class KvService implements Reads, EngineListener {
 
   read(name: string, key: string, budget?: ReadBudget): MaybePromise<string | undefined> {
     const bucket = this.#engine.bucket(name);
+    if (!budget && this.#isReadableNow(bucket)) return this.#reads.reader.read(bucket, key);
     return this.#readKey(bucket, key, budget, () => this.#reads.reader.read(bucket, key));
   }
 
   /** Like `read`, but may return a large value as its bytes. */
   readStored(name: string, key: string, budget?: ReadBudget): MaybePromise<StoredValue | undefined> {
     const bucket = this.#engine.bucket(name);
+    if (!budget && this.#isReadableNow(bucket)) return this.#reads.reader.readStored(bucket, key);
     return this.#readKey(bucket, key, budget, () => this.#reads.reader.readStored(bucket, key));
   }
 
@@ -210,6 +212,11 @@ export class KvService implements Reads, EngineListener {
     const charged = this.#charge(budget, read);
     if (bucket.policy.storesSetMembers) return this.#readWhole(bucket, charged);
     return this.whenReadable(bucket, charged, [key]);
+  }
+
+  /** Whether `whenReadable` would run a read at once. Such a read needs no closure. */
+  #isReadableNow({ policy }: BucketState): boolean {
+    return !policy.usesConsensus && !policy.storesSetMembers && !this.#engine.hasUnappliedWrites;
   }
 
   /** Runs a read of several keys once it cannot show part of a batch. @throws `CATCHING_UP` */
