@@ -15,13 +15,13 @@ function listSteps(workflow: string): string[] {
 }
 
 test('a plain .ci/run and the hosted workflow run the same steps', () => {
-  const called = findAll(script, /^step_(\w+)(?: .*&)?$/gm);
+  const called = findAll(script, /^step_(\w+)(?: &)?$/gm);
   expect(sortUnique(listSteps('ci.yml'))).toEqual(sortUnique(called));
 });
 
-test('npm test runs first, before any Debian package is installed', () => {
-  const [first] = findAll(script, /^step_(\w+)(?: .*&)?$/gm);
-  expect(first).toBe('test');
+test('the simulations run right after npm test', () => {
+  const awaited = findAll(script, /^step_(\w+)$/gm);
+  expect(awaited.slice(0, 2)).toEqual(['test', 'simulations']);
 });
 
 test('every other step runs nightly', () => {
