@@ -8,8 +8,14 @@ const CALL_MS = 4000;
 const CONNECT_MS = 1500;
 /** The number of operations that a client sends to one peer before it picks another peer. */
 const CALLS_PER_PEER = 25;
-/** The error codes that are expected in a healthy run. */
-const EXPECTED_ERRORS = new Set(['EXISTS', 'OVERLOADED']);
+/** The refusals that are expected in a run. A restarted peer may catch up for longer than a call waits. */
+const EXPECTED_ERRORS = new Set(['EXISTS', 'OVERLOADED', 'CATCHING_UP']);
+
+/** A write to the `fww` bucket has an unknown outcome if its deciding peer is killed. */
+function isExpected(code: string, options: unknown): boolean {
+  const isFirstWrite = (options as { bucket?: string }).bucket === 'first';
+  return EXPECTED_ERRORS.has(code) || (isFirstWrite && code === 'OUTCOME_UNKNOWN');
+}
 
 /** One request from a client to a peer. Times are in milliseconds since 1970. */
 export interface Attempt {
@@ -145,7 +151,7 @@ export class WritingClient implements TestbedCaller {
     const { number: slot, generation } = this.slot;
     const start = Date.now();
     const ack = await this.#request(event, args);
-    if (ack?.ok === false && !EXPECTED_ERRORS.has(ack.error?.code ?? '')) {
+    if (ack?.ok === false && !isExpected(ack.error?.code ?? '', args.at(-1))) {
       this.problems.push(
         `${event} ${JSON.stringify(args)} at ${this.slot.peer.name}: ${JSON.stringify(ack.error)}`,
       );

@@ -11,7 +11,8 @@ export interface PolicyChecker extends TestbedWorkload {
 export const isAcked = ({ ack }: Attempt): boolean => ack?.ok === true;
 
 /** Whether the attempt was rejected, and therefore certainly had no effect. */
-export const isRefused = ({ ack }: Attempt): boolean => ack?.ok === false;
+export const isRefused = ({ ack }: Attempt): boolean =>
+  ack?.ok === false && ack.error?.code !== 'OUTCOME_UNKNOWN';
 
 /** The id and the timestamp of a write. */
 export interface AckedWrite {
