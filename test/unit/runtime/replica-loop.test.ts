@@ -142,17 +142,20 @@ describe('a stalled disk', () => {
 
 test('leave() waits for a stalled disk without busy-looping', async () => {
   const { loop, disk } = await start(20, 'memory');
-  const writes = Array.from({ length: 10 }, () => loop.write(DEFAULT_BUCKET, ops('k', 2 ** 20)));
-  for (let i = 0; i < 30; i++) await turn();
   const scheduled = jest.spyOn(globalThis, 'setImmediate');
+  const writes = Array.from({ length: 10 }, () => loop.write(DEFAULT_BUCKET, ops('k', 2 ** 20)));
+  // The test and its runner schedule callbacks too.
+  const runLoop = scheduled.mock.lastCall?.[0];
+  expect(runLoop).toBeDefined();
+  for (let i = 0; i < 30; i++) await turn();
+  scheduled.mockClear();
   let hasLeft = false;
   const left = loop.leave().then(() => {
     hasLeft = true;
   });
   for (let i = 0; i < 50; i++) await turn();
   expect(hasLeft).toBe(false);
-  // Only the 50 turns of this test have called setImmediate.
-  expect(scheduled.mock.calls.length).toBe(50);
+  expect(scheduled.mock.calls.filter(([callback]) => callback === runLoop)).toEqual([]);
   scheduled.mockRestore();
   disk.release();
   await Promise.all([left, ...writes]);
@@ -186,13 +189,17 @@ test('leave() lets the process exit if a reply of the last turn causes another r
   // A frozen clock keeps the request and the goodbye in one time slice.
   const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now());
   const ask = () => loop.request({ kind: 'catchUp', bucket: DEFAULT_BUCKET, withinMs: 0 });
+  const scheduled = jest.spyOn(globalThis, 'setImmediate');
   const late = ask().then(ask, ask);
+  // The test runner schedules callbacks too.
+  const runLoop = scheduled.mock.lastCall?.[0];
+  expect(runLoop).toBeDefined();
   await Promise.all([loop.leave(), expect(late).rejects.toMatchObject({ code: 'CLOSED' })]);
   clock.mockRestore();
   const lastTurn = turn();
-  const scheduled = jest.spyOn(globalThis, 'setImmediate');
+  scheduled.mockClear();
   await lastTurn;
-  const furtherTurns = scheduled.mock.calls.length;
+  const furtherTurns = scheduled.mock.calls.filter(([callback]) => callback === runLoop).length;
   scheduled.mockRestore();
   expect(furtherTurns).toBe(0);
 });
