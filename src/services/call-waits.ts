@@ -24,6 +24,11 @@ export interface Deadline {
   readonly endsAt: number;
 }
 
+/** The options of a call, or those of them that a service receives. */
+interface TimeoutOption {
+  readonly timeoutMs?: number | undefined;
+}
+
 type TimedOptions = Options & { readonly [DEADLINE]?: Deadline };
 
 export interface WaitingCaller {
@@ -40,7 +45,8 @@ export const toAttemptMs = (timeoutMs: number): number =>
   Math.min(MAX_ATTEMPT_MS, Math.ceil(timeoutMs / MIN_ATTEMPTS));
 
 /** Returns `undefined` if the call has not waited yet. */
-export const findDeadline = (options: Options): Deadline | undefined => (options as TimedOptions)[DEADLINE];
+export const findDeadline = (options: TimeoutOption): Deadline | undefined =>
+  (options as TimedOptions)[DEADLINE];
 
 /** Returns a copy of the options with this deadline. */
 export function setDeadline(options: Options, elapsedMs: number, remainingMs: number): Options {
@@ -65,7 +71,7 @@ export function withDeadline(caller: WaitingCaller, options: Options, elapsedMs 
   return setDeadline(options, elapsedMs, replyWithinMs + (timeoutMs ?? 0) - WAIT_SHARE * elapsedMs);
 }
 
-const clampToDeadline = (options: Options, waitMs: number): number => {
+const clampToDeadline = (options: TimeoutOption, waitMs: number): number => {
   const endsAt = findDeadline(options)?.endsAt;
   const leftMs = endsAt === undefined ? waitMs : Math.min(waitMs, endsAt - performance.now());
   return Math.max(1, Math.ceil(leftMs));
@@ -75,7 +81,7 @@ const clampToDeadline = (options: Options, waitMs: number): number => {
  * Returns the time for a wait that no other peer can take over, such as that for a quorum. It is at least 1 ms.
  * @param defaultMs the limit of this wait if the call has no `timeoutMs`
  */
-export const getRemainingMs = (options: Options, defaultMs = DEFAULT_CALL_TIMEOUT_MS): number =>
+export const getRemainingMs = (options: TimeoutOption, defaultMs = DEFAULT_CALL_TIMEOUT_MS): number =>
   clampToDeadline(options, options.timeoutMs ?? defaultMs);
 
 /**

@@ -27,6 +27,7 @@ import type { BucketState } from '../../replica/core/bucket-state.ts';
 import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';
+import { getRemainingMs } from '../call-waits.ts';
 import { findDecisionDeadline } from '../decider/conditional-calls.ts';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.ts';
 import type { LatencyTracker } from '../status/latency-tracker.ts';
@@ -514,7 +515,7 @@ class GossipEngine implements BucketEngine {
     const ops = withIdempotencyKey([op], options?.idempotencyKey);
     const write = (): Promise<IncrementResult> => this.#engine.write(this.#bucket, ops, toIncrementResult);
     if (options?.idempotencyKey === undefined) return this.#latency.track(write());
-    const result = retryWhileCatchingUp(write);
+    const result = retryWhileCatchingUp(write, getRemainingMs(options));
     return this.#latency.track(Promise.resolve(result));
   }
 

@@ -9,14 +9,19 @@ const RETRY_MS = 20;
 /**
  * Repeats `attempt` while it fails with `CATCHING_UP`, for at most `MAX_CATCH_UP_WAIT_MS`. The first attempt
  * is synchronous. A failed attempt must have no effect.
+ * @param remainingMs the time that its call has left. A read passes none, because a late result does no harm.
  */
-export function retryWhileCatchingUp<T>(attempt: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
+export function retryWhileCatchingUp<T>(
+  attempt: () => MaybePromise<T>,
+  remainingMs = Infinity,
+): MaybePromise<T> {
   const retry = async (error: unknown): Promise<T> => {
     if (!(error instanceof RumeurError) || error.code !== 'CATCHING_UP') throw error;
-    const until = deadline ?? performance.now() + MAX_CATCH_UP_WAIT_MS;
+    const until = performance.now() + Math.min(MAX_CATCH_UP_WAIT_MS, remainingMs);
     await sleep(RETRY_MS);
-    if (performance.now() >= until) throw error;
-    return retryWhileCatchingUp(attempt, until);
+    const leftMs = until - performance.now();
+    if (leftMs <= 0) throw error;
+    return retryWhileCatchingUp(attempt, leftMs);
   };
   try {
     const result = attempt();

@@ -7,6 +7,8 @@ import type { Engine } from '../../../runtime/engine.ts';
 import type { BucketEngine, KvDependencies } from './bucket-engine.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import { selectEntries, hasReceived } from '../../../model/policies/client-causal-context.ts';
+import type { CommitOptions } from '../../../contract/types/options.ts';
+import { getRemainingMs } from '../../call-waits.ts';
 import { pollUntil } from '../../../plumbing/async/poll-until.ts';
 
 /** How long a write waits for the writes in its causal context to arrive, in milliseconds. */
@@ -32,18 +34,18 @@ export class SiblingsEngine implements BucketEngine {
     this.#limit = new SiblingLimiter(limits.siblings, (_bucket, key) => this.#readCell(key));
   }
 
-  write(ops: readonly WriteOp[]): Promise<WriteResult[]> {
+  write(ops: readonly WriteOp[], options: CommitOptions = {}): Promise<WriteResult[]> {
     const idempotencyKey = ops[0]?.idempotencyKey;
     // A retry writes nothing, so it needs no checks.
     const isRetry =
       idempotencyKey !== undefined && this.#engine.hasIdempotencyRecord(this.#bucket.name, idempotencyKey);
-    return isRetry ? this.#gossip.write(ops) : this.#writeWithinLimit(ops);
+    return isRetry ? this.#gossip.write(ops) : this.#writeWithinLimit(ops, options);
   }
 
-  async #writeWithinLimit(ops: readonly WriteOp[]): Promise<WriteResult[]> {
+  async #writeWithinLimit(ops: readonly WriteOp[], options: CommitOptions): Promise<WriteResult[]> {
     const release = this.#limit.reserve(this.#bucket, ops);
     try {
-      const arrival = this.#waitForContexts(ops);
+      const arrival = this.#waitForContexts(ops, options);
       if (arrival) await arrival;
       return await this.#gossip.write(ops);
     } finally {
@@ -54,11 +56,11 @@ export class SiblingsEngine implements BucketEngine {
   /**
    * Waits until this peer has received all writes in the causal contexts of `ops`. They may be missing
    * because the client read from another peer, and replication has not caught up yet. The wait ends after two
-   * seconds, and the replica then rejects the write.
+   * seconds or at the deadline of the call, and the replica then rejects the write.
    * @returns `undefined` if there is nothing to wait for. The caller can then write synchronously, which
    *   preserves the order of requests.
    */
-  #waitForContexts(ops: readonly LocalOp[]): Promise<unknown> | undefined {
+  #waitForContexts(ops: readonly LocalOp[], options: CommitOptions): Promise<unknown> | undefined {
     const hasMissingWrites = (op: LocalOp): boolean => {
       if (!('value' in op) || !op.context) return false;
       const { vector } = this.#engine.bucket(this.#bucket.name);
@@ -67,7 +69,7 @@ export class SiblingsEngine implements BucketEngine {
     if (!ops.some(hasMissingWrites)) return undefined;
     return pollUntil(() => !ops.some(hasMissingWrites), {
       intervalMs: POLL_MS,
-      timeoutMs: MAX_CONTEXT_WAIT_MS,
+      timeoutMs: Math.min(MAX_CONTEXT_WAIT_MS, getRemainingMs(options)),
     });
   }
 }
