@@ -1,5 +1,4 @@
 import { withIdempotencyKey } from '../../../contract/shared-arguments.ts';
-import type { Options } from '../../../contract/shared-options.ts';
 import type { CommitOptions, IncrementResult } from '../../../contract/types/options.ts';
 import type { WriteResult } from '../../../contract/types/rows.ts';
 import type {
@@ -62,7 +61,7 @@ export class ConsensusEngine implements BucketEngine {
 
   #commit(ops: readonly LeaderOp[], options?: CommitOptions): Promise<OpResultRow[]> {
     const command: LeaderCommand = { do: 'write', ops, leaderOnlyAck: options?.acks === 1 };
-    const timeoutMs = options?.timeoutMs && getRemainingMs(options as Options);
+    const timeoutMs = options?.timeoutMs && getRemainingMs(options);
     const proposal = this.#bucket.propose(command, timeoutMs);
     return this.#latency.track(proposal).then(getRows);
   }
