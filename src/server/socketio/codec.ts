@@ -51,6 +51,8 @@ const BINARY_HEADER = /^([56])(\d{1,9})-/;
 const MAX_ARGUMENTS = 100;
 /** The peer keeps a handshake as long as its connection. This is twice the size of the largest JWT. */
 const MAX_HANDSHAKE_LENGTH = 2 ** 17;
+/** A packet this small is never refused for those before it. `limitPolledPackets` bounds the number of packets. */
+const MAX_SMALL_PACKET_BYTES = 1024;
 /** Matches the start of an event, up to the end of its name: the type, a namespace, an ack id and the name. */
 const EVENT_START = /^2(?:\/,)?\d{0,16}\["\w{1,64}"/;
 
@@ -136,7 +138,8 @@ export class ClientDecoder extends EventEmitter {
     const isEvent = frame.startsWith(String(PacketType.EVENT));
     const longIntegers = isEvent ? findLongIntegers(frame) : [];
     const parsedBytes = estimateParsedBytes(frame) + MARK_BYTES * longIntegers.length;
-    const error = findMemoryError(this.#parsedBytesOfTick + parsedBytes);
+    const isSmall = parsedBytes <= MAX_SMALL_PACKET_BYTES;
+    const error = isSmall ? undefined : findMemoryError(this.#parsedBytesOfTick + parsedBytes);
     if (error) {
       this.#refuse(frame, error);
       return;

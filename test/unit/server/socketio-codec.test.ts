@@ -1,4 +1,5 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
+import { processHeap } from '../../../src/runtime/js-heap.ts';
 import { Decoder, Encoder, type Packet, PacketType } from 'socket.io-parser';
 import { Attachments, ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec.ts';
 import { stringifyExactly } from '../../../src/contract/long-integer.ts';
@@ -138,4 +139,18 @@ describe('long integers in an event', () => {
   test('do not overflow the stack in a deep value', () => {
     expect(decode(`2["set",${ID},${deepText}]`)).toHaveLength(1);
   });
+});
+
+test('a small call is not refused for a large one that has arrived with it', () => {
+  const decoder = new ClientDecoder();
+  const events: unknown[][] = [];
+  decoder.on('decoded', ({ data }: { data: unknown[] }) => events.push(data));
+  decoder.add(`2["set","wide",[${'{},'.repeat(30_000)}{}]]`);
+  using _full = jest.spyOn(processHeap, 'readUsedBytes').mockReturnValue(processHeap.maxBytes);
+  decoder.add('2["delete","wide"]');
+  decoder.add(`2["set","wider",[${'{},'.repeat(100)}{}]]`);
+  expect(events.slice(1)).toMatchObject([
+    ['delete', 'wide'],
+    ['set', { code: 'OVERLOADED' }],
+  ]);
 });
