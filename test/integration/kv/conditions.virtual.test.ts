@@ -301,6 +301,15 @@ describe('two sites', () => {
     expect(outcomes).toEqual(['PRECONDITION_FAILED', 'ok']);
   });
 
+  test.failing('a large value passes a slow line within the deadline of its call', async () => {
+    const { far, line } = await openSites();
+    line.bytesPerSecond = 8_000;
+    const written = far.set('scan', drawBytes(50_000), { ifVersion: null, timeoutMs: 60_000 });
+    const outcome = await toOutcome(written);
+    line.bytesPerSecond = Infinity;
+    expect(outcome).toBe('ok');
+  });
+
   test('a site decides for itself while its line is congested', async () => {
     const { far, line } = await openSites();
     line.bytesPerSecond = 8_000;
