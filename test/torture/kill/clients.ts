@@ -8,8 +8,8 @@ const CALL_MS = 4000;
 const CONNECT_MS = 1500;
 /** The number of operations that a client sends to one peer before it picks another peer. */
 const CALLS_PER_PEER = 25;
-/** The refusals that are expected in a run. A restarted peer may catch up for longer than a call waits. */
-const EXPECTED_ERRORS = new Set(['EXISTS', 'OVERLOADED', 'CATCHING_UP']);
+/** The error codes that are expected in a healthy run. */
+const EXPECTED_ERRORS = new Set(['EXISTS', 'OVERLOADED']);
 
 /** A write to the `fww` bucket has an unknown outcome if its deciding peer is killed. */
 function isExpected(code: string, options: unknown): boolean {
