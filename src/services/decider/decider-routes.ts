@@ -159,6 +159,11 @@ export class DeciderRoutes {
     return links.some(({ link, isPrompt }) => link === id && !isPrompt);
   }
 
+  /** Whether a link is open, but delivers nothing. */
+  isSilent(id: LinkId): boolean {
+    return this.isSlow(id) && !this.#engine.inspector.relayLinks.isResponsive(id);
+  }
+
   /** Unlike a voter, the holder of a vote may be a temporary peer, or have dropped its copy. */
   findLink(peer: PeerId): LinkId | undefined {
     return this.#engine.inspector.relayLinks.findPrompt(peer);

@@ -2,7 +2,7 @@ import { sleep, waitAtMost } from '../../plumbing/async/abort.ts';
 import { type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { LinkId, PeerId } from '../../model/base/ids.ts';
 import { DEFAULT_CALL_TIMEOUT_MS } from '../call-waits.ts';
-import type { DecidedCopy } from './decided-copy.ts';
+import { type DecidedCopy, describeWrite } from './decided-copy.ts';
 import type { DecidedWrite, Decisions } from './decider.ts';
 import type { DecisionTransport } from './decider-operations.ts';
 import type { DeciderRole } from './decider-role.ts';
@@ -30,7 +30,8 @@ interface QueuedWrite {
 
 /**
  * Takes the conditional writes of one stored bucket to its decider, in the order of their arrival. One batch is in
- * flight at a time, so a decider that refuses it cannot reorder the writes.
+ * flight at a time, so a decider that refuses it cannot reorder the writes. Only writes of other keys overtake a batch
+ * whose link has become slow.
  */
 export class DecisionQueue {
   readonly #routes: DeciderRoutes;
@@ -66,7 +67,7 @@ export class DecisionQueue {
       try {
         await this.#attempt();
       } catch (thrown) {
-        this.#reject([...this.#waiting], toRumeurError(thrown));
+        this.#reject([...this.#waiting.difference(this.#sent)], toRumeurError(thrown));
       }
     }
     clearInterval(timer);
@@ -75,6 +76,7 @@ export class DecisionQueue {
   }
 
   async #attempt(): Promise<void> {
+    if (this.#listReady().next().done) return sleep(CHECK_INTERVAL_MS);
     const error = this.#copy.findError();
     if (error) throw error;
     this.#routes.refresh();
@@ -97,8 +99,10 @@ export class DecisionQueue {
   #decideHere(): void {
     // This peer may have handed the role over while it waited for the votes.
     if (this.#routes.isStopping && this.#choose() !== this.#routes.self) return;
-    for (const { write, resolve } of this.#waiting) resolve(this.#role.track(this.#copy.execute(write)));
-    this.#waiting.clear();
+    for (const queued of this.#listReady()) {
+      this.#waiting.delete(queued);
+      queued.resolve(this.#role.track(this.#copy.execute(queued.write)));
+    }
     this.#refusedSince = Infinity;
   }
 
@@ -110,34 +114,46 @@ export class DecisionQueue {
     if (batch.length === 0) return;
     for (const queued of batch) this.#sent.add(queued);
     const writes = batch.map(({ write }) => write);
-    try {
-      const reply = this.#transport.decide(link, { writes, inputs, causes: this.#copy.causes });
-      const decisions = await this.#awaitReply(reply, link);
-      this.#refusedSince = Infinity;
-      for (const queued of batch) this.#waiting.delete(queued);
-      void this.#settle(batch, decisions);
-    } catch (thrown) {
-      const error = toRumeurError(thrown);
-      this.#routes.skip(peer);
-      // After a refusal, the writes stay in the queue. Otherwise they may be applied, and must not run again.
-      if (REFUSALS.has(error.code)) this.#refusedSince = Math.min(this.#refusedSince, startedAt);
-      else this.#reject(batch, error.code === 'TOO_LARGE' ? error : createUnknownOutcomeError(error));
+    const reply = this.#transport.decide(link, { writes, inputs, causes: this.#copy.causes });
+    const ended = this.#awaitReply(reply, batch, link).then(
+      (decisions) => this.#accept(batch, decisions),
+      (thrown: unknown) => this.#fail(batch, toRumeurError(thrown), peer, startedAt),
+    );
+    const hasEnded = ended.then(() => true);
+    while (!this.#routes.isSlow(link)) {
+      if (await waitAtMost(hasEnded, LINK_CHECK_INTERVAL_MS)) return;
     }
-    this.#sent.clear();
   }
 
   /** After a freeze, a hanging disk or a congested link, the reply may take minutes. */
-  async #awaitReply(reply: Promise<Decisions>, link: LinkId): Promise<Decisions> {
+  async #awaitReply(reply: Promise<Decisions>, batch: QueuedWrite[], link: LinkId): Promise<Decisions> {
     const overdueAt = performance.now() + DEFAULT_CALL_TIMEOUT_MS;
     for (;;) {
       const decisions = await waitAtMost(reply, LINK_CHECK_INTERVAL_MS);
       if (decisions) return decisions;
-      const isAbandoned = this.#sent.size === 0 && performance.now() >= overdueAt;
+      const isAbandoned = performance.now() >= overdueAt && !batch.some((queued) => this.#sent.has(queued));
       // The channel of a closed link reports whether the decider has started the batch.
-      if (isAbandoned || this.#routes.isSlow(link)) {
+      if (isAbandoned || this.#routes.isSilent(link)) {
         throw new RumeurError('PEER_UNREACHABLE', 'the deciding peer does not respond');
       }
     }
+  }
+
+  #accept(batch: readonly QueuedWrite[], decisions: Decisions): void {
+    this.#refusedSince = Infinity;
+    for (const queued of batch) this.#remove(queued);
+    void this.#settle(batch, decisions);
+  }
+
+  #fail(batch: readonly QueuedWrite[], error: RumeurError, peer: PeerId, startedAt: number): void {
+    this.#routes.skip(peer);
+    if (REFUSALS.has(error.code)) {
+      this.#refusedSince = Math.min(this.#refusedSince, startedAt);
+      for (const queued of batch) this.#sent.delete(queued);
+      return;
+    }
+    // The writes may be applied, and must not run again.
+    this.#reject(batch, error.code === 'TOO_LARGE' ? error : createUnknownOutcomeError(error));
   }
 
   /** A caller can read the outcome at this peer, also the value that has failed its condition. */
@@ -155,12 +171,31 @@ export class DecisionQueue {
   #listBatch(): QueuedWrite[] {
     const batch: QueuedWrite[] = [];
     let bytes = 0;
-    for (const queued of this.#waiting) {
+    for (const queued of this.#listReady()) {
       bytes += queued.bytes;
       if (batch.length > 0 && bytes > MAX_DECISION_BATCH_BYTES) break;
       batch.push(queued);
     }
     return batch;
+  }
+
+  /** Yields the waiting writes, except those in flight and those that must follow them. */
+  *#listReady(): Generator<QueuedWrite, void> {
+    if (this.#sent.size === 0) {
+      yield* this.#waiting;
+      return;
+    }
+    const busy = new Set<string>();
+    for (const queued of this.#waiting) {
+      const { keys, idempotencyKey } = describeWrite(queued.write);
+      const names = idempotencyKey === undefined ? keys : [...keys, idempotencyKey];
+      const isBlocked = this.#sent.has(queued) || names.some((name) => busy.has(name));
+      if (isBlocked) {
+        for (const name of names) busy.add(name);
+      } else {
+        yield queued;
+      }
+    }
   }
 
   #rejectOverdue(): void {
@@ -176,16 +211,20 @@ export class DecisionQueue {
 
   #reject(writes: readonly QueuedWrite[], error: RumeurError): void {
     for (const queued of writes) {
-      this.#waiting.delete(queued);
-      this.#sent.delete(queued);
+      this.#remove(queued);
       queued.reject(error);
     }
+  }
+
+  #remove(queued: QueuedWrite): void {
+    this.#waiting.delete(queued);
+    this.#sent.delete(queued);
   }
 }
 
 const createUnknownOutcomeError = (cause?: RumeurError): RumeurError =>
   new RumeurError('OUTCOME_UNKNOWN', 'the peer that decides the conditions of the bucket has not replied', {
-    hint: "the write may have been applied: read the key before you repeat it. Behind a slow line, consistency: 'stale' checks only this peer's copy",
+    hint: "the write may have been applied: read the key before you repeat it. Behind a slow line, raise timeoutMs, or check only this peer's copy with consistency: 'stale'",
     cause,
   });
 

@@ -1,6 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.ts';
 import { type Database, openShared, type Peer, type RumeurError } from '../../../src/index.ts';
+import { sleep } from '../../../src/plumbing/async/abort.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { Proxy } from '../../tools/proxy.ts';
@@ -301,13 +302,30 @@ describe('two sites', () => {
     expect(outcomes).toEqual(['PRECONDITION_FAILED', 'ok']);
   });
 
-  test.failing('a large value passes a slow line within the deadline of its call', async () => {
+  test('a large value passes a slow line within the deadline of its call', async () => {
     const { far, line } = await openSites();
     line.bytesPerSecond = 8_000;
     const written = far.set('scan', drawBytes(50_000), { ifVersion: null, timeoutMs: 60_000 });
     const outcome = await toOutcome(written);
+    const isReadable = await far.has('scan');
     line.bytesPerSecond = Infinity;
     expect(outcome).toBe('ok');
+    expect(isReadable).toBe(true);
+  });
+
+  test('a large value on a slow line delays only the conditions of its own key', async () => {
+    const { far, line } = await openSites();
+    line.bytesPerSecond = 8_000;
+    const ends: string[] = [];
+    const create = async (name: string, key: string, value: unknown): Promise<void> => {
+      const outcome = await toOutcome(far.set(key, value, { ifVersion: null, timeoutMs: 60_000 }));
+      ends.push(`${name}: ${outcome}`);
+    };
+    const large = create('large', 'scan', drawBytes(50_000));
+    await sleep(1_000);
+    await Promise.all([large, create('same key', 'scan', 1), create('other key', 'note', 1)]);
+    line.bytesPerSecond = Infinity;
+    expect(ends).toEqual(['other key: ok', 'large: ok', 'same key: PRECONDITION_FAILED']);
   });
 
   test('a site decides for itself while its line is congested', async () => {
