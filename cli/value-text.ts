@@ -1,5 +1,5 @@
 import { RumeurError } from '../src/model/base/errors.ts';
-import { compactIfLossless, validateAndCompact } from '../src/plumbing/json/json-text.ts';
+import { compactIfLossless, validateAndCompact } from '../src/model/base/json-text.ts';
 
 /** How to interpret a value's text. `auto` means JSON if it parses losslessly, and otherwise a string. */
 export type ValueMode = 'auto' | 'string' | 'json';

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { type CommandModule, COMMIT_FLAGS, getArgument, parseCommitFlags, usageError } from '../command.ts';
 import { EXIT } from '../exit-codes.ts';
-import { getPropertyText, splitJson, validateAndCompact } from '../../src/plumbing/json/json-text.ts';
+import { getPropertyText, splitJson, validateAndCompact } from '../../src/model/base/json-text.ts';
 import { formatName, print, printDiagnostic } from '../output.ts';
 import type { TransactionItem } from '../../src/contract/types/transactions.ts';
 import { isRecord } from '../../src/model/base/is-json.ts';

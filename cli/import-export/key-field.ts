@@ -1,5 +1,5 @@
 /** Files of plain records, such as CSV rows. A whole record is a value, and one of its fields gives the key. */
-import { compactJson, getPropertyText } from '../../src/plumbing/json/json-text.ts';
+import { compactJson, getPropertyText } from '../../src/model/base/json-text.ts';
 import type { ValueLimits } from '../../src/contract/key-value-validation.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { type CommandContext, getTextOption } from '../command.ts';

@@ -1,6 +1,6 @@
 /** Formats the values of a bucket as the plain records that `import --key` reads. */
 import Papa from 'papaparse';
-import { listProperties } from '../../src/plumbing/json/json-text.ts';
+import { listProperties } from '../../src/model/base/json-text.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { formatTsvField, type Header, looksMerged, parseHeader, quoteAllFields } from './csv-dialect.ts';
 import type { ValueFormatter } from './export-pages.ts';

@@ -7,7 +7,7 @@ import {
   findDuplicateName,
   listProperties,
   stringifiesTo,
-} from '../../src/plumbing/json/json-text.ts';
+} from '../../src/model/base/json-text.ts';
 import { mayExceedValueLimits } from '../bulk-load/size-bounds.ts';
 
 /** One key to write. `number` is its line number in the input, and `value` is JSON text or bytes. */

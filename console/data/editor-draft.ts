@@ -1,6 +1,6 @@
 import { isJson } from '../../src/model/base/is-json.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
-import { compactJson } from '../../src/plumbing/json/json-text.ts';
+import { compactJson } from '../../src/model/base/json-text.ts';
 import { indentJson, mergeJsonLists, toPlainText } from './json-format.ts';
 import type { DataRouteState } from './route-state.ts';
 import { buildWriteCondition, type KeyState, fetchFullValue, fetchTags, type KeyWrite } from './key-state.ts';

@@ -1,4 +1,4 @@
-import { compactJson, splitJson } from '../../src/plumbing/json/json-text.ts';
+import { compactJson, splitJson } from '../../src/model/base/json-text.ts';
 
 /* These helpers work on JSON text, because parsing would round numbers. The input must be valid JSON. */
 

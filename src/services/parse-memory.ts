@@ -2,7 +2,7 @@
  * Keeps the JSON of a client from filling the heap. `JSON.parse` needs up to 40 bytes for each character, and V8
  * aborts the process if they do not fit. A transport therefore measures a message before it parses it.
  */
-import { findClosingQuote } from '../plumbing/json/json-text.ts';
+import { findClosingQuote } from '../model/base/json-text.ts';
 import { RumeurError } from '../model/base/errors.ts';
 import { MIB, processHeap } from '../runtime/js-heap.ts';
 

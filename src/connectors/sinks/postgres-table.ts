@@ -1,6 +1,6 @@
 /** The tables of the PostgreSQL sink: their shape, the statements for them, and the row of a record. */
 import { isByteArray } from '../../model/base/stored-value.ts';
-import { getPropertyText } from '../../plumbing/json/json-text.ts';
+import { getPropertyText } from '../../model/base/json-text.ts';
 import { toHex } from '../../model/base/bytes.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { stringifyWith } from '../exact-values.ts';

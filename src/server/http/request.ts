@@ -1,6 +1,6 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
-import { getPropertyText, splitJson } from '../../plumbing/json/json-text.ts';
+import { getPropertyText, splitJson } from '../../model/base/json-text.ts';
 import { MAX_LIST, MAX_TTL_MS } from '../../contract/limits.ts';
 import type { OperationSpec } from '../../contract/operation.ts';
 import { getBucket, type OptionName, type Options } from '../../contract/shared-options.ts';

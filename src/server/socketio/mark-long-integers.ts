@@ -3,7 +3,7 @@
  * integer in the text with a copy of a `LongInteger`. A reviver would need a second parse, and would overflow the
  * stack on a deep value. A copy also survives the JSON of a held call.
  */
-import { findClosingQuote } from '../../plumbing/json/json-text.ts';
+import { findClosingQuote } from '../../model/base/json-text.ts';
 import { formatCopy, isRounded } from '../../contract/long-integer.ts';
 
 /** The heap that one replacement needs: its pieces of text, and the parsed object. */

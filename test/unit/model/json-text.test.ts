@@ -7,7 +7,7 @@ import {
   findInexactNumber,
   listProperties,
   validateAndCompact,
-} from '../../../src/plumbing/json/json-text.ts';
+} from '../../../src/model/base/json-text.ts';
 
 describe('scanning JSON text', () => {
   test('removes white space only between tokens', () => {

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc from '../../tools/properties.ts';
-import { getPropertyText, splitJson } from '../../../src/plumbing/json/json-text.ts';
+import { getPropertyText, splitJson } from '../../../src/model/base/json-text.ts';
 
 /** JSON text with a space after every comma and colon. */
 const anyJson = fc.json({ maxDepth: 4 }).map((text) => text.replace(/([,:])/g, '$1 '));

@@ -4,7 +4,7 @@
  * A parameter named `json` must be valid JSON, which the caller checks first. No scan recurses, so deep
  * nesting cannot overflow the stack.
  */
-import { tryParseJson } from '../../model/base/is-json.ts';
+import { tryParseJson } from './is-json.ts';
 
 /** The name of an object's property, and the JSON text of its value. */
 export type JsonProperty = readonly [name: string, value: string];
