@@ -30,7 +30,7 @@ export interface WriteContext {
 }
 
 /** An operation requested on this peer. The bucket's policy turns it into the content of a write. */
-export type LocalOp = (PutOp | IncrementOp | TouchOp | InvalidateOp) & {
+export type LocalOp = (PutOp | PatchOp | IncrementOp | TouchOp | InvalidateOp) & {
   /** The causes of the write. Only `Engine.write` sets them. */
   readonly causes?: readonly Cause[];
 };
@@ -115,6 +115,22 @@ export interface PutOp {
   readonly idempotencyKey?: string;
 }
 
+/** The name of a top-level field, and the JSON text of its new value. `null` removes the field. */
+export type FieldChange = readonly [name: string, text: string | null];
+
+/** Changes some fields of the current value, and keeps its other fields, its TTL and its tags. */
+export interface PatchOp {
+  readonly key: string;
+  /** No name occurs twice. */
+  readonly patch: readonly FieldChange[];
+  /** The limit for the result: `limits.valueBytes` of the peer that received the call. */
+  readonly maxBytes: number;
+  /** See `PutOp.ifVersion`. */
+  readonly ifVersion?: string | null;
+  /** See `PutOp.idempotencyKey`. */
+  readonly idempotencyKey?: string;
+}
+
 /** The sum of the increments that one writer has made to a key, up to the sequence number `seq`. */
 export interface WriterTotal {
   readonly writerId: WriterId;
@@ -122,12 +138,18 @@ export interface WriterTotal {
   readonly total: number;
 }
 
-export interface IncrementOp {
+/** The range of a counter. A result outside it is clamped, unless `refuses` is set. */
+export interface Bounds {
+  readonly min?: number;
+  readonly max?: number;
+  /** Rejects an increment that would cross a bound. Protocol 18 has only a `min` that clamps. */
+  readonly refuses?: true;
+}
+
+export interface IncrementOp extends Bounds {
   readonly key: string;
   /** A safe integer, negative to decrement. */
   readonly increment: number;
-  /** The lowest result. The increment is raised as far as necessary to reach it. */
-  readonly min?: number;
   /**
    * Sets the counter to `increment`, for a restore. The list has the totals that the restored value includes.
    * The value replaces them, even if they arrive later, and also the current totals. Not for leader buckets.
@@ -141,10 +163,32 @@ export interface IncrementOp {
   readonly idempotencyKey?: string;
 }
 
-/** Returns the amount that `op` adds to a counter that has the value `current`. */
-export function resolveIncrement({ increment, min }: IncrementOp, current: number): number {
-  return min === undefined ? increment : Math.max(increment, min - current);
+/**
+ * Returns the amount that `op` adds to a counter that has the value `current`.
+ * @throws RumeurError `OUT_OF_BOUNDS`
+ */
+export function resolveIncrement(op: IncrementOp, current: number): number {
+  const { increment, min = -Infinity, max = Infinity } = op;
+  if (!op.refuses) return Math.min(Math.max(increment, min - current), max - current);
+  // A partition can leave a counter beyond a bound. A change towards the range must then pass.
+  if (increment < 0 && current + increment < min) throw createBoundError(op, current, `below ${min}`);
+  if (increment > 0 && current + increment > max) throw createBoundError(op, current, `above ${max}`);
+  return increment;
 }
+
+const createBoundError = (
+  { key, increment, min, max }: IncrementOp,
+  value: number,
+  where: string,
+): RumeurError =>
+  new RumeurError(
+    'OUT_OF_BOUNDS',
+    `cannot change '${key}' by ${increment}: its value is ${value}, and the result would be ${where}`,
+    {
+      hint: 'nothing was changed; to stop at the bound instead, use the option "clamp"',
+      details: { key, value, ...(min !== undefined && { min }), ...(max !== undefined && { max }) },
+    },
+  );
 
 /** Renews the TTL of the current value, and keeps its tags. A concurrent set or delete takes precedence. */
 export interface TouchOp {
@@ -175,13 +219,17 @@ const INTERVAL_BYTES = 3 * NUMBER_BYTES;
 
 /** Estimates the memory used by a queued op, in bytes. Non-Latin-1 text may use up to twice the estimate. */
 export function estimateOpSize(op: RawLocalOp): number {
+  if ('patch' in op) return op.key.length + measurePatch(op);
   if (!('value' in op)) return op.key.length + NUMBER_BYTES;
   const context = op.context ? INTERVAL_BYTES * op.context.dots.intervalCount() : 0;
   return op.key.length + (op.value?.length ?? 0) + context;
 }
 
+const measurePatch = ({ patch }: PatchOp): number =>
+  patch.reduce((length, [name, text]) => length + name.length + (text?.length ?? 0), 0);
+
 /** @throws RumeurError `PRECONDITION_FAILED` if `ifVersion` does not match */
-export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp | IncrementOp): void {
+export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp | PatchOp | IncrementOp): void {
   if (ifVersion === undefined) return;
   const present = visible.at(-1);
   const dot = present ? dotToText(present) : null;

@@ -38,6 +38,20 @@ const asJson = <T>(label: string, schema: z.ZodType<T>): Field<T> => ({
 export const boundedList = <T>(item: z.ZodType<T>, max: number): z.ZodType<T[]> =>
   z.custom<unknown[]>((list) => Array.isArray(list) && list.length <= max).pipe(z.array(item));
 
+/** The fields that an increment adds to an op. */
+export const createIncrementFields = () => ({
+  increment: z.int(),
+  min: z.int().exactOptional(),
+  max: z.int().exactOptional(),
+  refuses: z.literal(true).exactOptional(),
+});
+
+/** The fields that a patch adds to an op. The size of the message limits the number of its changes. */
+export const createPatchFields = () => ({
+  patch: z.array(z.tuple([z.string(), z.string().nullable()])),
+  maxBytes: z.int(),
+});
+
 export const createLockModeSchema = (): z.ZodType<LockMode> => z.enum(['exclusive', 'shared']);
 
 export function createResultRowsSchema(): z.ZodType<OpResultRow[]> {
@@ -107,17 +121,19 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
     ttlMs: ms.exactOptional(),
   };
   const expiresAt = ms.min(1).exactOptional();
+  const ifVersion = shortString.nullable().exactOptional();
   const op = z.union([
     z.object({
       ...commonFields,
       value: z.string().nullable(),
-      ifVersion: shortString.nullable().exactOptional(),
+      ifVersion,
       ifTag: shortString.exactOptional(),
       // The placeholder of a load has its lease beside the tags of the value.
       tags: boundedList(shortString, MAX_TAGS + 1).exactOptional(),
       expiresAt,
     }),
-    z.object({ ...commonFields, increment: z.int(), min: z.int().exactOptional(), expiresAt }),
+    z.object({ ...commonFields, ...createIncrementFields(), expiresAt }),
+    z.object({ ...commonFields, ...createPatchFields(), ifVersion }),
     z.object({ ...commonFields, touch: z.literal(true), expiresAt }),
     z.object({ ...commonFields, members: boundedList(shortString, MAX_LIST_LENGTH), areIn: z.boolean() }),
   ]);

@@ -1,6 +1,6 @@
 import type { PeerId } from '../base/ids.ts';
 import type { StepResult, TransactionCommand } from '../transactions/transaction-types.ts';
-import type { IncrementOp, PutOp, TouchOp } from '../write-op.ts';
+import type { IncrementOp, PatchOp, PutOp, TouchOp } from '../write-op.ts';
 import type { OpResultRow } from './op-result-row.ts';
 import type { LockInfo, LockMode } from './lock-info.ts';
 
@@ -15,7 +15,7 @@ export interface SetMembersOp {
   readonly idempotencyKey?: string;
 }
 
-export type LeaderOp = Omit<PutOp, 'context'> | IncrementOp | TouchOp | SetMembersOp;
+export type LeaderOp = Omit<PutOp, 'context'> | PatchOp | IncrementOp | TouchOp | SetMembersOp;
 
 /** The maximum size of a lock name, and of a lock id. */
 export const MAX_LOCK_NAME_BYTES = 256;

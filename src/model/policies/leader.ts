@@ -15,7 +15,7 @@ export const FIRST_USER_KEY = '\u0001';
 export const leader: Policy = {
   ...lww,
   name: 'leader',
-  features: new Set(['metadata', 'counters', 'sets']),
+  features: new Set(['metadata', 'patches', 'counters', 'sets']),
   usesConsensus: true,
   hasBlindWrites: false,
   hasAmendments: false,

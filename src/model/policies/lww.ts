@@ -5,13 +5,15 @@ import {
   getVersion,
   type Version,
 } from '../renewals-and-invalidations.ts';
+import { RumeurError } from '../base/errors.ts';
 import type { Cell } from '../cell.ts';
 import { isSameDot } from '../vector/dot.ts';
 import { compareEntries, compareWrites, type Entry } from '../entry.ts';
 import { buildMeta, type EntryMeta, type Owner } from '../entry-metadata.ts';
 import { createRecreationError, EPHEMERAL_EXPIRY, isDeletable, rankRecreation } from '../ephemeral-keys.ts';
+import { applyPatch } from '../patch.ts';
 import { hasValue } from '../ttl.ts';
-import type { InvalidateOp, PutOp, TouchOp } from '../write-op.ts';
+import type { InvalidateOp, PatchOp, PutOp, TouchOp } from '../write-op.ts';
 import {
   BASIC_CAPABILITIES,
   type WriteContent,
@@ -31,7 +33,7 @@ const admitByPrecedence = createAdmit(supersedesByPrecedence);
 export const lww: Policy = {
   ...BASIC_CAPABILITIES,
   name: 'lww',
-  features: new Set(['metadata', 'ephemeral']),
+  features: new Set(['metadata', 'ephemeral', 'patches']),
   hasBlindWrites: true,
   canExpire: true,
   hasAmendments: true,
@@ -54,6 +56,7 @@ export const lww: Policy = {
       const amendment = 'touch' in op ? prepareRenewal(cell, op) : prepareInvalidation(cell, op);
       return amendment && { ...amendment, above };
     }
+    if ('patch' in op) return { ...patchEntry(op, cell[0] as Entry), above };
     const put = asPut(op);
     rejectContext(put);
     // A delete leaves a tombstone even if the key is absent, because an older write may still be in transit.
@@ -68,6 +71,20 @@ export const lww: Policy = {
 
   rewrite: rewriteUnderNewWriterId,
 };
+
+/**
+ * Returns the value of `current` with the changes of `op`, and with its TTL and tags.
+ * @throws RumeurError `INVALID_STATE` for an ephemeral value; the errors of `applyPatch`
+ */
+export function patchEntry(op: PatchOp, { value, meta }: Entry): Pick<WriteContent, 'value' | 'meta'> {
+  // The owner releases and recreates the version that it wrote, so a new version would outlive it.
+  if (meta?.owner) {
+    throw new RumeurError('INVALID_STATE', `cannot patch '${op.key}': the key is ephemeral`, {
+      hint: 'set the whole value again, with the option "ephemeral"',
+    });
+  }
+  return { value: applyPatch(op, value as string), meta: buildMeta(meta?.expiresAt, meta?.tags) };
+}
 
 interface ValueOptions {
   readonly expiresAt?: number | undefined;

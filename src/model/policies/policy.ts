@@ -15,7 +15,7 @@ export type PolicyName = (typeof POLICIES)[number];
 export const countsMembers = (policy: PolicyName | undefined): boolean => policy === 'set';
 
 /** Groups of operations that only some policies accept. `metadata` means TTLs and tags. */
-export type PolicyFeature = 'metadata' | 'ephemeral' | 'counters' | 'sets' | 'siblings';
+export type PolicyFeature = 'metadata' | 'ephemeral' | 'patches' | 'counters' | 'sets' | 'siblings';
 
 /** The properties of a policy. Code outside the policies must check these instead of the policy name. */
 export interface PolicyCapabilities {
@@ -102,7 +102,8 @@ export interface Policy extends PolicyCapabilities {
    */
   findConcurrent?(cell: Cell, entries: readonly Entry[]): Entry[];
   /**
-   * Returns the content of the write for `op`, or `undefined` if there is nothing to write.
+   * Returns the content of the write for `op`, or `undefined` if there is nothing to write. For a patch, the
+   * caller has checked that the key has a value.
    * @param visible the key's values that have not expired. Default: all entries in `cell`
    * @throws RumeurError `UNSUPPORTED_BY_POLICY`, `INVALID_STATE`, `EXISTS`, `VALUE_INVALID`
    */
@@ -145,9 +146,18 @@ export interface WriteContent {
   readonly above?: Stamp;
 }
 
-/** @throws RumeurError `UNSUPPORTED_BY_POLICY` if `op` is an increment, a renewal or an invalidation */
+/** @throws RumeurError `UNSUPPORTED_BY_POLICY` unless `op` is a set or a delete */
 export function asPut(op: LocalOp): PutOp {
   if ('value' in op) return op;
+  if ('patch' in op) {
+    throw new RumeurError(
+      'UNSUPPORTED_BY_POLICY',
+      `'${op.key}' cannot be patched in a bucket of this policy`,
+      {
+        hint: 'use a bucket with the policy "record", "lww" or "leader"',
+      },
+    );
+  }
   if (!('increment' in op)) {
     throw new RumeurError(
       'UNSUPPORTED_BY_POLICY',

@@ -18,6 +18,8 @@ import { createResultRowsSchema, createVerdictSchema } from '../../protocol/forw
 const FINAL_CODES = [
   'ARGUMENT_INVALID',
   'PRECONDITION_FAILED',
+  'OUT_OF_BOUNDS',
+  'NOT_FOUND',
   'EXISTS',
   'UNSUPPORTED_BY_POLICY',
   'INVALID_STATE',
@@ -53,11 +55,11 @@ export const fingerprintRequest = (ops: readonly (LocalOp | LeaderOp)[]): string
 
 /**
  * Lists the fields of an op for the fingerprint. It leaves out `expiresAt` if this peer computed it from a
- * TTL, and the causal dependencies, because those values differ between retries.
+ * TTL, the causal dependencies and this peer's size limit, because those values differ between retries.
  */
 function listFields(op: LocalOp | LeaderOp): unknown[] {
   const fields = Object.entries(op).filter(([name, value]) => {
-    if (value === undefined || name === 'causes') return false;
+    if (value === undefined || name === 'causes' || name === 'maxBytes') return false;
     const isComputedExpiry = name === 'expiresAt' && 'ttlMs' in op;
     return !isComputedExpiry;
   });
@@ -80,7 +82,7 @@ export function encodeRecord(
 ): WriteContent {
   const stored =
     outcome instanceof RumeurError
-      ? { fingerprint, error: { code: outcome.code, message: outcome.message, hint: outcome.hint } }
+      ? { fingerprint, error: outcome.toBody() }
       : { fingerprint, rows: outcome, transaction };
   return { value: JSON.stringify(stored), meta: buildMeta(now + RECORD_TTL_MS) };
 }
@@ -90,6 +92,7 @@ const schema = z.lazy(() => {
     code: z.enum(FINAL_CODES),
     message: z.string(),
     hint: z.string().exactOptional(),
+    details: z.record(z.string(), z.unknown()).exactOptional(),
   });
   const transaction = z.object({ id: z.string(), verdict: createVerdictSchema() }).optional();
   return z.union([

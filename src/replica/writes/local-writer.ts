@@ -9,6 +9,7 @@ import { checkPrecondition, type LocalOp, toTextOp } from '../../model/write-op.
 import { type Entry, sealEntry } from '../../model/entry.ts';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
 import { fromAscending, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.ts';
+import { createNothingToPatchError } from '../../model/patch.ts';
 import { createNotServingError } from '../../model/placement/not-serving-error.ts';
 import { toUserName } from '../../model/placement/stored-names.ts';
 import { filterVisible, findLastExpiry, withLiveHosts } from '../../model/ttl.ts';
@@ -295,6 +296,7 @@ export class LocalWriter {
   #prepare(turn: Turn, bucket: BucketState, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
     const visible = this.#filterVisible(turn, cell);
     if ('ifVersion' in op) checkPrecondition(visible, op);
+    if ('patch' in op && visible.length === 0) throw createNothingToPatchError(op.key);
     let content = bucket.policy.prepare(cell, op, this.#getWriterState(bucket), visible);
     if (content && 'load' in op) {
       checkLoad(bucket, op.key, cell, op.load);
@@ -548,7 +550,7 @@ function findGreatestAbove(writes: readonly { readonly above?: Stamp | undefined
   return greatest;
 }
 
-/** A renewal inherits the causes of the visible value, and an increment those of this writer's total. */
+/** A renewal or a patch inherits the causes of the visible values, and an increment those of this writer's total. */
 function findCauses(
   op: LocalOp,
   visible: Cell,
@@ -556,6 +558,7 @@ function findCauses(
   now: number,
 ): readonly Cause[] | undefined {
   if ('touch' in op) return mergeCauses([op.causes, visible[0]?.meta?.causes], now);
+  if ('patch' in op) return mergeCauses([op.causes, ...visible.map(({ meta }) => meta?.causes)], now);
   if (!('increment' in op)) return op.causes;
   const total = visible.find((entry) => entry.writerId === writerId);
   const inherited = total?.meta?.causes;

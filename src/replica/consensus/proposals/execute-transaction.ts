@@ -8,6 +8,8 @@ import type { Entry } from '../../../model/entry.ts';
 import { toRecordId } from '../../../model/idempotency-record-keys.ts';
 import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.ts';
 import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.ts';
+import { createNothingToPatchError } from '../../../model/patch.ts';
+import { patchEntry } from '../../../model/policies/lww.ts';
 import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.ts';
 import { stampToText } from '../../../model/timestamp.ts';
 import {
@@ -33,7 +35,7 @@ interface KeyChange extends Partial<Pick<Entry, 'value' | 'meta'>> {
  * If the request has an idempotency key, its outcome is recorded in the same transaction, even when the
  * outcome is a no-op or a rejection. A retry then gets the same outcome from any later leader.
  * @throws RumeurError `PRECONDITION_FAILED`, `KEY_INVALID`, `VALUE_INVALID`, `TOO_LARGE`,
- *   `ARGUMENT_INVALID`, `RATE_LIMITED`, `KEY_LOCKED`
+ *   `ARGUMENT_INVALID`, `RATE_LIMITED`, `KEY_LOCKED`, `NOT_FOUND`, `OUT_OF_BOUNDS`
  */
 export function executeTransaction(
   turn: Turn,
@@ -135,6 +137,10 @@ function toWrittenRow(found: boolean, entry: Entry, lastIndex: number): OpResult
 function computeChange(op: LeaderOp, cell: Cell, current: Entry | undefined): KeyChange {
   if ('increment' in op) return applyIncrement(op, current);
   if ('members' in op) return changeSetMembers(op, current);
+  if ('patch' in op) {
+    if (!current) throw createNothingToPatchError(op.key);
+    return patchEntry(op, current);
+  }
   if ('touch' in op) {
     if (!current) return {};
     return { value: current.value, meta: buildMeta(op.expiresAt, current.meta?.tags) };
@@ -152,7 +158,8 @@ function computeChange(op: LeaderOp, cell: Cell, current: Entry | undefined): Ke
 function applyIncrement(op: IncrementOp, current: Entry | undefined): KeyChange {
   const { key, expiresAt } = op;
   const before = Number(current?.value ?? 0);
-  const increment = resolveIncrement(op, before);
+  // A value that is no integer has no place in a range.
+  const increment = Number.isSafeInteger(before) ? resolveIncrement(op, before) : NaN;
   const sum = before + increment;
   if ([before, increment, sum].every(Number.isSafeInteger)) {
     const meta = current ? current.meta : buildMeta(expiresAt);

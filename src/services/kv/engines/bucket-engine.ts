@@ -58,6 +58,7 @@ export interface KvDependencies {
 const RECOMMENDED_POLICY: Readonly<Record<PolicyFeature, PolicyName>> = {
   metadata: 'lww',
   ephemeral: 'lww',
+  patches: 'lww',
   counters: 'counter',
   sets: 'set',
   siblings: 'siblings',
