@@ -28,7 +28,7 @@ export interface MemberRecord {
   readonly writerIds: readonly WriterId[];
   /** For each bucket, the versions that the member has flushed to disk, or a placeholder (see `isOmitted`). */
   readonly vectors: readonly (readonly [BucketName, VersionVector])[];
-  /** The buckets in `vectors` whose copy is not `serving`. Absent if there are none. */
+  /** The buckets in `vectors` whose copy is not `serving`, and the `PROTOCOL_ROW`. */
   readonly copies?: readonly (readonly [BucketName, CopyState])[];
   /** The labels in the member's config, such as `shop=lyon`, sorted. Absent if there are none. */
   readonly labels?: readonly string[];
@@ -52,6 +52,18 @@ export interface MemberRecord {
   readonly bannedAt: Stamp;
   /** When an operator last readmitted the member, or 0. */
   readonly readmittedAt: Stamp;
+}
+
+/**
+ * The row of `copies` by which a member announces protocol 19. A peer of protocol 18 would drop a new field, but it
+ * stores and relays this row. After a rollback, it announces itself again without the row.
+ */
+export const PROTOCOL_ROW = ['rumeur-protocol-19' as BucketName, 'serving'] as const;
+
+/** Whether a member made its announcement with an earlier protocol. */
+export function isOutdated({ copies = [] }: MemberRecord): boolean {
+  const [marker] = PROTOCOL_ROW;
+  return !copies.some(([name]) => name === marker);
 }
 
 const PLACEHOLDER_WRITER_ID = 'omitted-vector-------' as WriterId;

@@ -149,6 +149,8 @@ export interface MemberDirectory {
   hash(): Uint8Array;
   /** Lists the members that are not evicted. */
   listActive(): readonly MemberRecord[];
+  /** Lists the active members that have announced an earlier protocol. */
+  listOutdated(): Iterable<MemberRecord>;
 }
 
 export const NO_MEMBERS: MemberDirectory = {
@@ -160,6 +162,7 @@ export const NO_MEMBERS: MemberDirectory = {
   hasOthers: false,
   hash: () => new Uint8Array(16),
   listActive: () => [],
+  listOutdated: () => [],
 };
 
 /** The state that several components share. State that one component uses belongs to that component. */

@@ -15,6 +15,7 @@ import {
   type MemberRecord,
   NO_STATUS_STAMPS,
   pickStatusStamps,
+  PROTOCOL_ROW,
 } from '../../protocol/member-records.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.ts';
@@ -235,7 +236,7 @@ export class DurableWatermarkPublisher {
       number: nextStamp(last, turn.wall),
       writerIds: listOwnWriterIds(this.#core.writerId, own),
       vectors: flushed.vectors,
-      ...(flushed.copies.length > 0 && { copies: flushed.copies }),
+      copies: flushed.copies,
       ...(this.#labels.length > 0 && { labels: this.#labels }),
       ...(this.#core.isVacating && { isVacating: true }),
       ...(borrowedUpTo !== undefined && { borrowedUpTo }),
@@ -301,8 +302,10 @@ function listVectorsToAnnounce(core: ReplicaCore): MemberRecord['vectors'] {
   return [...vectors];
 }
 
-const listCopyStates = ({ buckets }: ReplicaCore): NonNullable<MemberRecord['copies']> =>
-  [...buckets.values()].filter(({ copy }) => copy !== 'serving').map(({ name, copy }) => [name, copy]);
+function listCopyStates({ buckets }: ReplicaCore): NonNullable<MemberRecord['copies']> {
+  const moving = [...buckets.values()].filter(({ copy }) => copy !== 'serving');
+  return [...moving.map(({ name, copy }) => [name, copy] as const), PROTOCOL_ROW];
+}
 
 function listOwnWriterIds(current: WriterId, own: MemberRecord | undefined): WriterId[] {
   const previous = own?.writerIds ?? [];

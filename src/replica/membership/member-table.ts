@@ -4,6 +4,7 @@ import {
   isBanned,
   isDown,
   isNews,
+  isOutdated,
   getLatestStamp,
   maxStamp,
   hashMemberVersion,
@@ -72,6 +73,7 @@ export class MemberTable {
   readonly #observer: MembersObserver;
   /** The member records, ordered by the time of their last change, oldest first. */
   readonly #records = new Map<PeerId, MemberRecord>();
+  readonly #outdated = new Set<MemberRecord>();
   readonly #log: MembershipLog;
   readonly #hash = new SetHash();
   #version = 0;
@@ -93,6 +95,7 @@ export class MemberTable {
     const record = this.#pool.add(received);
     this.#drop(this.#records.get(record.peer));
     this.#records.set(record.peer, record);
+    if (isOutdated(record) && !isEvicted(record)) this.#outdated.add(record);
     this.#version++;
     this.#hash.add(readHash128(hashMemberVersion(record)));
     if (record.peer === this.#core.self.peer) {
@@ -104,6 +107,7 @@ export class MemberTable {
   #drop(record: MemberRecord | undefined): void {
     if (!record) return;
     this.#records.delete(record.peer);
+    this.#outdated.delete(record);
     this.#hash.remove(readHash128(hashMemberVersion(record)));
     this.#pool.remove(record);
   }
@@ -156,6 +160,11 @@ export class MemberTable {
   /** Lists the members that are not evicted. */
   listActive(): MemberRecord[] {
     return [...this.#records.values()].filter((record) => !isEvicted(record));
+  }
+
+  /** Lists the active members that have announced an earlier protocol. */
+  listOutdated(): Iterable<MemberRecord> {
+    return this.#outdated;
   }
 
   /** Yields the announced vector of each active member that has the bucket. */

@@ -30,13 +30,18 @@ import type { BucketState } from '../../replica/core/bucket-state.ts';
 import { activeLinks, canStore, findLink, type ReplicaCounters } from '../../replica/core/replica-core.ts';
 import type { HolderScope } from '../../replica/core/inputs-and-effects.ts';
 import { hasLinkIn, isDistant } from '../../replica/waits/linked-holders.ts';
+import {
+  findOutdatedPeer,
+  type OutdatedPeer,
+  requireUpgradedCluster,
+} from '../../replica/core/outdated-peers.ts';
 import { isReachableFrom } from '../../replica/core/remote-host.ts';
 import { findVersionRefusal, type VersionRefusal } from '../../replica/overlay/version-refusal.ts';
 import { isUnjoined } from '../../replica/overlay/generation-check.ts';
 import { RelayLinks } from './relay-links.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { findMissingDots, remoteHas } from '../../replica/sync/remote-vectors.ts';
-import type { ReplicaSupervisor, DiskState } from '../replica-supervisor.ts';
+import type { ReplicaSupervisor } from '../replica-supervisor.ts';
 import {
   countAhead,
   countBehind,
@@ -65,6 +70,7 @@ import {
   sortByUrl,
 } from './peer-list.ts';
 import { describeCluster } from './describe-cluster.ts';
+import { buildDiskStatus } from './disk-status.ts';
 import { describeWriteWaits } from './write-waits.ts';
 import { findWriteError } from './find-write-error.ts';
 import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.ts';
@@ -159,6 +165,19 @@ export class ReplicaInspector {
   /** Returns the newest protocol of the peer at the other end of a link. */
   findProtocol(link: Link['id']): number | undefined {
     return this.#replica.core.links.get(link)?.hello?.protocol[1];
+  }
+
+  /** Returns a neighbour or a member that runs the previous release. */
+  findOutdatedPeer(): OutdatedPeer | undefined {
+    return findOutdatedPeer(this.#replica.core);
+  }
+
+  /**
+   * @param feature a noun phrase, such as `the policy 'record'`
+   * @throws RumeurError `INVALID_STATE` while a peer of the cluster runs the previous release
+   */
+  requireUpgradedCluster(feature: string): void {
+    requireUpgradedCluster(this.#replica.core, feature);
   }
 
   /** Whether a write may have to wait for a neighbour. It is cheap enough for the path of a request. */
@@ -556,39 +575,4 @@ export class ReplicaInspector {
       ...(Object.keys(deferredUntil).length > 0 && { deferredUntil }),
     };
   }
-}
-
-/**
- * Builds the `disk` and `failure` fields of the status. `disk` is omitted for an in-memory store. `failure`
- * is present only while the store is not writable.
- */
-function buildDiskStatus({
-  error,
-  since,
-  sizes,
-  salvaged,
-  lostAt,
-}: DiskState): Pick<Status, 'disk' | 'failure'> {
-  const failure = error && { code: error.code, message: error.message, since };
-  if (!sizes) return failure ? { failure } : {};
-  const state = toDiskCondition(error);
-  const { fileBytes, liveBytes, freeBytes } = sizes;
-  // The state is also `ok` after a failure that the disk did not cause.
-  const diskFailure = state === 'ok' ? undefined : failure;
-  const disk = {
-    state,
-    ...diskFailure,
-    fileBytes,
-    liveBytes,
-    freeBytes,
-    ...(salvaged && { salvaged }),
-    ...(lostAt !== undefined && { lostAt }),
-  };
-  return failure ? { failure, disk } : { disk };
-}
-
-function toDiskCondition(error: DiskState['error']): 'ok' | 'full' | 'failed' {
-  if (error?.code === 'DISK_FULL') return 'full';
-  if (error?.code === 'DISK_FAILED') return 'failed';
-  return 'ok';
 }
